@@ -17,9 +17,11 @@ export async function openSite(command: Command, signal: AbortSignal, told?: rea
   checkSiteFlags(command);
   const ordinary = resolveConnectionSettings(connectionFlags(command));
   const system = resolveSystemSettings(systemFlags(command), ordinary) as ConnectionSettings;
-  // With only a context for the system account, the other accounts are on its servers.
-  const base =
-    ordinary.serversOrigin === "default" ? { ...system, inboxPrefix: ordinary.inboxPrefix, warnings: [] } : ordinary;
+  // A context that happens to be selected may lead to another site than that of the system account.
+  const isTyped = Boolean(connectionFlags(command).server || connectionFlags(command).context);
+  const base = isTyped
+    ? ordinary
+    : { ...system, inboxPrefix: ordinary.inboxPrefix ?? system.inboxPrefix, warnings: [] };
   const further = resolveAccountSettings(accountFlags(command), base);
   for (const { warnings } of [ordinary, ...further]) {
     for (const warning of warnings) printMessage(`relight: ${warning}\n`);
@@ -29,7 +31,8 @@ export async function openSite(command: Command, signal: AbortSignal, told?: rea
   const hasUser = credentials.kind !== "none" || token !== undefined || servers.some(({ userInfo }) => userInfo);
   // Without any other way in, the servers may have an account for users without credentials.
   const isOnlyWay = signingKeys === undefined && credentialsCommand === undefined && further.length === 0;
-  const own = hasUser || isOnlyWay ? [{ ...base, credentials, token }] : [];
+  const own =
+    hasUser || isOnlyWay ? [system.contextName === undefined ? ordinary : { ...base, credentials, token }] : [];
   const onNames = (names: AccountNames): void => showNames(shownNames().with(names));
   return await SiteAccess.connect(
     { system, base, users: [...own, ...further], signingKeys, credentialsCommand, told, onNames },

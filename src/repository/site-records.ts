@@ -1,4 +1,4 @@
-import { ignoring } from "../errors.ts";
+import { ignoring, RelightError } from "../errors.ts";
 import { readAhead } from "../in-parallel.ts";
 import { AccountNames } from "../jetstream/accounts/account-names.ts";
 import type { Site, SiteAccount, SiteServer, SiteSurvey } from "../jetstream/accounts/site.ts";
@@ -49,9 +49,9 @@ export async function readSiteRecord(
   return id === undefined ? undefined : recordOf(id, partsOf(await readLayers(repository, id)));
 }
 
-/** The names of all accounts that the repository knows. If its record cannot be read, they keep their keys. */
+/** The names of all accounts that the repository knows. Without a readable record, they keep their keys. */
 export async function readAccountNames(repository: Sites): Promise<AccountNames> {
-  const record = await readSiteRecord(repository).catch(ignoring());
+  const record = await readableRecord(repository).catch(ignoring());
   return record ? new AccountNames(record.accounts) : AccountNames.none;
 }
 
@@ -62,9 +62,13 @@ export async function withAccountKeys(repository: Sites, streams: readonly strin
 
 /** What {@link writeSiteRecord} would record. */
 export async function nextSite(repository: Sites, survey: SiteSurvey): Promise<RecordedSite> {
+  return continueSite(survey, await readableRecord(repository), new Date());
+}
+
+async function readableRecord(repository: Sites): Promise<SiteRecord | undefined> {
   const layers = await newestReadable(repository, await listSiteRecords(repository));
   const newest = layers.at(-1)?.id;
-  return continueSite(survey, newest === undefined ? undefined : recordOf(newest, partsOf(layers)), new Date());
+  return newest === undefined ? undefined : recordOf(newest, partsOf(layers));
 }
 
 /** A record with more objects than this is written as the first of them and one more. */
@@ -95,8 +99,13 @@ interface Layer extends Pick<StoredSite, "parts"> {
 }
 
 /** Throws OBJECT_MISSING, REPOSITORY_DAMAGED. */
-export const readStoredSite = async (repository: Sites, id: string): Promise<StoredSite> =>
-  (await repository.readNote(`${sitePrefix}${id}`)) as StoredSite;
+export async function readStoredSite(repository: Sites, id: string): Promise<StoredSite> {
+  const stored = (await repository.readNote(`${sitePrefix}${id}`)) as StoredSite;
+  if (stored.formatVersion === 1) return stored;
+  throw new RelightError("REPOSITORY_DAMAGED", `${sitePrefix}${id} has the format version ${stored.formatVersion}`, {
+    hint: "Upgrade Relight.",
+  });
+}
 
 async function readLayers(repository: Sites, id: string): Promise<readonly Layer[]> {
   const { bases, parts } = await readStoredSite(repository, id);

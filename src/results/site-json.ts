@@ -2,6 +2,11 @@ import { AccountNames } from "../jetstream/accounts/account-names.ts";
 import type { SiteAccount, SiteServer } from "../jetstream/accounts/site.ts";
 import type { SiteRecord } from "../repository/site-records.ts";
 
+export interface NamesJson {
+  /** The names of accounts by their public keys, if a backup of all accounts has stored them. */
+  readonly account_names?: Readonly<Record<string, string>> | undefined;
+}
+
 /** What the system account saw of a site. */
 export interface SiteJson {
   /** When a backup first saw the site like this. */

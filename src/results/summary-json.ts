@@ -31,7 +31,7 @@ import type {
 } from "./repository-json.ts";
 import type { AccountRestoreJson, RestoreResultJson } from "./restore-result-json.ts";
 import type { SalvageJson } from "./salvage-json.ts";
-import type { SiteJson } from "./site-json.ts";
+import type { NamesJson, SiteJson } from "./site-json.ts";
 import type { RestoredSiteJson } from "./site-restore-json.ts";
 import type { StatusJson } from "./status-json.ts";
 
@@ -72,17 +72,17 @@ interface Summaries {
   "archive verify": { readonly backups: number; readonly damaged: number };
   /** `id` is null in a dry run. */
   init: DryRun & { readonly repository: string; readonly id: string | null };
-  backup: { readonly streams: readonly RunResultJson[]; readonly unexpected: readonly Unexpected[] } & (
-    | ({
-        readonly snapshot: string;
-        readonly added_bytes: number;
-        /** Streams that a restore was changing, as "ACCOUNT/STREAM". They keep their last backups. */
-        readonly postponed?: readonly string[];
-        /** Streams that take no messages, because a merge has not ended. */
-        readonly blocked?: readonly string[];
-      } & Losses)
-    | { readonly dry_run: true }
-  );
+  backup: NamesJson & { readonly streams: readonly RunResultJson[]; readonly unexpected: readonly Unexpected[] } & (
+      | ({
+          readonly snapshot: string;
+          readonly added_bytes: number;
+          /** Streams that a restore was changing, as "ACCOUNT/STREAM". They keep their last backups. */
+          readonly postponed?: readonly string[];
+          /** Streams that take no messages, because a merge has not ended. */
+          readonly blocked?: readonly string[];
+        } & Losses)
+      | { readonly dry_run: true }
+    );
   snapshots: Losses &
     LateShardsJson &
     Restores & {
@@ -99,13 +99,14 @@ interface Summaries {
       /** What followers have stored between the snapshots. */
       readonly log?: StatsJson["log"];
     };
-  show: Losses &
+  show: NamesJson &
+    Losses &
     Restores & {
       readonly streams: readonly StreamEntryJson[];
       /** With --site, which lists no streams. */
       readonly site?: SiteJson | undefined;
     };
-  ls: Losses & Restores & { readonly streams: readonly StreamEntryJson[] };
+  ls: NamesJson & Losses & Restores & { readonly streams: readonly StreamEntryJson[] };
   verify: Omit<VerifiedRepository, "read"> &
     LateShardsJson & {
       readonly packs_read: number;

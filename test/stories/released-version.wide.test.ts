@@ -9,6 +9,9 @@ import { readStream } from "../support/read-stream.ts";
 import { type RelightRun, startRelight } from "../support/relight-process.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
 import { addStreams, backUpShards, shardsOf } from "../support/shard-story.ts";
+import { addStream } from "../support/site/fill-site.ts";
+import { commandsIn } from "../support/site/site-commands.ts";
+import { TestSite } from "../support/site/test-site.ts";
 import { createStream } from "../support/stream-setup.ts";
 
 const program = process.env.RELIGHT_TEST_RELEASED;
@@ -102,6 +105,22 @@ describe("the released version", { skip }, () => {
     await succeeds(story, "verify", "--read-data");
     assert.deepEqual(await story.store.list("logs/"), log);
     await assertRestores(story, await readStream(nc, "S"), {}, await story.open());
+  });
+
+  it("SR-8: continues and thins out a backup of all accounts, and leaves its JWTs", async () => {
+    await using site = await TestSite.start({ accounts: ["APP"] });
+    await addStream(site, "APP/S", 3);
+    const relight = await commandsIn(site);
+    await relight(0, "backup", site.flags);
+    const backUp = ["backup", "-s", site.url, "--creds", await site.credsFile("APP")];
+    const prune = ["prune", "--grace", "0s"];
+    for (const words of [backUp, ["forget", "--keep-last", "1"], prune, prune, ["verify", "--read-data"]]) {
+      const run = await startRelight(site.directory, [...words, "-r", `${site.directory}/repository`], program).ended;
+      assert.equal(run.code, 0, run.stdout + run.stderr);
+      if (words === backUp) assert.match(run.stdout, /1 stream, 1 unchanged/);
+    }
+    await relight(0, prune);
+    assert.equal((await relight(0, "show", "latest", "--account-jwt", "APP")).stdout.trim(), site.account("APP").jwt);
   });
 
   it("SH-8: refuses a repository with shards, changes nothing, and works again when they are gone", async () => {

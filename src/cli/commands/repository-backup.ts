@@ -149,6 +149,7 @@ export function registerRepositoryBackup(parent: Command): void {
           unexpected,
           blocked: blocked.map(keyOf),
           postponed: postponed.map(keyOf),
+          account_names: shownNames().byKey,
           unreleased_losses: losses.map(unreleasedLossJson),
         });
         return exitCode;
@@ -222,8 +223,16 @@ function printBackupPlan(
   const { results, unexpected, failedAccounts, losses } = plan;
   const exitCode = exitCodeOfRun({ ...plan, isSite, hasLoss: Boolean(failUntilReleased) && losses.length > 0 });
   if (json) {
+    const failed = failedAccounts.map(({ account, error }) => {
+      return { account, stream: "*", code: "failed", text: error.message } as const;
+    });
     for (const one of results) printJson({ type: "result", ...runResultJson(one) });
-    printSummary("backup", exitCode, { dry_run: true, streams: results.map(runResultJson), unexpected });
+    printSummary("backup", exitCode, {
+      dry_run: true,
+      streams: results.map(runResultJson),
+      unexpected: [...failed, ...unexpected],
+      account_names: shownNames().byKey,
+    });
     return exitCode;
   }
   for (const one of results) {

@@ -15,6 +15,7 @@ import { addSiteOptions, checkSiteFlags, usesSite } from "../options/site-option
 import { streamNames } from "../options/values.ts";
 import { ofShard, printLateShards } from "../output/late-shards.ts";
 import { printSummary, printText } from "../output/print-text.ts";
+import { shownNames } from "../output/shown-names.ts";
 import { suggest } from "../output/suggest.ts";
 import { type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
 
@@ -143,9 +144,10 @@ async function compare(
       );
     },
     ...{ exclude: flags.exclude, shard: flags.shard, share, signal },
-    onMessages: (label, done, total) => progress.update({ label, phase: "comparing", done, total, counted: true }),
+    onMessages: (label, done, total) =>
+      progress.update({ label: shownNames().inText(label), phase: "comparing", done, total, counted: true }),
     onResult: (stream) => {
-      progress.finish(stream.stream);
+      progress.finish(shownNames().inText(stream.stream));
       progress.clear();
       if (!flags.json) printText(liveLines(stream));
     },

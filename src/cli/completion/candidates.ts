@@ -18,6 +18,7 @@ const sources: Readonly<Record<string, Source>> = {
   "--context": "contexts",
   "--system-context": "contexts",
   "--account-context": "contexts",
+  "--signing-keys": "directories",
   "--backups": "backups",
   "--repository": "directories",
   // These are written ACCOUNT/STREAM.

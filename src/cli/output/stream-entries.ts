@@ -29,6 +29,7 @@ export function printEntries(
   if (json)
     printSummary(command, ExitCode.ok, {
       streams,
+      account_names: shownNames().byKey,
       unreleased_losses: losses.map(unreleasedLossJson),
       restores: restores.map(restoreRecordJson),
     });

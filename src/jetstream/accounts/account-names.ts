@@ -42,6 +42,12 @@ export class AccountNames {
     for (const id of byId.keys()) this.#ids.set(id, [id]);
   }
 
+  /** The names by public key, for JSON. Undefined if no account has one. */
+  get byKey(): Readonly<Record<string, string>> | undefined {
+    const named = [...this.#labels].filter(([id, label]) => id !== label);
+    return named.length === 0 ? undefined : Object.fromEntries(named);
+  }
+
   /** These names and those of `newer`, which count where both know an account. */
   with(newer: AccountNames): AccountNames {
     return new AccountNames([...this.#accounts, ...newer.#accounts]);
@@ -80,8 +86,7 @@ export class AccountNames {
     return typed.flatMap((name) => {
       const slash = name.lastIndexOf("/");
       const { account, domain } = splitIdentity(name.slice(0, Math.max(0, slash)));
-      const hasKeys = [...this.#labels].some(([id, label]) => id !== label);
-      if (!hasKeys || account === "*" || !account.includes("*")) return this.streamOf(name);
+      if (account === "*" || !account.includes("*") || this.byKey === undefined) return this.streamOf(name);
       const [fits, fitsStream] = [matcher(account), matcher(name.slice(slash + 1))];
       const found = [...this.#labels].flatMap(([id, label]) =>
         (this.#domains.get(id) ?? []).flatMap((one) => {
@@ -105,4 +110,4 @@ const matcher = (pattern: string): RegExp =>
   new RegExp(`^${pattern.replace(/[.+?^${}()|[\]\\]/g, "\\$&").replaceAll("*", ".*")}$`);
 
 /** A JWT may have any name. What has a meaning in a stream's name, a shell or a terminal becomes "_". */
-const plainName = (name: string): string => name.replace(/[^\p{L}\p{N}_.+:-]/gu, "_").replace(/^-/, "_");
+const plainName = (name: string): string => name.replace(/[^\p{L}\p{N}_.+:-]/gu, "_").replace(/^[-.]/, "_");

@@ -1,5 +1,6 @@
 import { createUser, encodeUser, type KeyPair } from "@nats-io/jwt";
 import type { Credentials } from "../connection/connection-settings.ts";
+import { nativeKey } from "../connection/native-key.ts";
 import { claimsOf, type ScopedKey } from "./account-jwt.ts";
 import type { SigningKeys } from "./signing-keys.ts";
 import { type UserNeeds, userPermissions } from "./user-permissions.ts";
@@ -61,7 +62,7 @@ export async function issueUser(
   needs: UserNeeds,
   { dedicated }: { readonly dedicated: boolean },
 ): Promise<Credentials> {
-  const user = createUser();
+  const user = nativeKey(createUser().getSeed());
   const { publish, subscribe } = userPermissions(needs);
   const lifetimeMs = needs.purpose === "backup" && !dedicated ? hourMs : 24 * hourMs;
   const isIdentity = key.getPublicKey() === account;

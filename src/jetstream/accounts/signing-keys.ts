@@ -1,7 +1,8 @@
 import { readdir, readFile, realpath, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { fromSeed, type KeyPair } from "@nats-io/jwt";
+import type { KeyPair } from "@nats-io/jwt";
 import { RelightError } from "../../errors.ts";
+import { nativeKey } from "../connection/native-key.ts";
 
 /** The accounts' keys below a directory, by their public keys. */
 export interface SigningKeys {
@@ -53,7 +54,7 @@ export async function findSigningKeys(directory: string): Promise<SigningKeys> {
 
 function keyOf(seed: string): KeyPair | undefined {
   try {
-    return fromSeed(Buffer.from(seed));
+    return nativeKey(Buffer.from(seed));
   } catch {
     return undefined;
   }

@@ -90,8 +90,8 @@ export class SiteAccess implements AsyncDisposable {
   }
 
   /**
-   * Opens one account in one domain, by its `accountIdentity`. The caller closes the session. It tries the given users,
-   * the signing keys and the credentials command in this order.
+   * Opens one account in one domain, by its `accountIdentity`. The caller closes the session. It tries signing keys,
+   * the given users, scoped keys and the credentials command in this order.
    *
    * Throws NO_CREDENTIALS if none of them is for this account, and else why the first one failed.
    */

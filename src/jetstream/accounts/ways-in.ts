@@ -5,7 +5,7 @@ import type { ConnectionSettings, Credentials } from "../connection/connection-s
 import { loadCredentials } from "../connection/load-credentials.ts";
 import { accountOfUser, claimsOf } from "./account-jwt.ts";
 import { runCredentialsCommand } from "./credentials-command.ts";
-import { issuersOf, issueUser } from "./issue-user.ts";
+import { type Issuer, issuersOf, issueUser } from "./issue-user.ts";
 import { findSigningKeys, type SigningKeys } from "./signing-keys.ts";
 import type { UserNeeds } from "./user-permissions.ts";
 
@@ -56,6 +56,18 @@ export class WaysIn {
   async *into(wanted: Wanted, needs: Omit<UserNeeds, "inboxPrefix">): AsyncGenerator<Way> {
     const { base, users = [], credentialsCommand: command } = this.#options;
     const inDomain = { jsDomain: needs.domain ?? undefined, jsApiPrefix: undefined };
+    const servers = base.servers.map(({ userInfo: _, ...server }) => server);
+    const issued = (issue: (dedicated: boolean) => Promise<Credentials>): ConnectionSettings => ({
+      ...{ ...base, ...inDomain, servers, token: undefined, contextName: undefined, warnings: [] },
+      credentials: { kind: "issued", issue },
+    });
+    const all = { ...needs, inboxPrefix: base.inboxPrefix };
+    const issuers = issuersOf(wanted, this.#keys, all);
+    const by = (issuer: Issuer): Way => {
+      return { settings: issued((dedicated) => issueUser(issuer, all, { dedicated })), isCertain: true };
+    };
+    // Only these are sure to have the permissions that are needed.
+    yield* issuers.filter(({ scope }) => !scope).map(by);
     const owners = await Promise.all(users.map((user) => this.#ownerOf(user)));
     const given = users.flatMap((user, at) => {
       const owner = owners[at];
@@ -65,15 +77,7 @@ export class WaysIn {
     for (const { user } of given.sort((a, b) => Number(b.isThere) - Number(a.isThere))) {
       yield { settings: { ...user, ...inDomain }, isCertain: true };
     }
-    const servers = base.servers.map(({ userInfo: _, ...server }) => server);
-    const issued = (issue: (dedicated: boolean) => Promise<Credentials>): ConnectionSettings => ({
-      ...{ ...base, ...inDomain, servers, token: undefined, contextName: undefined, warnings: [] },
-      credentials: { kind: "issued", issue },
-    });
-    const all = { ...needs, inboxPrefix: base.inboxPrefix };
-    for (const issuer of issuersOf(wanted, this.#keys, all)) {
-      yield { settings: issued((dedicated) => issueUser(issuer, all, { dedicated })), isCertain: true };
-    }
+    yield* issuers.filter(({ scope }) => scope).map(by);
     if (command === undefined) return;
     const request = { id: wanted.id, name: wanted.name, purpose: needs.purpose };
     const run = reusing(() => runCredentialsCommand(command, request));

@@ -3,7 +3,6 @@ import {
   type Authenticator,
   jwtAuthenticator,
   nkeyAuthenticator,
-  nkeys,
   tokenAuthenticator,
   usernamePasswordAuthenticator,
 } from "@nats-io/nats-core";
@@ -11,6 +10,7 @@ import { RelightError } from "../../errors.ts";
 import { jsonIn } from "../../formats/json/server-json.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
 import { type Environment, readReference, readSecret, type Sourced } from "./file-reference.ts";
+import { nativeKey } from "./native-key.ts";
 import type { UserInfo } from "./server-url.ts";
 
 /** Data for the CONNECT message, read and checked. */
@@ -60,7 +60,7 @@ export async function loadCredentials(
       const content = (await readReference(credentials.file, "the credentials file", environment)).toString("utf8");
       const token = findJwt(content);
       if (token === undefined) throw invalid("the credentials file", credentials.file, "holds no JWT");
-      jwt = jwtAuthenticator(token, userSeed(findSeed(content), "the credentials file", credentials.file));
+      jwt = signing(token, userSeed(findSeed(content), "the credentials file", credentials.file));
       userJwt = token;
       break;
     }
@@ -70,7 +70,7 @@ export async function loadCredentials(
       const { seed } = credentials;
       // A JWT without a seed is a bearer token: the server does not ask for a signature.
       const key = seed && userSeed(findSeed(await readSecret(seed, "the seed", environment)), "the seed", seed);
-      jwt = key ? jwtAuthenticator(token, key) : jwtAuthenticator(token);
+      jwt = key ? signing(token, key) : jwtAuthenticator(token);
       userJwt = token;
       break;
     }
@@ -85,6 +85,14 @@ export async function loadCredentials(
     },
     jwt: userJwt,
     expires: userJwt === undefined ? undefined : expiry(userJwt),
+  };
+}
+
+function signing(jwt: string, seed: Uint8Array): Authenticator {
+  const key = nativeKey(seed);
+  return (nonce) => {
+    const sig = nonce ? Buffer.from(key.sign(Buffer.from(nonce))).toString("base64") : "";
+    return { jwt, nkey: key.getPublicKey(), sig };
   };
 }
 
@@ -110,7 +118,7 @@ function userSeed(seed: string | undefined, what: string, from: Sourced<string>)
   const bytes = new TextEncoder().encode(seed);
   let publicKey: string;
   try {
-    publicKey = nkeys.fromSeed(bytes).getPublicKey();
+    publicKey = nativeKey(bytes).getPublicKey();
   } catch {
     throw invalid(what, from, "holds a damaged seed");
   }

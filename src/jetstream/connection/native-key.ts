@@ -1,0 +1,49 @@
+import { createPrivateKey, createPublicKey, sign } from "node:crypto";
+import { nkeys } from "@nats-io/nats-core";
+
+type KeyPair = ReturnType<typeof nkeys.fromSeed>;
+
+const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
+/** What PKCS #8 puts before the 32 bytes of an Ed25519 key (RFC 8410). */
+const pkcs8 = Buffer.from("302e020100300506032b657004220420", "hex");
+
+/**
+ * An nkey that signs with Node's own Ed25519. The library computes in JavaScript, and derives the key anew for each
+ * use, which for hundreds of accounts takes longer than their backup. Throws for a damaged seed.
+ */
+export function nativeKey(seed: Uint8Array): KeyPair {
+  const pair = nkeys.fromSeed(seed);
+  // A seed is two bytes of prefixes, the key and a checksum. The second prefix is the public key's.
+  const [first = 0, second = 0, ...rest] = regroup(
+    [...Buffer.from(seed).toString()].map((letter) => alphabet.indexOf(letter)),
+    5,
+    8,
+  );
+  const der = Buffer.concat([pkcs8, Buffer.from(rest.slice(0, 32))]);
+  const key = createPrivateKey({ key: der, format: "der", type: "pkcs8" });
+  const { x = "" } = createPublicKey(key).export({ format: "jwk" });
+  const bytes = [((first & 7) << 5) | (second >> 3), ...Buffer.from(x, "base64url")];
+  const sum = crc16(bytes);
+  const publicKey = regroup([...bytes, sum & 0xff, sum >> 8], 8, 5)
+    .map((digit) => alphabet[digit])
+    .join("");
+  return Object.assign(pair, { getPublicKey: () => publicKey, sign: (input: Uint8Array) => sign(null, input, key) });
+}
+
+/** The same bits in groups of another size. A last group that is not full is left out. */
+function regroup(values: readonly number[], from: number, to: number): number[] {
+  const bits = values.map((value) => value.toString(2).padStart(from, "0")).join("");
+  return Array.from({ length: Math.floor(bits.length / to) }, (_, at) =>
+    Number.parseInt(bits.slice(at * to, (at + 1) * to), 2),
+  );
+}
+
+/** CRC-16/XMODEM. */
+function crc16(bytes: readonly number[]): number {
+  let sum = 0;
+  for (const byte of bytes) {
+    sum ^= byte << 8;
+    for (let bit = 0; bit < 8; bit++) sum = ((sum << 1) ^ (sum & 0x8000 ? 0x1021 : 0)) & 0xffff;
+  }
+  return sum;
+}
