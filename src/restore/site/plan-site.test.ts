@@ -5,13 +5,22 @@ import { type Host, planRoom } from "./plan-room.ts";
 import { planSteps } from "./plan-steps.ts";
 
 describe("the origin of a copy", () => {
-  const jwtOf = (...imports: object[]): string => `e30.${Buffer.from(JSON.stringify({ nats: { imports } })).toString("base64url")}.`;
+  const jwtOf = (...imports: object[]): string =>
+    `e30.${Buffer.from(JSON.stringify({ nats: { imports } })).toString("base64url")}.`;
   const streams = ["A@hub", "A@leaf", "B@hub", "C@hub"].map((account) => ({ account, stream: "S" }));
   const find = (api: string, jwts: Record<string, string | null>): readonly string[] => {
     const accounts = Object.entries(jwts).map(([id, jwt]) => ({ id, jwt }));
-    return new OriginFinder(accounts, streams).find({ account: "C@hub", stream: "COPY" }, { name: "S", external: { api } });
+    return new OriginFinder(accounts, streams).find(
+      { account: "C@hub", stream: "COPY" },
+      { name: "S", external: { api } },
+    );
   };
-  const service = (account: string, subject: string, more: object): object => ({ type: "service", account, subject, ...more });
+  const service = (account: string, subject: string, more: object): object => ({
+    type: "service",
+    account,
+    subject,
+    ...more,
+  });
 
   it("is found through each form of an import", () => {
     for (const [one, expected] of [
@@ -86,7 +95,10 @@ describe("the room of a site", () => {
   it("follows tags, clusters and the unique tag", () => {
     const placed = (num_replicas: number, placement: object): [number, object] => [1, { num_replicas, placement }];
     assert.deepEqual(lacks(three, placed(2, { tags: ["ssd"] }), placed(1, { tags: ["!ssd"] })), []);
-    assert.deepEqual(lacks(three, placed(3, { tags: ["ssd"] }), placed(1, { cluster: "D" })), ["site-tags", "site-cluster"]);
+    assert.deepEqual(lacks(three, placed(3, { tags: ["ssd"] }), placed(1, { cluster: "D" })), [
+      "site-tags",
+      "site-cluster",
+    ]);
     const zoned = three.map((one) => ({ ...one, uniqueTag: "az:" }));
     assert.deepEqual(lacks(zoned, placed(2, {}), placed(3, {})), ["site-servers"]);
     assert.deepEqual(lacks([host("1", [], { isClustered: false })], placed(1, { tags: ["ssd"] })), []);

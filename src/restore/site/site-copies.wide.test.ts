@@ -6,6 +6,7 @@ import {
   addSourced,
   addStream,
   awaitMessages,
+  infoOf,
   linkTo,
   publishTo,
   type StreamPath,
@@ -129,12 +130,34 @@ for (const [version, size] of sites) {
       await site.push("SHOP", "AUDIT");
       await create(3);
       assert.match((await story.restore(3, "--dry-run")).stdout, /it is not the restored backup\n.*--if-exists merge/);
-      await story.restore(0, "--yes", "--if-exists", "merge");
+      let [acknowledged, isMerging] = [0, true];
+      const publishing = (async () => {
+        for (; isMerging; await sleep(20))
+          await publishTo(site, "SHOP/ORDERS", 1).then(
+            () => acknowledged++,
+            () => {},
+          );
+      })();
+      await story.restore(0, "--yes", "--if-exists", "merge").finally(() => {
+        isMerging = false;
+        return publishing;
+      });
       await publishTo(site, "SHOP/ORDERS", 1);
-      const counts = { "SHOP/ORDERS": 11, "AUDIT/COPY": 11, "AUDIT/ALL": 13, "AUDIT/LATE": 11 };
+      const { messages } = (await infoOf(site, "SHOP/ORDERS")).state;
+      assert.ok(messages >= 11 + acknowledged, `${messages} messages after ${acknowledged} acknowledgements`);
+      const counts = {
+        "SHOP/ORDERS": messages,
+        "AUDIT/COPY": messages,
+        "AUDIT/ALL": messages + 2,
+        "AUDIT/LATE": messages,
+      };
       await expectCounts(site, counts);
       await story.restore(0, "--yes", "--if-exists", "merge");
       await expectCounts(site, counts);
+      for (const [id, { messages: all }] of (await readSite(site)).streams) {
+        const payloads = new Set(Array.from({ length: all.length }, (_, at) => all.at(at).payloadHash));
+        assert.equal(payloads.size, all.length, `${id} has a message twice`);
+      }
     });
   });
 }
