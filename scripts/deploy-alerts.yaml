@@ -28,6 +28,21 @@ tests:
               summary: No Relight agent works
               description: No backups are made and no alarms are sent. Check that the agent is running, and read its log.
 
+  - name: a shard is gone, and only the other one reports
+    interval: 1m
+    input_series:
+      - { series: 'relight_shard_running{job="nats", instance="a", shard="0/2"}', values: 1x10 }
+      - { series: 'relight_shard_running{job="nats", instance="a", shard="1/2"}', values: 1 0x9 }
+    alert_rule_test:
+      - { alertname: RelightShardDown, eval_time: 3m }
+      - eval_time: 8m
+        alertname: RelightShardDown
+        exp_alerts:
+          - exp_labels: { job: nats, shard: 1/2, severity: warning }
+            exp_annotations:
+              summary: Shard 1/2 of Relight is not running
+              description: Its streams are not backed up. Read the log of its agent, and start it again.
+
   - name: nobody ever saw an agent
     interval: 1m
     input_series: []

@@ -13,6 +13,7 @@ import type { JobContext } from "./job-context.ts";
 import { Jobs } from "./jobs.ts";
 import { RepositoryWork, tickMs } from "./repository-work.ts";
 import { ShardPost } from "./shard-post.ts";
+import { drillWholeSite, isSiteDrillDue } from "./site-drills.ts";
 import { SiteWatch } from "./site-watch.ts";
 
 /** How long jobs may take to clean up when the scheduler ends. */
@@ -168,6 +169,9 @@ export class Scheduler implements AgentWork {
     });
     if (jobs.mayReadMuch && due.drills.length > 0 && repository.readsMessages) {
       jobs.begin({ job: "drill", signal }, () => drill({ ...this.#context, signal }, due.drills));
+    }
+    if (jobs.mayReadMuch && repository.readsMessages && isSiteDrillDue(settings, view.facts, view.now)) {
+      jobs.begin({ job: "drill", signal }, () => drillWholeSite({ ...this.#context, signal }));
     }
     await this.#whole?.recordAlarms();
   }

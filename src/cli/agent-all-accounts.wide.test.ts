@@ -25,7 +25,13 @@ async function startSite(choices: SiteChoices) {
   assert.equal((await relight("init", "-r", repository, "--no-encryption")).code, 0);
   const usual = [`server: ${site.url}`, "system creds: sys.creds", "repository: repository", "listen: 0"];
   const start = (more: readonly string[], path = file): AgentProcess =>
-    stack.use(new AgentProcess(site.directory, path, [...usual, "drill: false", ...more]));
+    stack.use(
+      new AgentProcess(site.directory, path, [
+        ...usual,
+        ...(/drill:/.test(`${more}`) ? [] : ["drill: false"]),
+        ...more,
+      ]),
+    );
   const status = async (): Promise<StatusJson> =>
     JSON.parse((await relight("status", "-r", repository, "--json")).stdout);
   /** Waits until all is safe with these streams, each with its number of messages. */
@@ -106,6 +112,25 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
       const { id } = await ask<JobDocument>("restore", { plan, confirm });
       await eventually(async () => assert.equal((await ask<JobDocument>(`jobs/${id}`)).state, "done"), 500);
     });
+  });
+
+  it("drills the whole site after its streams, and other commands take its keys from the file", async () => {
+    await using story = await startSite({ accounts: ["SHOP"] });
+    const { site, file } = story;
+    await addStream(site, "SHOP/ORDERS", 5);
+    const agent = story.start([...allAccounts, "drill: {every: 7d}"]);
+    await agent.says("drill", /the whole site, with 1 stream, .*everything came back/);
+    await agent.stop();
+    await site.wipe();
+    const commands = [
+      "relight drill restore latest --all-accounts",
+      `relight restore latest --all-accounts --yes --server ${site.url}`,
+    ];
+    const { code, stdout, stderr } = await pasteIntoShell(site.directory, commands.join(" && "), {
+      RELIGHT_CONFIG: file,
+    });
+    assert.equal(code, 0, stdout + stderr);
+    await awaitMessages(site, "SHOP/ORDERS", 5);
   });
 
   it("calls nothing safe while it leaves accounts out, unless the file excludes them", async () => {

@@ -9,7 +9,7 @@ import { commandPath } from "../command-path.ts";
 import { chooseAccount } from "./choose-account.ts";
 import { hasOption, setConfigured } from "./configured-options.ts";
 import { accountFlags, connectionFlags, connectionVariables, systemFlags } from "./connection-options.ts";
-import { usesSite } from "./site-options.ts";
+import { siteFlags, usesSite } from "./site-options.ts";
 
 export interface ConfiguredConnection {
   /** Of the file's accounts that the command uses. */
@@ -59,7 +59,8 @@ export async function takeConnection(
     return { label, connection: Object.fromEntries(settings.filter(([name]) => !(name in given))) as ConnectionFlags };
   });
 
-  const takesAll = hasOption(command, "accountContext");
+  const isInOneAccount = ["restore", "undo"].includes(commandPath(command)) && !usesSite(command);
+  const takesAll = hasOption(command, "accountContext") && !isInOneAccount;
   // Further contexts would lead to the file's servers, whatever --server says.
   const several = open.filter(({ connection }, index) => index === 0 || isOwnServer || !connection.context);
   const isNamed = picked !== undefined || !isOwnUser || (!isOwnServer && open.length === 1);
@@ -119,6 +120,17 @@ function takeSite(
   // What changes a whole site has to be asked for.
   if (/^(?:backup|check|cluster .*)$/.test(commandPath(command))) setConfigured(command, { allAccounts: true });
   return { labels: [isOwnServer ? "all accounts" : "credentials"], isOwnServer, isWhole: true };
+}
+
+/** A drill of the whole site connects to no server of the file, but proves its keys. */
+export function takeDrillKeys(command: Command, file: ConfigurationText): void {
+  const { allAccounts: _, ...typed } = { ...siteFlags(command), ...systemFlags(command) };
+  if (Object.values(typed).some(Boolean)) return;
+  const { accounts, site } = readConnections(file);
+  // Accounts that the file's users open would fail a drill that has only the other keys.
+  if (!site?.allAccounts || accounts.length > 0) return;
+  const { systemContext, systemCreds, signingKeys, credentialsCommand } = site;
+  setConfigured(command, { systemContext, systemCreds, signingKeys, credentialsCommand });
 }
 
 /** What flags and variables set. */

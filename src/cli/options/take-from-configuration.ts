@@ -8,7 +8,7 @@ import type { RepositorySettings } from "../../agent/configuration/settings.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import { isStoreUrl, storeSettingsOf } from "../../repository/store/store-kinds.ts";
 import { commandPath } from "../command-path.ts";
-import { takeConnection } from "./configured-connection.ts";
+import { takeConnection, takeDrillKeys } from "./configured-connection.ts";
 import { hasOption, setConfigured } from "./configured-options.ts";
 import type { BackupSourceFlags } from "./recovery-options.ts";
 
@@ -37,6 +37,9 @@ export async function takeFromConfiguration(command: Command, path: string): Pro
     opens && (named !== undefined || !isForCluster) && (await takeRepository(command, file, named));
   const connects = hasOption(command, "server") && (name !== "verify" || flags.againstLive === true);
   const connection = connects ? await takeConnection(command, file) : undefined;
+  if (name === "drill restore" && isOwnRepository && command.getOptionValue("allAccounts")) {
+    takeDrillKeys(command, await file());
+  }
   if (connection?.isOwnServer) {
     // Only the file says which cluster a repository belongs to, so a recovery of another cluster does not get it.
     if (opens && isForCluster && !named && !flags.backups) await takeRepository(command, file, undefined);

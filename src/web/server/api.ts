@@ -25,6 +25,7 @@
 import type { BackupState } from "../../agent/agent-host.ts";
 import type { RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import type { OverviewTotal, StreamOverview } from "../../maintenance/overview/overview.ts";
+import type { DrilledSite } from "../../maintenance/overview/restore-drill-report.ts";
 
 export interface SessionDocument {
   /** null: nobody has signed in, and nobody needs to. */
@@ -302,6 +303,8 @@ export interface DrillRow {
 
 export interface DrillDocument extends DrillRow {
   readonly serverVersion: string;
+  /** Only of a drill of the whole site. */
+  readonly site?: DrilledSite | undefined;
   readonly phases: readonly { readonly name: string; readonly ms: number }[];
   readonly results: readonly {
     readonly stream: string;

@@ -20,9 +20,9 @@ const phases = {
 
 /** Pure. */
 export function drillDocument(drill: PastDrillReport): Omit<DrillDocument, "signature"> {
-  const { serverVersion, streams, seconds } = drill.report;
+  const { serverVersion, streams, site, seconds } = drill.report;
   return {
-    ...{ ...drillRow(drill), serverVersion },
+    ...{ ...drillRow(drill), serverVersion, site },
     phases: Object.entries(phases).map(([phase, name]) => ({
       ...{ name, ms: seconds[phase as keyof typeof phases] * 1_000 },
     })),

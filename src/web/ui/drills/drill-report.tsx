@@ -1,8 +1,8 @@
 import { formatSeconds } from "../../../duration.ts";
-import { groupDigits } from "../../../text.ts";
+import { countText, groupDigits } from "../../../text.ts";
 import type { DrillDocument } from "../../server/api.ts";
 import { Mark, Pending, Time } from "../parts/mark.tsx";
-import { zoneName } from "../texts.ts";
+import { sentence, zoneName } from "../texts.ts";
 import { useDocument } from "../use-document.ts";
 
 interface Props {
@@ -14,7 +14,7 @@ interface Props {
 export function DrillReport({ id, repository }: Props) {
   const { document: drill, trouble } = useDocument<DrillDocument>(`drills/${encodeURIComponent(id)}`, 0);
   if (!drill) return <Pending trouble={trouble} title="This report cannot be shown." />;
-  const { at, passed, streams, messages, totalMs, serverVersion, phases, results, signature } = drill;
+  const { at, passed, streams, messages, totalMs, serverVersion, site, phases, results, signature } = drill;
   return (
     <article class="report">
       <div class="headline">
@@ -27,6 +27,19 @@ export function DrillReport({ id, repository }: Props) {
             ? `Everything came back: ${groupDigits(messages)} messages of ${groupDigits(streams)} ${streams === 1 ? "stream" : "streams"}.`
             : "Not everything came back."}
         </h1>
+        {site && site.accounts > 0 && (
+          <p>This drill restored the whole site, with {countText(site.accounts, "account")}.</p>
+        )}
+        {site?.differences.map((text) => (
+          <p key={text} class="cause">
+            {sentence(text)}
+          </p>
+        ))}
+        {site?.unproven.map((text) => (
+          <p key={text} class="soft">
+            It does not prove {text}.
+          </p>
+        ))}
         <button type="button" onClick={() => window.print()}>
           Print
         </button>

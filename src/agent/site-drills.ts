@@ -1,0 +1,44 @@
+import { isRelightError } from "../errors.ts";
+import { type RepositoryFacts, reportOf } from "../maintenance/overview/facts.ts";
+import { newestTime } from "../newest-time.ts";
+import { countText } from "../text.ts";
+import type { AgentSettings } from "./configuration/settings.ts";
+import type { JobContext } from "./job-context.ts";
+import { isDue } from "./schedule.ts";
+import type { UpkeepContext } from "./upkeep.ts";
+
+/** A drill that gets the agent killed must not begin again at its next start. */
+const attemptKind = "drill-attempts-site";
+
+/** Shards leave this drill to a job, because one host would have to hold the streams of all. Pure. */
+export function isSiteDrillDue({ site, shard, drill }: AgentSettings, facts: RepositoryFacts, now: Date): boolean {
+  // The drills of single streams come first: they show that a server can be started, and need less space.
+  if (!site?.allAccounts || shard !== undefined || facts.drills.size === 0) return false;
+  const last = newestTime([facts.newest[attemptKind]?.at ?? "", facts.newest["drill-site"]?.at ?? ""]);
+  return isDue(drill, { last: last === "" ? undefined : new Date(last), name: "drill of the site" }, now);
+}
+
+/** Restores the whole site into servers of its own, with keys of its own. Throws what `drillSite` throws. */
+export async function drillWholeSite(context: UpkeepContext & Pick<JobContext, "report">): Promise<boolean> {
+  const { repository, settings, tool, signal, report } = context;
+  const { drillSite } = await import("../drill/site/drill-site.ts");
+  await reportOf(repository, attemptKind, { attempts: [] });
+  try {
+    const { passed, streams, site, seconds } = await drillSite(repository, {
+      ...{ snapshot: "latest", streams: [], keys: {}, tool, signal, onEvent: () => {} },
+      ...{ liftMaxAge: settings.drillLiftsMaxAge, maxBytes: settings.drillBytes },
+    });
+    const [difference] = [...(site?.differences ?? []), ...streams.flatMap(({ differences }) => differences)];
+    const what = `the whole site, with ${countText(streams.length, "stream")},`;
+    const came = passed ? "everything came back" : `not everything came back: ${difference}`;
+    report("drill", `restored ${what} in a drill in ${Math.ceil(seconds.restore)} s: ${came}`, undefined, {
+      failed: !passed,
+    });
+    return passed;
+  } catch (error) {
+    if (!isRelightError(error, "FILE_SYSTEM")) throw error;
+    const hint = "Run it on a larger host: relight drill restore latest --all-accounts";
+    report("warning", `the whole site is not drilled here, only its streams: ${error.message}`, hint);
+    return true;
+  }
+}
