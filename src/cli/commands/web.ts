@@ -9,6 +9,7 @@ import type { Servers } from "../../web/server/changes/servers.ts";
 import { askSecret } from "../ask-secret.ts";
 import { accountFlags, addClusterOptions, connectionFlags, systemFlags } from "../options/connection-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { checkSiteFlags, siteFlags, usesSite } from "../options/site-options.ts";
 import { printJson, printSummary, printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
 import { connectCluster, runCommand } from "../run-command.ts";
@@ -37,12 +38,13 @@ export function registerWeb(parent: Command): void {
     .option("--behind-proxy <address>", "the address that people use, if a proxy speaks TLS for the page")
     .option("--json", "JSON lines: the address of the page, and a summary at the end")
     .addHelpText("after", examples("web -r /backups/nats", "web -r s3://backups/nats --listen 8080"));
-  addClusterOptions(command).action(async (flags: Flags) => {
+  addSiteOptions(addClusterOptions(command)).action(async (flags: Flags) => {
     await runCommand(command, { stopping: "stopping" }, async ({ signal }) => {
       const { RepositoryView } = await import("../../agent/repository-view.ts");
       const { WebPage } = await import("../../web/server/web-page.ts");
       const { listenAddress, servePage } = await import("../../web/server/web-page.ts");
       const { readAccess, refuseOpenDoor } = await import("../../web/server/access/access-settings.ts");
+      checkSiteFlags(command, { isWhole: true });
       const [listen, access] = [listenAddress(flags.listen), await readAccess(flags)];
       refuseOpenDoor(listen.host, access);
       const repository = await openRepository(flags, { wrap: readOnlyStore });
@@ -55,6 +57,11 @@ export function registerWeb(parent: Command): void {
         identity,
       };
       const connection = connectionWords({ ...connectionFlags(command) });
+      const further = optionWords({ ...accountFlags(command), ...systemFlags(command) });
+      const { allAccounts, signingKeys, credentialsCommand } = siteFlags(command);
+      // The page may be seen by others, and the arguments of a command may be secret.
+      const ways = { signingKeys, credentialsCommand: /\s/.test(credentialsCommand ?? "") ? undefined : credentialsCommand };
+      const site = allAccounts ? ["--all-accounts", ...further, ...optionWords(ways)] : [];
       const asOf = flags.asOf?.toISOString();
       const servers: Servers = {
         tool,
@@ -62,11 +69,11 @@ export function registerWeb(parent: Command): void {
         openAccount: (account) => openAccount(command, account, signal),
         openCluster: () => connectCluster(command, signal),
         connectionOptions: (to) => {
-          const further = to === "cluster" ? optionWords({ ...accountFlags(command), ...systemFlags(command) }) : [];
-          return [...connection, ...further];
+          if (to === "cluster") return [...connection, ...(allAccounts ? site : further)];
+          return [...connection, ...site.slice(1)];
         },
       };
-      const view = new RepositoryView(repository, () => ({ repository: repositoryWords(place), connection, asOf }));
+      const view = new RepositoryView(repository, () => ({ repository: repositoryWords(place), connection, site, asOf }));
       const log = (text: string): void => void process.stderr.write(`${new Date().toISOString()} ${text}\n`);
       await using page = new WebPage({ repository, view, access, servers, log });
       await using served = await servePage(page, listen, access);
@@ -83,6 +90,11 @@ export function registerWeb(parent: Command): void {
 
 /** Throws USAGE where the connection leads to another account. */
 async function openAccount(command: Command, account: string, signal: AbortSignal): Promise<Session> {
+  if (usesSite(command)) {
+    const { openSite } = await import("../open-site.ts");
+    await using access = await openSite(command, signal);
+    return await access.open(account, { purpose: "restore", signal });
+  }
   const { openSession } = await import("../open-session.ts");
   const { accountName } = await import("../../backup/repository/account-name.ts");
   const session = await openSession(connectionFlags(command), signal);
