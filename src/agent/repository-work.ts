@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { reportOf } from "../maintenance/overview/facts.ts";
-import { storedAccounts } from "../maintenance/overview/site-facts.ts";
+import { coveredAccounts, storedAccounts } from "../maintenance/overview/site-facts.ts";
 import type { Targets } from "../repository/targets.ts";
 import { systemClock } from "../system/clock.ts";
 import { ClusterWatch } from "./cluster-watch.ts";
@@ -57,13 +57,13 @@ export class RepositoryWork {
     const provenWithinMs = repository.readsMessages ? settings.targets.provenWithinMs : null;
     const accounts = lines.map(({ name, settings: { label } }) => ({ label, name }));
     const allAccounts = settings.site?.allAccounts || undefined;
-    // Accounts whose streams are all gone have no line, and the page must still show their backups.
-    const all = new Set([
-      ...accounts.map(({ label }) => label),
-      ...storedAccounts(view.facts.site, view.facts.streams),
-    ]);
+    const [named, { site, streams }] = [targetsOf(this.#context), view.facts];
+    // These are known before the first backup has made the lines, and include accounts whose streams are all gone.
+    const all = new Set(
+      allAccounts ? [...(site ? coveredAccounts(site, named) : []), ...storedAccounts(site, streams)] : [],
+    );
     const targets: Targets = {
-      ...{ ...targetsOf(this.#context), allAccounts, provenWithinMs, shards: settings.shard?.count },
+      ...{ ...named, allAccounts, provenWithinMs, shards: settings.shard?.count },
       accounts: allAccounts ? [...all].sort().map((name) => ({ label: name, name })) : accounts,
     };
     if (isDeepStrictEqual(view.facts.newest.targets?.content, JSON.parse(JSON.stringify(targets)))) return;

@@ -1,5 +1,7 @@
 import { isRelightError } from "../errors.ts";
 import { type RepositoryFacts, reportOf } from "../maintenance/overview/facts.ts";
+import { streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
+import { siteFaults } from "../maintenance/overview/site-alarms.ts";
 import { newestTime } from "../newest-time.ts";
 import { countText } from "../text.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
@@ -14,6 +16,8 @@ const attemptKind = "drill-attempts-site";
 export function isSiteDrillDue({ site, shard, drill }: AgentSettings, facts: RepositoryFacts, now: Date): boolean {
   // The drills of single streams come first: they show that a server can be started, and need less space.
   if (!site?.allAccounts || shard !== undefined || facts.drills.size === 0) return false;
+  // It would only fail for what has an alarm already.
+  if (siteFaults(facts).length + streamsWithoutBackup(facts).length > 0) return false;
   const last = newestTime([facts.newest[attemptKind]?.at ?? "", facts.newest["drill-site"]?.at ?? ""]);
   return isDue(drill, { last: last === "" ? undefined : new Date(last), name: "drill of the site" }, now);
 }

@@ -117,8 +117,8 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
   it("drills the whole site after its streams, and other commands take its keys from the file", async () => {
     await using story = await startSite({ accounts: ["SHOP"] });
     const { site, file } = story;
-    await addStream(site, "SHOP/ORDERS", 5);
-    const agent = story.start([...allAccounts, "drill: {every: 7d}"]);
+    for (const path of ["SHOP/ORDERS", "SHOP/TMP"] as const) await addStream(site, path, 5);
+    const agent = story.start([...allAccounts, "exclude: TMP", "drill: {every: 7d}"]);
     await agent.says("drill", /the whole site, with 1 stream, .*everything came back/);
     await agent.stop();
     await site.wipe();

@@ -103,15 +103,20 @@ export function targetFinder(targets: Targets): (stream: Named) => StreamTarget 
   };
 }
 
-/** The priority of each stream, as the agent last stored it. All are 0 if that cannot be read: it only decides the order. */
-export async function readPriorities(repository: Repository): Promise<(stream: Named) => number> {
-  let exceptions: readonly TargetException[] = [];
+/** What the agent last stored. Undefined if there is none, or it cannot be read. */
+export async function readTargets(repository: Repository): Promise<Targets | undefined> {
   try {
     const newest = (await listReports(repository, "targets")).at(-1);
-    if (newest) ({ exceptions } = (await readReport(repository, newest)) as Targets);
+    return newest && ((await readReport(repository, newest)) as Targets);
   } catch (error) {
-    if (!isRelightError(error)) throw error;
+    if (isRelightError(error)) return undefined;
+    throw error;
   }
+}
+
+/** The priority of each stream. All are 0 without targets: it only decides the order. */
+export async function readPriorities(repository: Repository): Promise<(stream: Named) => number> {
+  const { exceptions = [] } = (await readTargets(repository)) ?? {};
   const given = exceptions.flatMap(({ match, priority }) =>
     priority === undefined ? [] : { priority, fits: streamMatcher([match]) },
   );

@@ -57,6 +57,7 @@ export function titleOf(worst: Named, alarms: readonly Named[]): string {
   const who = count > 1 || name === "" || name.length > longestName ? countText(count, "stream") : name;
   if (same.every(({ id }) => id.startsWith("unfinished "))) return `A merge into ${who} has not ended.`;
   if (same.every(({ id }) => id.startsWith("vanished "))) return `${who} ${count > 1 ? "were" : "was"} deleted.`;
+  if (worst.kind === "failed-drill" && worst.stream === null) return "The site did not come back in a drill.";
   if (worst.kind === "no-shard") {
     const shards = same.length > 1 ? `${same.length} shards are` : `Shard ${worst.id.split(" ")[1]} is`;
     return `${shards} not backing up.`;

@@ -60,7 +60,10 @@ export function registerWeb(parent: Command): void {
       const further = optionWords({ ...accountFlags(command), ...systemFlags(command) });
       const { allAccounts, signingKeys, credentialsCommand } = siteFlags(command);
       // The page may be seen by others, and the arguments of a command may be secret.
-      const ways = { signingKeys, credentialsCommand: /\s/.test(credentialsCommand ?? "") ? undefined : credentialsCommand };
+      const ways = {
+        signingKeys,
+        credentialsCommand: /\s/.test(credentialsCommand ?? "") ? undefined : credentialsCommand,
+      };
       const site = allAccounts ? ["--all-accounts", ...further, ...optionWords(ways)] : [];
       const asOf = flags.asOf?.toISOString();
       const servers: Servers = {
@@ -73,7 +76,12 @@ export function registerWeb(parent: Command): void {
           return [...connection, ...site.slice(1)];
         },
       };
-      const view = new RepositoryView(repository, () => ({ repository: repositoryWords(place), connection, site, asOf }));
+      const view = new RepositoryView(repository, () => ({
+        repository: repositoryWords(place),
+        connection,
+        site,
+        asOf,
+      }));
       const log = (text: string): void => void process.stderr.write(`${new Date().toISOString()} ${text}\n`);
       await using page = new WebPage({ repository, view, access, servers, log });
       await using served = await servePage(page, listen, access);

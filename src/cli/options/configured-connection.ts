@@ -118,7 +118,8 @@ function takeSite(
     },
   });
   // What changes a whole site has to be asked for.
-  if (/^(?:backup|check|verify|web|cluster .*|server .*|stream cluster .*)$/.test(commandPath(command))) setConfigured(command, { allAccounts: true });
+  if (/^(?:backup|check|verify|web|cluster .*|server .*)$/.test(commandPath(command)))
+    setConfigured(command, { allAccounts: true });
   return { labels: [isOwnServer ? "all accounts" : "credentials"], isOwnServer, isWhole: true };
 }
 

@@ -11,6 +11,7 @@ import { ifWritable } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isInShard } from "../../repository/shard.ts";
 import { readSiteRecord, type SiteRecord } from "../../repository/site-records.ts";
+import { coverage, readTargets } from "../../repository/targets.ts";
 import { type RestoreSiteOptions, restoreSite } from "../../restore/site/restore-site.ts";
 import { type SiteBackup, selectSite } from "../../restore/site/select-site.ts";
 import { secondsSince } from "../cluster/prepare-drill.ts";
@@ -42,18 +43,29 @@ export async function drillSite(repository: Repository, options: SiteDrillOption
         hint: "Pass --all-accounts to relight backup first. To drill only the streams, leave it out here.",
       });
     }
-    const backup = await selectSite(repository, options);
+    const backup = await withoutExcluded(repository, await selectSite(repository, options));
     const { id = "", jwt = null } = site.accounts.find((one) => one.id === site.systemAccount) ?? {};
     if (site.operators.length === 0 || jwt === null) return await withoutOperator(repository, backup, options);
     const trust = { operators: site.operators, system: { id, jwt }, accounts: backup.accounts };
     return await runSiteDrill(repository, { site, backup, trust }, options);
   });
-  if (report.site?.accounts && report.passed && options.streams.length === 0) {
+  const [failure] = report.site?.differences ?? [];
+  if (report.site?.accounts && (report.passed || failure !== undefined) && options.streams.length === 0) {
     const ofStreams = report.streams.reduce((sum, { restoreSeconds }) => sum + restoreSeconds, 0);
     const beyondStreamsMs = Math.round(Math.max(0, report.seconds.restore - ofStreams) * 1_000);
-    await ifWritable(reportOf(repository, "drill-site", { beyondStreamsMs }));
+    await ifWritable(reportOf(repository, "drill-site", { beyondStreamsMs, failure }));
   }
   return report;
+}
+
+/** A stream that the agent's file leaves out is not missed. */
+async function withoutExcluded(repository: Repository, backup: SiteBackup): Promise<SiteBackup> {
+  const isCovered = coverage((await readTargets(repository)) ?? { streams: null, exclude: [] });
+  const neverBackedUp = backup.neverBackedUp?.filter((key) => {
+    const slash = key.lastIndexOf("/");
+    return isCovered({ account: key.slice(0, slash), stream: key.slice(slash + 1) });
+  });
+  return { ...backup, neverBackedUp };
 }
 
 /** No server tells the users, limits and imports of a configuration file, so only the streams can be drilled. */

@@ -46,7 +46,11 @@ export interface AgentReports {
   readonly "backup-request": object;
   readonly [shard: `shard-${string}`]: ShardReport;
   /** Written by a drill of the whole site: how much longer its restore took than the restores of its streams. */
-  readonly "drill-site": { readonly beyondStreamsMs: number };
+  readonly "drill-site": {
+    readonly beyondStreamsMs: number;
+    /** The first thing that went wrong and is not about one stream. */
+    readonly failure?: string | undefined;
+  };
   /** Of the further repository of that name. */
   readonly [copy: `copy-${string}`]: CopyReport;
 }

@@ -103,6 +103,17 @@ function drillAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, no
       }),
     }),
   );
+  const ofSite = newest["drill-site"];
+  if (ofSite?.content.failure !== undefined) {
+    const hint = "Mend that, and repeat the drill: relight drill restore latest --all-accounts";
+    alarms.push({
+      ...{ id: "failed-drill site", kind: "failed-drill", since: ofSite.at, ...general },
+      ...causedBy("the last drill of the whole site did not bring everything back", {
+        text: ofSite.content.failure,
+        hint,
+      }),
+    });
+  }
   const withinMs = targets?.content.provenWithinMs ?? Number.POSITIVE_INFINITY;
   const added = newest["new-streams"]?.content.streams;
   const firstSeen = new Map(added?.map((one) => [keyOf(one), one.since]));
