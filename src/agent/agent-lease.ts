@@ -31,6 +31,6 @@ export function agentLeases(store: Store, shard: Shard | undefined, report: Repo
 /** Who holds a lease, for people. */
 export function holderText(holder: Uint8Array | undefined): string {
   const other = jsonIn<{ host: string; process: number; shard?: string }>(Buffer.from(holder ?? []).toString());
-  if (!other) return "unknown";
+  if (!other) return "one that has just started";
   return `process ${other.process} on ${other.host}${other.shard ? `, which is shard ${other.shard}` : ""}`;
 }

@@ -21,11 +21,13 @@ export function agentWhereabouts(settings: AgentSettings, facts: RepositoryFacts
   // The first alarm may come before the agent has stored the name of its only account.
   const isUnnamed = facts.newest.targets?.content.accounts.every(({ name }) => name === null) ?? false;
   const only = account !== null && isUnnamed && settings.accounts.length === 1 ? settings.accounts[0] : undefined;
+  const repository = placeWords(settings);
+  const { site } = settings;
+  if (site?.allAccounts)
+    return { repository, connection: firstWords(settings), site: ["--all-accounts", ...furtherWords(settings)] };
   return {
-    repository: placeWords(settings),
-    connection: settings.site?.allAccounts
-      ? siteWords(settings)
-      : connectionWords({ ...(accountSettings(settings, facts, account) ?? only)?.connection }),
+    repository,
+    connection: connectionWords({ ...(accountSettings(settings, facts, account) ?? only)?.connection }),
   };
 }
 
@@ -41,14 +43,21 @@ export function clusterWords(settings: AgentSettings): readonly string[] {
 }
 
 /** The flags for all users that the file names, and for its ways into further accounts. Pure. */
-export function siteWords({ accounts, site }: Connections): readonly string[] {
-  const [first = site?.connection, ...others] = accounts.map(({ connection }) => connection);
+export const siteWords = (connections: Connections): readonly string[] => [
+  ...firstWords(connections),
+  ...furtherWords(connections),
+];
+
+const firstWords = ({ accounts, site }: Connections): readonly string[] =>
+  connectionWords({ ...(accounts[0]?.connection ?? site?.connection) });
+
+function furtherWords({ accounts, site }: Connections): readonly string[] {
+  const others = accounts.slice(1).map(({ connection }) => connection);
   const further = others.map(({ context, creds }) => ({ accountContext: context || undefined, accountCreds: creds }));
   const { systemContext, systemCreds, signingKeys, credentialsCommand: command } = site ?? {};
   // The arguments of a command may be secret. It then has to come from RELIGHT_CONFIG.
   const credentialsCommand = /^[\w./~-]+$/.test(command ?? "") ? command : undefined;
   return [
-    ...connectionWords({ ...first }),
     ...further.flatMap(optionWords),
     ...optionWords({ systemContext, systemCreds, signingKeys, credentialsCommand }),
   ];

@@ -120,7 +120,8 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
   const lead = async (of: AgentLease, shard: Scheduler, context: JobContext, end: AbortSignal): Promise<void> => {
     const guard = (some: Store): Store => guardedStore(some, of.confirm);
     const what = "alarms, verification, retention and copies";
-    const onWait = (other?: Uint8Array): void => report("settings", `${what} are done by ${holderText(other)}`);
+    const onWait = (other?: Uint8Array): void =>
+      report("settings", `another agent does the ${what}: ${holderText(other)}`);
     await workUnderLease(of, { signal: end, onWait }, async (held) => {
       report("working", `this shard does the ${what} for all shards`);
       const openRepository: JobContext["openRepository"] = (other) => openConfigured(host, other, guard);

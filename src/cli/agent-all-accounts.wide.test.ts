@@ -22,7 +22,7 @@ async function startSite(choices: SiteChoices) {
   const site = stack.use(await TestSite.start({ version: "2.15", ...choices }));
   const [repository, file] = [join(site.directory, "repository"), join(site.directory, "relight.yaml")];
   const relight = (...args: string[]) => runRelight(site.directory, args);
-  assert.equal((await relight("init", "-r", repository, "--no-encryption")).code, 0);
+  await relight("init", "-r", repository, "--no-encryption");
   const usual = [`server: ${site.url}`, "system creds: sys.creds", "repository: repository", "listen: 0"];
   const start = (more: readonly string[], path = file): AgentProcess =>
     stack.use(

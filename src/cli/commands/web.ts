@@ -9,7 +9,7 @@ import type { Servers } from "../../web/server/changes/servers.ts";
 import { askSecret } from "../ask-secret.ts";
 import { accountFlags, addClusterOptions, connectionFlags, systemFlags } from "../options/connection-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { checkSiteFlags, siteFlags, usesSite } from "../options/site-options.ts";
+import { addSiteOptions, checkSiteFlags, siteFlags, usesSite } from "../options/site-options.ts";
 import { printJson, printSummary, printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
 import { connectCluster, runCommand } from "../run-command.ts";

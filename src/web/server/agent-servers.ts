@@ -37,6 +37,9 @@ export function agentServers(settings: AgentSettings, view: RepositoryView, tool
       const close = async (): Promise<void> => await session[Symbol.asyncDispose]();
       return { session, account: session.api, others: [], system: undefined, [Symbol.asyncDispose]: close };
     },
-    connectionOptions: (to) => (to === "cluster" ? clusterWords : view.whereabouts(to.account).connection),
+    connectionOptions: (to) => {
+      if (to === "cluster") return clusterWords;
+      return site?.allAccounts ? siteWords(settings) : view.whereabouts(to.account).connection;
+    },
   };
 }
