@@ -117,7 +117,8 @@ function wasRestored(
   { label, name, triedAt = "" }: DueAccount,
 ): boolean {
   const fresh = facts.restores.filter(
-    ({ account, at, isElsewhere }) => (account === name || label === wholeSite) && !isElsewhere && triedAt < at && at <= now,
+    ({ account, at, isElsewhere }) =>
+      (account === name || label === wholeSite) && !isElsewhere && triedAt < at && at <= now,
   );
   const since = restoresSince(fresh);
   return fresh.length > 0 && facts.streams.some((entry) => since(entry).length > 0);

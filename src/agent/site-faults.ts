@@ -21,7 +21,7 @@ export const isOutage = (error: RelightError | undefined): boolean =>
   isRelightError(error, "CONNECT_FAILED", "CONNECTION_LOST", "TIMEOUT");
 
 /** Waiting does not mend these. */
-const isRefusal = (error: RelightError): boolean =>
+export const isRefusal = (error: RelightError): boolean =>
   isRelightError(error, "NO_CREDENTIALS", "AUTH_FAILED", "CREDENTIALS_INVALID", "PERMISSION_DENIED");
 
 const hints = {

@@ -4,6 +4,7 @@ import type { SiteSurvey } from "../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../jetstream/accounts/site-access.ts";
 import { streamMatcher, type Targets } from "../repository/targets.ts";
 import type { AccountLine } from "./account-line.ts";
+import { isRefusal } from "./site-faults.ts";
 
 /** What a round of backups knows with `all accounts`. */
 export interface RoundSite {
@@ -17,7 +18,7 @@ export interface RoundSite {
   readonly streamsOf: (account: string) => readonly string[] | undefined;
 }
 
-/** The site for one run. It spares the run a second survey, new connections, and a second try of what has failed. */
+/** The site for one run. It spares the run a second survey, new connections, and a second try of what was refused. */
 export function sourceOf(
   { surveyed, lines }: RoundSite,
   unreachable: readonly FailedAccount[],
@@ -30,8 +31,9 @@ export function sourceOf(
     survey: async (signal) => unused.pop() ?? (await access.survey(signal)),
     open: async (account, options) => {
       const failed = unreachable.find((one) => one.account === account);
-      if (failed) throw failed.error;
       const [kept] = lines.find(({ name }) => name === account)?.connected ?? [];
+      // Many connections at once may be too slow, so one that did not come about gets a second try.
+      if (failed && (kept || isRefusal(failed.error))) throw failed.error;
       return kept ? { ...kept.session, [Symbol.asyncDispose]: async () => {} } : await access.open(account, options);
     },
   };

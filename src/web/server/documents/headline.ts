@@ -51,7 +51,10 @@ export function headline(facts: HeadlineFacts): readonly string[] {
   }
   const waiting = `${counted(withoutBackup.length, "stream has", "streams have")} no backup yet`;
   const isCostKnown = withoutBackup.length + unseen.length === 0 && !mayNotRestore;
-  const missed = unseen.filter(({ isTold }) => !isTold).map(({ name }) => name);
+  const missed = unseen
+    .filter(({ isTold }) => !isTold)
+    .map(({ name }) => name)
+    .sort();
   const untold = stopped.filter(({ state }) => state !== "wrong").map(({ shard }) => shard);
   // "Safe" would be read as a word about the whole site.
   const good = isWhole ? "safe" : "backed up in time";
@@ -62,7 +65,7 @@ export function headline(facts: HeadlineFacts): readonly string[] {
           `${untold.length > 1 ? "Shards" : "Shard"} ${shortNameList(untold)} ${untold.length > 1 ? "are" : "is"} not running.`,
         ]
       : []),
-    ...(missed.length > 0 ? [`The last backup could not reach ${shortNameList(missed)}.`] : []),
+    ...(missed.length > 0 ? ["The last backup was incomplete.", `It could not reach ${shortNameList(missed)}.`] : []),
     ...(withoutBackup.length > 0 ? [`${waiting}.`, `${shortNameList(withoutBackup)} would be lost completely.`] : []),
     ...(total && safe > 0 ? [`${counted(safe, "stream is", "streams are")} ${good}.`] : []),
     ...(total && isCostKnown ? costOf(total, now) : []),
