@@ -45,8 +45,8 @@ export interface RoundResult {
   readonly beginLarge: () => Promise<RepositoryBackup>;
 }
 
-/** Accounts that are probed together. */
-const atOnce = 16;
+/** Accounts that are probed together. Issuing a user takes processor time, which counts against the others' timeouts. */
+const atOnce = { named: 16, issued: 6 };
 
 /**
  * Backs up accounts in one run. The snapshot records the accounts that cannot be reached. Accounts whose cluster is in
@@ -60,7 +60,7 @@ export async function backUpRound(lines: readonly AccountLine[], round: BackupRo
   const waiting = new Set<AccountLine>();
   const listed = new Map<string, readonly string[]>();
   const isCovered = coverage(targets);
-  await inParallel(lines, atOnce, async (line) => {
+  await inParallel(lines, round.site ? atOnce.issued : atOnce.named, async (line) => {
     try {
       const probe = await line.probe(signal, shard);
       if (probes.some(({ account }) => account === probe.account)) throw sameAccount(line, probe.account);

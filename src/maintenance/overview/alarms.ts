@@ -96,9 +96,14 @@ const unfinished = {
 
 function accountAlarms({ label, name, streams, reason, facts, now }: AccountState): readonly Alarm[] {
   const { targets } = facts.newest;
-  // Before the first backup, the time counts from when the targets were stored.
+  // Before the first backup, the time counts from when the targets were stored. Each new account stores them again.
+  const seen = facts.newest["new-streams"]?.content.streams.filter(({ account }) => account === name) ?? [];
+  const [began = ""] = [
+    targets?.at ?? "",
+    ...(targets?.content.allAccounts ? seen.map(({ since }) => since) : []),
+  ].sort();
   const last = newestTime(streams.map(({ safeUntil }) => safeUntil));
-  const lossMs = now - Date.parse(last === "" ? (targets?.at ?? "") : last);
+  const lossMs = now - Date.parse(last || began);
   const strictest = Math.min(
     ...streams.map(({ target }) => target.loseAtMostMs),
     ...(last === "" ? [targets?.content.loseAtMostMs ?? 0] : []),
@@ -122,7 +127,7 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
     const failure = repositoryFailure ?? (reason && reason.at > last ? { text: reason.text, hint } : undefined);
     alarms.push({
       ...{ id: `no-backup ${label}`, kind: "no-backup", account: name, stream: null, until: null },
-      since: overdueSince(last || targets?.at, strictest),
+      since: overdueSince(last || began, strictest),
       ...overdue(`${who} ${since}, ${pastLimit(strictest)}`, failure, failures !== undefined),
     });
   }
@@ -165,7 +170,7 @@ function neverBackedUp(facts: RepositoryFacts, targets: Targets, now: number): r
     .filter((one) => ageOf(one.since, now) > targetOf(one).loseAtMostMs || isRefused(one))
     .map(({ account, stream, since }) => {
       const key = keyOf({ account, stream });
-      const failure = failures.get(key);
+      const failure = failures.get(key) ?? failures.get(keyOf({ account, stream: "*" }));
       return {
         ...{ id: `stream-not-backed-up ${key}`, kind: "stream-not-backed-up", account, stream, until: null },
         since: overdueSince(since, targetOf({ account, stream }).loseAtMostMs),

@@ -1,5 +1,6 @@
 import { spanText } from "../../duration.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
+import { shardOf } from "../../repository/shard.ts";
 import { targetFinder } from "../../repository/targets.ts";
 import { countText, shortNameList } from "../../text.ts";
 import { overdueSince } from "./alarm.ts";
@@ -23,10 +24,16 @@ export function untriedStreams(facts: RepositoryFacts, overview: RepositoryOverv
   if (targets === undefined) return [];
   const told = new Set(alarms?.content.lasting.map(({ id }) => id));
   const failedAt = new Map(facts.unexpected.filter(({ code }) => code === "failed").map((one) => [keyOf(one), one.at]));
+  const { shards = [] } = facts;
+  const isShardDown = (one: Pick<LateStream, "account" | "stream">): boolean =>
+    shards.length > 0 && !shards[shardOf(one, shards.length)]?.isRunning;
   const hasOwnFault = ({ account, stream, since }: LateStream): boolean =>
     told.has(`stream-not-backed-up ${keyOf({ account, stream })}`) ||
     told.has(`no-access ${account}`) ||
-    [stream, "*"].some((name) => (failedAt.get(keyOf({ account, stream: name })) ?? "") >= since);
+    // Where a shard is down, the failure of the account may be that of another shard.
+    (isShardDown({ account, stream }) ? [stream] : [stream, "*"]).some(
+      (name) => (failedAt.get(keyOf({ account, stream: name })) ?? "") >= since,
+    );
   const targetOf = targetFinder(targets.content);
   const all: readonly LateStream[] = [
     ...overview.streams

@@ -71,6 +71,18 @@ describe("the overview of a repository", () => {
     assert.deepEqual([total?.lossMs, total?.restoreMs, total?.provenAt], [4 * minute, null, null]);
   });
 
+  it("keeps the alarm of an account without a backup when a new account changes the targets", () => {
+    const newest = {
+      targets: { at: at("10:00"), content: { ...targets, allAccounts: true as const } },
+      "new-streams": {
+        at: at("09:00"),
+        content: { streams: [{ account: "APP", stream: "ORDERS", since: at("09:00") }] },
+      },
+    };
+    const unexpected = [{ account: "APP", stream: "*", code: "failed", text: "timeout", at: at("10:00") } as const];
+    assert.deepEqual(alarms(facts([], { newest, unexpected }), "10:01"), ["no-backup context app"]);
+  });
+
   it("counts the backups that are there while the agent has reached no account", () => {
     const content = { ...targets, accounts: [{ label: "context app", name: null }] };
     const known = facts([entry("ORDERS", "10:00")], { newest: { targets: { at: at("10:01"), content } } });

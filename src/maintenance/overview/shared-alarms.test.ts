@@ -46,6 +46,11 @@ describe("the alarms about shards", () => {
     assert.deepEqual(alarms({ backedUp: "10:19", seen: "10:00" }), ["no-shard 1/2"]);
   });
 
+  it("do not blame an account for the streams of a shard that is down", () => {
+    const unexpected = [{ account: "APP", stream: "*", code: "failed", text: "timeout", at: at("10:05") } as const];
+    assert.deepEqual(alarms({ backedUp: "10:00", seen: "10:02" }, { unexpected }), ["no-shard 1/2"]);
+  });
+
   it("hide no stream that fails by itself", () => {
     const unexpected = [{ ...ofSecond, code: "failed", text: "no leader", at: at("10:01") } as const];
     assert.deepEqual(alarms({ backedUp: "10:00", seen: "10:02" }, { unexpected }), [
