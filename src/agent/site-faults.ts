@@ -52,7 +52,9 @@ export function nextFaults(before: readonly SiteFault[], found: FoundFaults, now
       .filter(({ account }) => account !== wholeSite && !gaps.some(({ about }) => about === account))
       .map(({ account, error }) => {
         const isLasting = isRefusal(error);
-        return fault(account, error.message, isLasting ? hints.refused : hints.silent, { isAccount: true, isLasting });
+        // The message also lists the streams, which would keep the page from grouping accounts with one cause.
+        const text = String(error.context.reason ?? error.message);
+        return fault(account, text, isLasting ? hints.refused : hints.silent, { isAccount: true, isLasting });
       }),
   ];
   const known = new Map(before.map((one) => [one.about, one]));

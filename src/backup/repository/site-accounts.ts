@@ -171,7 +171,7 @@ export class SiteAccounts implements AccountsOfRun {
     const which = `${countText(streams.length, "stream")} not backed up (${shortNameList(streams)}): `;
     return new RelightError(error.code, `${streams.length > 0 ? which : ""}${why}`, {
       ...{ cause: error, hint: isCutOff ? cutOffHint : error.hint },
-      context: { ...error.context, streams },
+      context: { ...error.context, streams, reason: why },
     });
   }
 
