@@ -12,6 +12,7 @@ import { addStream, infoOf, publishTo } from "../../test/support/site/fill-site.
 import { commandsIn } from "../../test/support/site/site-commands.ts";
 import { seedPath } from "../../test/support/site/site-keys.ts";
 import { TestSite } from "../../test/support/site/test-site.ts";
+import { freePorts } from "../drill/servers/local-cluster.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 
 const systemOnly = (site: TestSite): readonly string[] => site.flags.slice(0, -2);
@@ -181,6 +182,26 @@ describe("relight backup --all-accounts", () => {
       const ended = await follower.ended;
       assert.equal(ended.code, 0, ended.stderr);
       assert.doesNotMatch(ended.stdout, /LEFT_OUT|FAILED/);
+    });
+  }
+
+  for (const version of ["2.10", "2.15"]) {
+    it(`finds the domain of a leaf node that does not share the system account, on ${version}`, async () => {
+      const [port] = await freePorts(1);
+      const accounts = `accounts { A: { jetstream: enabled, users: [{ user: A, password: p }] }
+        SYS: { users: [{ user: sys, password: p }] } }\nsystem_account: SYS`;
+      const config = `${accounts}\nleafnodes { listen: "127.0.0.1:${port}" }`;
+      await using hub = await LocalServer.start({ version, name: "hub", domain: "hub", config });
+      const remote = `leafnodes { remotes: [{ url: "nats://A:p@127.0.0.1:${port}" }] }`;
+      await using _leaf = await LocalServer.start({ version, name: "edge", domain: "edge", config: remote });
+      const connection = await connect({ servers: hub.url, user: "A", pass: "p" });
+      await eventually(() => jsRequest(connection, "$JS.edge.API.STREAM.CREATE.S", { name: "S" })).finally(() =>
+        connection.close(),
+      );
+      const relight = await commandsIn(hub);
+      const flags = ["--all-accounts", "-s", hub.url, "--system-user", "sys", "--system-password", "p"];
+      assert.match((await relight(3, "backup", flags)).stdout, /^FAILED +A@edge: /m);
+      assert.match((await relight(0, "backup", flags, "--user", "A", "--password", "p")).stdout, /^ok +A@edge\/S: /m);
     });
   }
 
