@@ -30,7 +30,7 @@ describe("a whole site in Kubernetes, by the commands of the manual", needsKuber
   /** A namespace without secrets, and the files that the manual says to keep. A volume stands for the bucket. */
   async function prepare(name: string): Promise<typeof first> {
     const namespace = await kubernetes.namespace(name);
-    const keys = join(namespace.directory, "signing-keys");
+    const keys = join(namespace.directory, "keys");
     mkdirSync(keys);
     for (const key of globSync(join(site.signingKeys, "**", "*.nk"))) copyFileSync(key, join(keys, basename(key)));
     copyFileSync(site.systemCreds, join(namespace.directory, "sys.creds"));
@@ -115,7 +115,8 @@ describe("a whole site in Kubernetes, by the commands of the manual", needsKuber
     await site.wipe();
     const { namespace, volume } = await prepare("second");
     cpSync(first.volume, volume, { recursive: true });
-    for (const commands of commandsBelow("everything-is-gone.md", "In Kubernetes")) await namespace.run(commands);
+    const printed = await namespace.run(commandsBelow("everything-is-gone.md", "In Kubernetes").join(""));
+    assert.match(printed, /^restore-relight-1 +Complete +4\/4/m);
     assert.deepEqual(
       namespace.pods("restore-").flatMap(({ exitCodes }) => exitCodes),
       [0, 0, 0, 0],
