@@ -5,6 +5,10 @@ import { pathWithKubernetes } from "../test/support/kubernetes/find-programs.ts"
 import { buildIfStale } from "./build-if-stale.ts";
 import { root, runOnServers } from "./run-on-servers.ts";
 
+if (process.platform !== "linux") {
+  console.error("This test needs Linux, because each pod gets a loopback address of its own.");
+  process.exit(1);
+}
 try {
   process.env.PATH = pathWithKubernetes();
 } catch (error) {

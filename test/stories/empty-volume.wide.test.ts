@@ -47,11 +47,14 @@ interface Disaster {
   readonly version: string;
   readonly hasSystemUser: boolean;
   readonly wiped: readonly string[];
+  /** Nobody creates the streams again. */
+  readonly staysEmpty?: true;
   /** Of the hint whose command is pasted. */
   readonly told: RegExp;
 }
 
-async function recoverAsTold({ version, hasSystemUser, wiped, told }: Disaster, home: string): Promise<void> {
+async function recoverAsTold(disaster: Disaster, home: string): Promise<void> {
+  const { version, hasSystemUser, wiped, staysEmpty, told } = disaster;
   await using cluster = await LocalCluster.start({ version, node: (name) => ({ tags: [name] }) });
   const nc = await connect({ servers: [...cluster.urls], maxReconnectAttempts: -1, reconnectTimeWait: 200 });
   await using _ = { [Symbol.asyncDispose]: () => nc.close() };
@@ -80,10 +83,12 @@ async function recoverAsTold({ version, hasSystemUser, wiped, told }: Disaster, 
   for (const name of wiped) await cluster.wipe(name);
   await Promise.all(wiped.map((name) => cluster.node(name).launch()));
   await cluster.ready();
+  if (!staysEmpty) {
   if (wiped.length === 3) await createStreams(nc);
   // One stream gets more than it had, one less, and one nothing.
   await publish("ORDERS", 30);
   await publish("AUDIT", 5);
+}
 
   const alarm = await eventually(
     () => agent.lines.find(({ type, hint = "" }) => type === "alarm" && told.test(hint)) ?? assert.fail(log()),
@@ -108,6 +113,9 @@ describe("after a server has returned under its old name with an empty volume", 
   const disasters: Readonly<Record<string, Disaster>> = {
     "without a system user": { version: "2.10", hasSystemUser: false, wiped: ["n2"], told: /^3 streams/ },
     "with a system user": { version: "2.15", hasSystemUser: true, wiped: ["n2"], told: /relight cluster apply/ },
+    "if all servers did": {
+      ...{ version: "2.12", hasSystemUser: false, wiped: ["n1", "n2", "n3"], staysEmpty: true, told: /^4 streams/ },
+    },
     "if all servers did, and a controller has made the streams again": {
       ...{ version: "2.14", hasSystemUser: true, wiped: ["n1", "n2", "n3"], told: /^4 streams/ },
     },
