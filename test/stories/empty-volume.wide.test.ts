@@ -84,11 +84,11 @@ async function recoverAsTold(disaster: Disaster, home: string): Promise<void> {
   await Promise.all(wiped.map((name) => cluster.node(name).launch()));
   await cluster.ready();
   if (!staysEmpty) {
-  if (wiped.length === 3) await createStreams(nc);
-  // One stream gets more than it had, one less, and one nothing.
-  await publish("ORDERS", 30);
-  await publish("AUDIT", 5);
-}
+    if (wiped.length === 3) await createStreams(nc);
+    // One stream gets more than it had, one less, and one nothing.
+    await publish("ORDERS", 30);
+    await publish("AUDIT", 5);
+  }
 
   const alarm = await eventually(
     () => agent.lines.find(({ type, hint = "" }) => type === "alarm" && told.test(hint)) ?? assert.fail(log()),
