@@ -98,22 +98,27 @@ export async function publishers({ rate, streams }: Traffic, seconds: number): P
 
 /** Counts the requests of seconds and of snapshots, and works out a day for several settings. */
 export async function requests(): Promise<boolean> {
-  const everySeconds = 20;
   for (const rate of [0, 100]) {
     await using site = await Site.start("s3");
     const load = await site.load(1);
-    await site.follow("--snapshot-every", `${everySeconds}s`);
+    await site.follow("--snapshot-every", "15s");
     load.publish(rate);
     const all = site.s3?.requests ?? [];
-    await sleep(everySeconds * 1_500);
-    const before = all.length;
-    await sleep(everySeconds * 1_000);
+    const snapshot = async (count: number): Promise<void> => {
+      while (site.snapshots < count) await sleep(20);
+    };
+    // From one snapshot to the next lies exactly one snapshot, and one merge.
+    await snapshot(3);
+    const [before, began] = [all.length, performance.now()];
+    await snapshot(4);
+    const everySeconds = (performance.now() - began) / 1_000;
     const kinds = all.slice(before).map(({ method, key, query }) => {
       const kind = query.has("list-type") ? "LIST" : method === "HEAD" ? "GET" : method;
       return { kind, isSmall: /logs\/[^-]+-[^-]+-\d+$/.test(key) };
     });
     const count = (kind: string, isSmall: boolean): number =>
       kinds.filter((one) => one.kind === kind && one.isSmall === isSmall).length;
+    console.log(`requests a day, ${rate ? "always busy" : "idle"}:`);
     for (const minutes of [1, 5, 60]) {
       const day = (kind: string): number => {
         // Each small object is deleted, but only after a minute, which this run does not wait for.
@@ -121,7 +126,7 @@ export async function requests(): Promise<boolean> {
         return Math.round((small * 86_400) / everySeconds + (count(kind, false) * 1_440) / minutes);
       };
       const counts = ["PUT", "LIST", "GET", "DELETE"].map((kind) => `${day(kind)} ${kind}`).join(", ");
-      console.log(`requests a day, ${rate ? "always busy" : "idle"}, a snapshot every ${minutes} min: ${counts}`);
+      console.log(`  a snapshot every ${minutes} min: ${counts}`);
     }
   }
   return true;

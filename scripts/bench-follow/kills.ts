@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { FactReader } from "../../src/maintenance/overview/facts.ts";
 import { selectStreams } from "../../src/source/select-streams.ts";
 import { StreamReader } from "../../src/source/stream-reader.ts";
+import { countText } from "../../src/text.ts";
 import { overviewDocument } from "../../src/web/server/documents/overview-document.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { measure, median } from "../measure-command.ts";
@@ -49,7 +50,12 @@ export async function kills(kind: StoreKind, rounds: number, traffic: Traffic): 
     await longEnough;
     const kill = { perSecond: load.perSecond, starved: site.starvedShare, at: clockMs(), now: new Date() };
     await Promise.all([site.server.server.kill(), site.kill()]);
-    await results.at(-1);
+    const done = await Promise.all(results);
+    if (index > 0 && index % 20 === 0) {
+      console.log(
+        `  after ${index} rounds: ${(Math.max(...done.map(({ lostMs }) => lostMs)) / 1_000).toFixed(2)} s at most`,
+      );
+    }
     results.push(judge(round, kill, index % 25 === 3));
   }
   const all = await Promise.all(results);
@@ -65,6 +71,7 @@ export async function kills(kind: StoreKind, rounds: number, traffic: Traffic): 
   }
   const starved = (100 * median(all.map(({ starved }) => starved))).toFixed(0);
   console.log(`  the follower waited for a processor in ${starved} % of its working time`);
+  console.log(`  ${countText(all.filter(({ lostMs }) => lostMs > 2_000).length, "round")} lost more than 2 s`);
   console.log(`  the page said less than the loss ${tooLow} times`);
   return all.every(({ lostMs }) => lostMs <= 2_000) && tooLow === 0 && isReached(median(rates), traffic.rate);
 }

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { RawBucket } from "../../../test/support/bucket-clients.ts";
 import { eventually } from "../../../test/support/eventually.ts";
 import { Following, momentOf, stateOf, valuesIn } from "../../../test/support/following.ts";
+import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { StoryCluster } from "../../../test/support/story-cluster.ts";
 import { createStream, deleteMessage } from "../../../test/support/stream-setup.ts";
@@ -63,6 +64,25 @@ describe("following an account that is listed rarely", () => {
       await eventually(() => assert.ok(following.follower.waiting.some(({ key }) => key.endsWith("/E"))));
     });
   }
+
+  it("FO-14: a user who may ask for neither is promised only the lists, and gets those", async (test) => {
+    test.mock.getter(ListPace.prototype, "quietTicks", () => 3);
+    test.mock.method(FollowedAccount.prototype, "glance", () => {});
+    const permissions = '{publish: {deny: "$JS.API.INFO"}, subscribe: {allow: "_INBOX.>"}}';
+    const users = `[{user: all, password: all}, {user: few, password: few, permissions: ${permissions}}]`;
+    const config = `accounts: {A: {jetstream: enabled, users: ${users}}}\nno_auth_user: all`;
+    await using story = await RepositoryStory.start("2.15", { config });
+    await createStream(story.server.nc, { name: "S", subjects: ["S.>"] });
+    await using session = await openTestSession(story.server.server.url.replace("//", "//few:few@"));
+    await using following = await Following.start(story.repository, session);
+    await story.publish("S", 1);
+    await following.caughtUp("S");
+    await eventually(() => {
+      const promise = following.events.at(-1);
+      assert.equal(promise?.kind === "following" && promise.sizeWithinMs, 3_000);
+    });
+    assert.ok(following.events.every(({ kind }) => kind === "following"));
+  });
 
   it("FO-14: the size of a cluster's account leads to a message, whichever servers have its stream", async (test) => {
     listRarely(test);
