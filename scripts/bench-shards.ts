@@ -133,7 +133,16 @@ async function compare(title: string, fixed: number, run: (pass: Pass) => Promis
     alone ||= cpu;
     const [ratio, net] = [cpu / alone, (cpu - count * fixed) / (alone - fixed)];
     const verdict = ratio > goal ? `above ${goal}` : "";
-    printRow(count, `${cpu.toFixed(1)} s`, ratio.toFixed(2), net.toFixed(2), reads, writes, formatBytes(peak), verdict);
+    printRow(
+      count,
+      `${cpu.toFixed(1)} s`,
+      ratio.toFixed(2),
+      alone > 4 * fixed ? net.toFixed(2) : "",
+      reads,
+      writes,
+      formatBytes(peak),
+      verdict,
+    );
   }
 }
 

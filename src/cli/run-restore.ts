@@ -63,20 +63,19 @@ export interface RunRestore extends Omit<RestoreStreamsOptions, "tool" | "ifExis
   readonly account?: string | undefined;
   /** What --until-time meant in an earlier run, or to another shard. RFC 3339. */
   readonly untilTime?: string | undefined;
-  /** Other shards have further streams, which `--first` may mean. */
-  readonly isPart?: boolean | undefined;
 }
 
 /** Restores as the flags say, and prints the progress and each stream's result. Throws USAGE. */
 export async function runRestore(
   { command, session, signal, pending }: SessionContext,
   flags: RestoreFlags,
-  { account = "", priority = () => 0, untilTime: pinned, isPart, ...options }: RunRestore,
+  { account = "", priority = () => 0, untilTime: pinned, ...options }: RunRestore,
 ): Promise<StreamRestoreResult[]> {
   const { json = false, dryRun, parallel, first = [] } = flags;
   const matchers = first.map((pattern) => {
     const fits = streamMatcher([pattern]);
-    if (isPart || options.sources.some(({ stream }) => fits({ account, stream }))) return fits;
+    // A pattern may mean streams of another shard.
+    if (options.isPart || options.sources.some(({ stream }) => fits({ account, stream }))) return fits;
     throw new RelightError(
       "USAGE",
       `--first ${pattern} fits none of the streams to restore${didYouMean(pattern, options.sources)}`,

@@ -32,6 +32,8 @@ export interface RunOptions extends RestoreOptions, LogOptions, SafetyPlaceOptio
   readonly parallel?: number | undefined;
   /** Streams with a higher priority are back before the others begin. Default: 0 for all. */
   readonly priority?: ((source: BackupSource) => number) | undefined;
+  /** Other shards restore further streams at the same time. */
+  readonly isPart?: boolean | undefined;
   /** Lets the same run continue after a kill. */
   readonly journal?: Journal | undefined;
   /** One shared place for safety backups, for several calls that belong to one restore. */

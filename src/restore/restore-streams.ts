@@ -57,7 +57,7 @@ export async function restoreStreams(session: Session, options: RestoreStreamsOp
     ...options,
     pending,
     log,
-    connections: opened.use(new Connections()),
+    connections: opened.use(new Connections(options.isPart ? session.api : undefined)),
   });
   if (!dryRun) await run.begin(target);
   for (const stage of stages) {

@@ -25,6 +25,9 @@ export function userPermissions({ purpose, domain, inboxPrefix = "_INBOX", publi
   const prefixes = domain === null ? ["$JS.API"] : ["$JS.API", `$JS.${domain}.API`];
   const api = prefixes.flatMap((prefix) => (purpose === "backup" ? reading : [">"]).map((one) => `${prefix}.${one}`));
   const merging = [`${inboxPrefix}.relight-merge`, `${inboxPrefix}.relight-merge.*`, "$KV.>", "$O.>"];
-  const more = purpose === "backup" ? ["$JS.SNAPSHOT.ACK.>"] : ["$JS.SNAPSHOT.>", "$JS.ACK.>", ...merging];
+  const more =
+    purpose === "backup"
+      ? ["$JS.SNAPSHOT.ACK.>"]
+      : ["$JS.SNAPSHOT.>", "$JS.ACK.>", `${inboxPrefix}.relight-turn`, ...merging];
   return { publish: [...api, ...more, "$JS.FC.>", "$SYS.REQ.USER.INFO"], subscribe };
 }

@@ -112,7 +112,7 @@ export async function mergeStreams(session: Session, options: MergeStreamsOption
     }
     await log.announce(work.map(({ config }) => config.name));
     const ready = await prepareAll(session, work, { ...options, safety, fail });
-    await using connections = new Connections();
+    await using connections = new Connections(options.isPart ? session.api : undefined);
     const meter = new JobMeter(
       [...ready].map(({ prepared }) => prepared),
       options.onProgress,

@@ -1,14 +1,23 @@
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
+import { ServerTurns } from "./server-turns.ts";
 
-/** A connection holds on to a little of each restore until it is closed. */
-const mostUses = 64;
+/** A connection holds on to the last pieces of each restore until it is closed. */
+const mostBytes = 4 * 1024 * 1024;
+const leastBytesPerUse = 64 * 1024;
 
 /** What the transfers of a run share: idle connections, as connecting takes as long as a small stream, and turns. */
 export class Connections implements AsyncDisposable {
   readonly #idle: Wire[] = [];
-  readonly #uses = new WeakMap<Wire, number>();
+  readonly #sent = new WeakMap<Wire, number>();
+  readonly #ofServer: ServerTurns | undefined;
 
   #lastTurn: Promise<void> = Promise.resolve();
+
+  /** `shared`: other processes restore into this account at the same time, and take turns with this one. */
+  constructor(shared?: JetStreamApi) {
+    this.#ofServer = shared && shared.topology !== "cluster" ? new ServerTurns(shared) : undefined;
+  }
 
   /**
    * Waits for the turn to begin or end a transfer, and returns what passes it on. A server outside a cluster crashes if
@@ -20,7 +29,11 @@ export class Connections implements AsyncDisposable {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#lastTurn = promise;
     await before;
-    return resolve;
+    const end = await this.#ofServer?.take();
+    return () => {
+      end?.();
+      resolve();
+    };
   }
 
   take(): Wire | undefined {
@@ -29,14 +42,15 @@ export class Connections implements AsyncDisposable {
   }
 
   /** False if the caller is to close it. */
-  keep(connection: Wire): boolean {
-    const uses = (this.#uses.get(connection) ?? 0) + 1;
-    this.#uses.set(connection, uses);
-    if (uses < mostUses) this.#idle.push(connection);
-    return uses < mostUses;
+  keep(connection: Wire, bytes: number): boolean {
+    const sent = (this.#sent.get(connection) ?? 0) + Math.max(bytes, leastBytesPerUse);
+    this.#sent.set(connection, sent);
+    if (sent < mostBytes) this.#idle.push(connection);
+    return sent < mostBytes;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#ofServer?.[Symbol.dispose]();
     await Promise.all(this.#idle.splice(0).map((connection) => connection.close()));
   }
 }

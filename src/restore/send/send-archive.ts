@@ -62,6 +62,7 @@ export async function sendArchive(session: Session, toSend: ToSend, options: Sen
     return turn.take();
   };
   let archive: PaddedArchive | undefined;
+  let acknowledged = 0;
   let failure: { readonly error: unknown } | undefined;
   try {
     const isNear = await isWireNear(connection);
@@ -72,7 +73,6 @@ export async function sendArchive(session: Session, toSend: ToSend, options: Sen
     await archive.ready();
     await turn.take();
     await options.beforeRequest?.();
-    let acknowledged = 0;
     const garbage = connection.transient ? undefined : new GarbageNudge();
     await restoreStream(connection, {
       ...session.apiOptions,
@@ -91,6 +91,6 @@ export async function sendArchive(session: Session, toSend: ToSend, options: Sen
   archive?.close();
   turn.close();
   failure = archive?.failure ?? failure;
-  if (failure || !connections?.keep(connection)) await connection.close();
+  if (failure || !connections?.keep(connection, acknowledged)) await connection.close();
   if (failure) throw failure.error;
 }

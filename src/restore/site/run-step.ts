@@ -95,6 +95,7 @@ async function restoreOnce(
       ...{ ...run.optionsFor(isMerge ? "merge" : "fail"), parallel, tool, onUnrecorded, signal },
       ...{
         elsewhere,
+        isPart: run.options.part !== undefined,
 
         repository: isMerge || isRecorded ? repository : undefined,
       },
