@@ -88,7 +88,10 @@ function decide(
       `Start the servers with the old operator's JWT. Or create the accounts again under their old names, push them, and pass --map-account '*=*'.`,
     );
   }
-  return { action: site.listsAll ? "push" : "keep", refusal: expiry(jwt, now) };
+  if (!site.listsAll) return { action: "keep" };
+  // A resolver deletes a JWT that has expired.
+  const refusal = expiry(jwt, now);
+  return { action: refusal ? "refuse" : "push", refusal };
 }
 
 /** A resolver stores any JWT. The server checks its issuer only when a user connects. */

@@ -31,8 +31,11 @@ export interface RestoredSite {
   readonly remainders: readonly Remainder[];
 }
 
-/** Steps that run at once. One with a large stream runs alone, because it keeps both cores busy and needs the memory. */
-const atOnce = 4;
+/**
+ * Small steps share the streams that are under way, each of which holds some memory. A step with many streams or a large
+ * one runs alone, as fast as the engine goes.
+ */
+const small = { steps: 3, streamsEach: 3, mostStreams: 32 };
 const largeBytes = 8 * 1024 * 1024;
 
 /**
@@ -112,8 +115,10 @@ async function pushAccounts(
 async function runSteps(run: SiteRun, { plan, streams }: PlannedSite, tally: Tally): Promise<void> {
   const { signal, part, parallel } = run.options;
   const sizes = new Map(plan.streams.map((one) => [one.key, isSent(one) ? one.bytes : 0]));
-  const turns = new Turns(atOnce);
-  const garbage = new GarbageNudge({ everyBytes: 100 });
+  const turns = new Turns(small.steps);
+  // A server may crash if two restores of one account overlap: see `Connections.turn`.
+  const inAccount = new Map(plan.steps.map(({ account }) => [account, new Turns(1)]));
+  const garbage = new GarbageNudge({ everyBytes: 20 });
   const ends: Promise<void>[] = [];
   const carryOut = async (step: SiteStep, index: number): Promise<void> => {
     const own = step.streams.map((key) => streams.get(key) as SiteStream).filter((one) => !tally.outcomeOf(one));
@@ -122,10 +127,12 @@ async function runSteps(run: SiteRun, { plan, streams }: PlannedSite, tally: Tal
       for (const { origin, copy } of own.flatMap(({ origins }) => origins)) {
         if (origin.isMeant && !run.isOwn(origin)) await part?.before?.(origin.key, copy.key, signal);
       }
-      const isLarge = parallel !== undefined || own.some(({ key }) => (sizes.get(key) ?? 0) > largeBytes);
-      using _turn = await turns.take(index, isLarge ? atOnce : 1);
+      const isLarge = own.length > small.mostStreams || own.some(({ key }) => (sizes.get(key) ?? 0) > largeBytes);
+      const isAlone = isLarge || parallel !== undefined;
+      using _account = await (inAccount.get(step.account) as Turns).take(index, 1);
+      using _turn = await turns.take(index, isAlone ? small.steps : 1);
       signal?.throwIfAborted();
-      if (own.length > 0) await runStep(run, own, tally);
+      if (own.length > 0) await runStep(run, { streams: own, parallel: isAlone ? parallel : small.streamsEach }, tally);
       garbage.used(own.length);
     } catch (error) {
       for (const one of own) if (!tally.outcomeOf(one)) tally.settle(one, failed(known(error, signal)));

@@ -18,6 +18,12 @@ import type { SiteStream } from "./site-streams.ts";
 
 export type StreamOutcome = Omit<SiteStreamResult, "key" | "account" | "stream" | "name">;
 
+interface StepWork {
+  readonly streams: readonly SiteStream[];
+  /** See `RunOptions.parallel`. */
+  readonly parallel: number | undefined;
+}
+
 /** What a step needs to know of the others, and what it tells. */
 export interface StepContext {
   outcomeOf(stream: SiteStream): StreamOutcome | undefined;
@@ -37,7 +43,7 @@ const passing: readonly string[] = [
 export const failed = (error: RelightError): StreamOutcome => ({ status: "failed", messages: 0, notes: [], error });
 
 /** Restores streams of one account, and settles each of them. What fails in a way that may pass is tried once more. */
-export async function runStep(run: SiteRun, streams: readonly SiteStream[], context: StepContext): Promise<void> {
+export async function runStep(run: SiteRun, { streams, parallel }: StepWork, context: StepContext): Promise<void> {
   const { signal } = run.options;
   let waiting = streams;
   for (let isLast = false; waiting.length > 0; isLast = true) {
@@ -52,7 +58,7 @@ export async function runStep(run: SiteRun, streams: readonly SiteStream[], cont
       await using session = await run.openWhenReady(streams[0]?.account ?? "", streams);
       isOpen = true;
       if (isLast) await run.readRecords();
-      await restoreOnce(run, session, waiting, { ...context, settle });
+      await restoreOnce(run, session, { streams: waiting, parallel }, { ...context, settle });
     } catch (error) {
       const open = waiting.filter((one) => !again.has(one) && !context.outcomeOf(one));
       // Opening has waited already.
@@ -65,10 +71,10 @@ export async function runStep(run: SiteRun, streams: readonly SiteStream[], cont
 async function restoreOnce(
   run: SiteRun,
   session: Session,
-  streams: readonly SiteStream[],
+  { streams, parallel }: StepWork,
   context: StepContext,
 ): Promise<void> {
-  const { signal, repository, isRecorded = true, parallel, tool, onUnrecorded } = run.options;
+  const { signal, repository, isRecorded = true, tool, onUnrecorded } = run.options;
   const account = streams[0]?.account ?? "";
   const target = await run.observeSettled(session, account, streams);
   const work = { create: [] as SiteStream[], merge: [] as SiteStream[] };

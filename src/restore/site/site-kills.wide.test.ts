@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { cp, rm } from "node:fs/promises";
+import { join } from "node:path";
 import { it } from "node:test";
 import type { Tolerances } from "../../../test/support/compare-streams.ts";
 import { jsRequest } from "../../../test/support/js-request.ts";
@@ -64,8 +66,13 @@ for (const [version, size, ifExists] of [
       messageTimes: isMadeAnew(id),
       streamState: isMadeAnew(id) ? ["first_ts", "last_ts"] : [],
     });
+    const [repository, kept] = [join(site.directory, "repository"), join(site.directory, "kept")];
+    await cp(repository, kept, { recursive: true });
     for (const kill of kills) {
       await site.wipe();
+      // A merge and a backup of the round before have added snapshots.
+      await rm(repository, { recursive: true });
+      await cp(kept, repository, { recursive: true, preserveTimestamps: true });
       const args = ["--yes", "--if-exists", ifExists];
       assert.ok(await story.killRestore(kill, ...args), "it ended before the kill");
       const added = new Map<string, number>();

@@ -60,14 +60,14 @@ describe("the restore of a site", () => {
     await rm(seedPath(site.signingKeys, site.account("KEYLESS").signingKey.getPublicKey()));
     await story.restore(3, "--dry-run");
     const { streams, pushed, remains } = await story.restoreJson(3, "--yes");
-    assert.deepEqual(pushed.toSorted(), ["EXPIRED", "KEYLESS", "OLDER"]);
+    assert.deepEqual(pushed.toSorted(), ["KEYLESS", "OLDER"]);
     const restored = streams.filter(({ status }) => status === "restored").map(({ name }) => name);
     assert.deepEqual(restored.sort(), ["NEWER/ORDERS", "OLDER/ORDERS"]);
     const told = remains
       .map(({ about, text }) => `${about}: ${text}`)
       .sort()
       .join("\n");
-    assert.match(told, /^EXPIRED\/ORDERS: its JWT expired at .*\nKEYLESS\/ORDERS: no key below/);
+    assert.match(told, /^EXPIRED: its JWT expired at .*\nKEYLESS\/ORDERS: no key below/);
     await site.updateAccount("EXPIRED", { expires: undefined, issued: inSeconds(1) });
     const { jwts } = await readSite(site);
     for (const server of ["n1", "n2", "n3"]) {

@@ -1,3 +1,5 @@
+import { existsSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { findClusterProblem } from "../../../src/drill/servers/cluster-readiness.ts";
@@ -40,6 +42,25 @@ export const resolverDirectory = (directory: string, server: string): string => 
 
 /** Starts the servers on free ports. Stores and resolvers lie below `directory`, and may exist. */
 export async function startServers(directory: string, choices: ServerChoices, trust: Trust): Promise<SiteServers> {
+  // A new cluster of 2.10 sometimes leaves a node out for good: see `LocalCluster`.
+  for (let left = choices.size === 3 && !existsSync(directory) ? 4 : 0; ; left--) {
+    try {
+      return await startOnce(directory, choices, trust, left > 0 ? foundingMs : undefined);
+    } catch (error) {
+      if (left === 0) throw error;
+      await rm(directory, { recursive: true, force: true, maxRetries: 5 });
+    }
+  }
+}
+
+const foundingMs = 20_000;
+
+async function startOnce(
+  directory: string,
+  choices: ServerChoices,
+  trust: Trust,
+  readyMs?: number,
+): Promise<SiteServers> {
   const { version, size = 1, leaf = false, resolver = "full" } = choices;
   const ports = await freePorts(2 * size);
   const [routes, leafPorts] = [ports.slice(0, size), ports.slice(size)];
@@ -82,7 +103,7 @@ export async function startServers(directory: string, choices: ServerChoices, tr
   const started = settled.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
   try {
     for (const result of settled) if (result.status === "rejected") throw result.reason;
-    if (size > 1) await awaitCluster(started.slice(0, size));
+    if (size > 1) await awaitCluster(started.slice(0, size), readyMs);
   } catch (error) {
     await Promise.all(started.map((server) => server.stop()));
     throw error;
@@ -90,8 +111,8 @@ export async function startServers(directory: string, choices: ServerChoices, tr
   return { hub: started.slice(0, size), leaf: started[size] };
 }
 
-export async function awaitCluster(servers: readonly LocalServer[]): Promise<void> {
-  for (const until = Date.now() + 60_000; ; await sleep(100)) {
+export async function awaitCluster(servers: readonly LocalServer[], readyMs = 180_000): Promise<void> {
+  for (const until = Date.now() + readyMs; ; await sleep(100)) {
     const problem = await findClusterProblem(servers, 0);
     if (problem === undefined) return;
     if (Date.now() > until) throw new Error(`the site's cluster did not become ready: ${problem}`);
