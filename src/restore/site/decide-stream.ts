@@ -1,3 +1,4 @@
+import { isRelightError, RelightError } from "../../errors.ts";
 import { leftoversOf, leftoverText, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
@@ -6,6 +7,11 @@ import { isStub } from "../send/remove-half-made.ts";
 import type { PlannedStream } from "./site-plan.ts";
 import type { SiteRun } from "./site-run.ts";
 import type { SiteStream } from "./site-streams.ts";
+
+/** After these errors the stream may be there, or a later try may work. */
+export const mayPass = (error: unknown): boolean =>
+  isRelightError(error, "STREAM_EXISTS", "STREAM_OFFLINE", "STREAM_NOT_FOUND", "RESTORE_FAILED") ||
+  isRelightError(error, "TIMEOUT", "CONNECTION_LOST", "JETSTREAM_UNAVAILABLE");
 
 export interface Decision {
   readonly action: PlannedStream["action"];
@@ -21,15 +27,14 @@ const exists: Refusal = {
   cure: "Pass --if-exists merge to bring the backup's messages into it, or --if-exists skip to leave it.",
 };
 
-const silent: Refusal = {
-  code: "offline",
-  text: "a stream of this name exists, but it does not answer",
-  cure: "Bring it online or delete it, and run this command again.",
-};
+const silent = (): RelightError =>
+  new RelightError("STREAM_OFFLINE", "a stream of this name exists, but it does not answer", {
+    hint: "Bring it online or delete it, and run this command again.",
+  });
 
 /**
  * Says what to do about one stream, from what its account has now. It needs no notes of an earlier run on this host.
- * Throws what the API and the backup throw.
+ * Throws STREAM_OFFLINE, and what the API and the backup throw.
  */
 export async function decideStream(
   run: SiteRun,
@@ -49,7 +54,8 @@ export async function decideStream(
   if (!info && !target.missing.includes(one.stream)) return { action, leftovers };
   if (!info) {
     const isLeft = continues !== undefined && (await isStub(session, one.stream).catch(() => false));
-    return isLeft ? anew : { action: "refuse", refusal: silent };
+    if (!isLeft) throw silent();
+    return anew;
   }
   const halfMade = restoreLeftover(info.config);
   if (halfMade) {

@@ -7,7 +7,8 @@ import { firstFrom, openHistory } from "../../source/merge/history.ts";
 
 /**
  * `back`: it has the backup, and perhaps newer messages. `unproven`: it seems so, but it has no message of the backup
- * any more. `partial`: it has only the beginning of the backup. `other`: it is another stream of that name.
+ * any more. `partial`: it has only the beginning of the backup, or the interrupted run may have made it.
+ * `other`: it is another stream of that name.
  */
 export type Verdict = "back" | "unproven" | "partial" | "other";
 
@@ -22,7 +23,7 @@ export interface Evidence {
 }
 
 /** The clocks of a server and a store may differ by so much. */
-const skewMs = 60_000;
+const skewMs = 2_000;
 
 /**
  * Says whether a live stream is a restored backup. A restore keeps the sequences and times of messages, and writes them
@@ -50,9 +51,10 @@ export async function judgeStream(
   const last = await isSame(sequences.upTo(state.last_seq).last);
   const first = last || (await isSame(state.first_seq));
   if (first) return isLong && last !== false ? "back" : "partial";
-  if (first === false || last === false) return "other";
+  // A transfer that broke off may have left an empty stream, which publishers then use.
+  const isOfRun = since !== undefined && Date.parse(created) >= Date.parse(since) - skewMs;
+  if (first === false || last === false) return isOfRun ? "partial" : "other";
   const isKnown = [description.created, ...restored].some((time) => Date.parse(time ?? "") === Date.parse(created));
   if (isLong && (isKnown || sequences.count === 0)) return "back";
-  if (since === undefined || Date.parse(created) < Date.parse(since) - skewMs) return "other";
-  return isLong ? "unproven" : state.last_seq === 0 ? "partial" : "other";
+  return !isOfRun ? "other" : isLong ? "unproven" : "partial";
 }

@@ -12,7 +12,7 @@ import { prepareRestore } from "../plan/prepare-restore.ts";
 import type { Refusal, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import { accountWith, withHosts } from "./account-target.ts";
-import { type Decision, decideStream } from "./decide-stream.ts";
+import { type Decision, decideStream, mayPass } from "./decide-stream.ts";
 import type { Demand } from "./plan-room.ts";
 import type { PlannedAccount, PlannedStream } from "./site-plan.ts";
 import type { SiteRun } from "./site-run.ts";
@@ -78,12 +78,19 @@ export async function planStreams(
     coming: new Map(coming),
     account: (jwt && accountWith(jwt, seen.account)) || seen.account,
   };
+  // A cluster may take long over what a killed run has left. The stream's step decides again.
+  const unlessUnsettled = (error: unknown): Decision => {
+    if (run.options.continues === undefined || !mayPass(error)) throw error;
+    return { action: "merge" };
+  };
   const all: PlannedWithDemand[] = [];
   for (const one of streams) {
     try {
       if (one.unreadable) throw one.unreadable;
       const anew = run.options.ifExists === "merge" || run.isMerging(one) ? "merge" : "create";
-      const decision: Decision = session ? await decideStream(run, session, seen, one) : { action: anew };
+      const decision: Decision = session
+        ? await decideStream(run, session, seen, one).catch(unlessUnsettled)
+        : { action: anew };
       const { planned, demand } = await planStream(run, one, decision, target);
       all.push({ planned, demand });
       const existing = targetStreams(seen).byName.get(one.stream);

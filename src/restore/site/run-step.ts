@@ -10,7 +10,7 @@ import { targetStreams } from "../plan/target-streams.ts";
 import { known } from "../restore-run.ts";
 import { restoreStreams, type StreamRestoreResult } from "../restore-streams.ts";
 import { settleConfig } from "../send/read-back.ts";
-import { type Decision, decideStream } from "./decide-stream.ts";
+import { type Decision, decideStream, mayPass } from "./decide-stream.ts";
 import { OtherAccounts } from "./other-accounts.ts";
 import { warningsOf } from "./plan-streams.ts";
 import { type SiteRun, type SiteStreamResult, settleMs } from "./site-run.ts";
@@ -31,33 +31,28 @@ export interface StepContext {
   onEvent(stream: SiteStream, event: StreamRestoreEvent): void;
 }
 
-/** After these, the stream may be there, or a second try may work. */
-const passing: readonly string[] = [
-  "STREAM_EXISTS",
-  "RESTORE_FAILED",
-  "TIMEOUT",
-  "CONNECTION_LOST",
-  "JETSTREAM_UNAVAILABLE",
-];
+/** How often a stream is tried: in a first run, and after a kill. */
+const tries = { first: 2, continued: 6 };
 
 export const failed = (error: RelightError): StreamOutcome => ({ status: "failed", messages: 0, notes: [], error });
 
-/** Restores streams of one account, and settles each of them. What fails in a way that may pass is tried once more. */
+/** Restores streams of one account, and settles each of them. What fails in a way that may pass is tried again. */
 export async function runStep(run: SiteRun, { streams, parallel }: StepWork, context: StepContext): Promise<void> {
-  const { signal } = run.options;
+  const { signal, continues } = run.options;
   let waiting = streams;
-  for (let isLast = false; waiting.length > 0; isLast = true) {
+  for (let attempt = 1; waiting.length > 0; attempt++) {
+    const isLast = attempt === (continues === undefined ? tries.first : tries.continued);
     const again = new Set<SiteStream>();
     const settle = (stream: SiteStream, outcome: StreamOutcome): void => {
-      if (!isLast && passing.includes(outcome.error?.code ?? "")) again.add(stream);
+      if (!isLast && mayPass(outcome.error)) again.add(stream);
       else context.settle(stream, outcome);
     };
     let isOpen = false;
     try {
-      if (isLast) await sleep(settleMs, undefined, { signal });
+      if (attempt > 1) await sleep(settleMs, undefined, { signal });
       await using session = await run.openWhenReady(streams[0]?.account ?? "", streams);
       isOpen = true;
-      if (isLast) await run.readRecords();
+      if (attempt > 1) await run.readRecords();
       await restoreOnce(run, session, { streams: waiting, parallel }, { ...context, settle });
     } catch (error) {
       const open = waiting.filter((one) => !again.has(one) && !context.outcomeOf(one));
