@@ -7,7 +7,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../../test/support/eventually.ts";
 import { jsRequest } from "../../test/support/js-request.ts";
 import { pasteIntoShell, type RelightRun, runRelight, startRelight } from "../../test/support/relight-process.ts";
-import { addStream, infoOf, publishTo, type StreamPath } from "../../test/support/site/fill-site.ts";
+import {
+  addStream,
+  awaitMessages,
+  infoOf,
+  linkTo,
+  publishTo,
+  type StreamPath,
+} from "../../test/support/site/fill-site.ts";
 import { TestSite } from "../../test/support/site/test-site.ts";
 import { commandsIn } from "../suggested-commands.ts";
 
@@ -34,9 +41,9 @@ function told({ code, stdout, stderr }: RelightRun, expected: number): string {
 }
 
 /** A stream with one replica on n3, which may move to any other server. */
-async function addOnN3(site: TestSite, path: StreamPath, messages: number): Promise<void> {
+async function addOnN3(site: TestSite, path: StreamPath, messages: number, more = {}): Promise<void> {
   const [account = "", name] = path.split("/");
-  await addStream(site, path, messages, { placement: { tags: ["node:n3"] } });
+  await addStream(site, path, messages, { ...more, placement: { tags: ["node:n3"] } });
   const { config } = await infoOf(site, path);
   await jsRequest(await site.connect(account), `STREAM.UPDATE.${name}`, { ...config, placement: undefined });
 }
@@ -123,10 +130,37 @@ describe("a cluster in operator mode", () => {
     });
   }
 
-  it("a watch finds a new account, and proposes the command that restores its followed messages", async () => {
+  it("copies in other accounts neither miss nor double a message, whether they were lost too or not", async () => {
+    await using site = await startSite("2.15");
+    await site.addAccount({ name: "ORIGIN", exports: true });
+    await site.addAccount({ name: "AUDIT", importsFrom: ["ORIGIN"] });
+    await addOnN3(site, "ORIGIN/ORDERS", 20);
+    const link = linkTo(site, "ORIGIN/ORDERS", "AUDIT/MIRROR");
+    await addStream(site, "AUDIT/MIRROR", 0, { subjects: [], mirror: link, placement: { tags: ["node:n1"] } });
+    await addOnN3(site, "AUDIT/ALL", 0, { sources: [link] });
+    await awaitMessages(site, "AUDIT/ALL", 20);
+    await relight(site, 0, "backup", ...flagsOf(site));
+    await relight(site, 0, "cluster", "status", ...site.flags);
+    // Only the mirror will have these.
+    await publishTo(site, "ORIGIN/ORDERS", 5);
+    await awaitMessages(site, "AUDIT/MIRROR", 25);
+    const before = await payloadsOf(site, "ORIGIN/ORDERS");
+    await site.servers[2]?.kill();
+
+    const applied = await relight(site, 3, "cluster", "apply", "--gone", "n3", "--yes", ...flagsOf(site));
+    assert.match(applied, /Left for a person:\n +- AUDIT\/MIRROR mirrors ORIGIN\/ORDERS[^\n]*\n[^\n]*\n\n/);
+    assert.deepEqual(await payloadsOf(site, "ORIGIN/ORDERS"), before);
+    await publishTo(site, "ORIGIN/ORDERS", 3);
+    for (const copy of ["AUDIT/MIRROR", "AUDIT/ALL"] as const) {
+      await awaitMessages(site, copy, 28);
+      assert.deepEqual(await payloadsOf(site, copy), await payloadsOf(site, "ORIGIN/ORDERS"), copy);
+    }
+  });
+
+  it("a watch finds a new account, whose followed messages come back too", async () => {
     await using site = await startSite("2.14");
     await addOnN3(site, "SHOP/ORDERS", 20);
-    const args = ["cluster", "watch", ...flagsOf(site), "--interval", "1s", "--gone-after", "5s"];
+    const args = ["cluster", "watch", ...flagsOf(site), "--interval", "1s"];
     await using processes = new AsyncDisposableStack();
     const start = (words: readonly string[]): (() => string) => {
       const { child, ended } = startRelight(site.directory, words);
@@ -149,11 +183,11 @@ describe("a cluster in operator mode", () => {
     const before = await payloadsOf(site, "LATE/ORDERS");
     await site.servers[2]?.kill();
 
-    await eventually(async () => assert.match(watched(), /to do it: relight cluster apply/));
+    await eventually(async () => assert.match(watched(), /LATE\/ORDERS: it was on n3/));
     await processes.disposeAsync();
     if (process.env.SHOW) console.log(watched());
     assert.doesNotMatch(watched(), anyKey);
-    told(await follow(site, watched(), "apply", "--yes"), 0);
+    await relight(site, 0, "cluster", "apply", "--gone", "n3", "--yes", ...flagsOf(site));
     assert.deepEqual(await payloadsOf(site, "LATE/ORDERS"), before);
     assert.equal((await payloadsOf(site, "SHOP/ORDERS")).length, 20);
   });

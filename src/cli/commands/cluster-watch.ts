@@ -14,6 +14,7 @@ import { tool } from "../version.ts";
 interface WatchFlags extends BackupSourceFlags, ProgressFlags {
   readonly interval: number;
   readonly auto?: boolean;
+  readonly allAccounts?: boolean;
   readonly goneAfter: number;
   readonly audit?: string | undefined;
   readonly ledger?: LedgerChoice;
@@ -124,8 +125,8 @@ interface WatchOutput extends Disposable {
 /** JSON lines, a screen on a terminal, or lines with a time. */
 async function openOutput(flags: WatchFlags): Promise<WatchOutput> {
   const { json, auto = false, progress, interval } = flags;
-  // The command that a watch proposes has --backups, which takes a repository too.
-  const backups = [flags.backups ?? [], flags.repository ?? []].flat();
+  // The command that a watch proposes has --backups, which takes a repository too. With --all-accounts it has -r.
+  const backups = [flags.backups ?? [], (!flags.allAccounts && flags.repository) || []].flat();
   if (json) {
     const { watchEventJson } = await import("../../results/watch-event-json.ts");
     return { take: (event) => watchEventJson(event).forEach(printJson), [Symbol.dispose]: () => {} };

@@ -59,9 +59,9 @@ export function registerServerRaft(parent: Command): void {
         const sources = await openBackupSources(flags);
         const { release: released = [], withoutSpare = false } = flags;
         const words = { released, restore: [], drain: [], withoutSpare };
-        const { session: account, others, unopened } = session;
+        const { session: account, others, unopened, jwts } = session;
         return removeServer(
-          { ...request, server, system: connection, account, others, unopened, words, ...sources, tool, confirm },
+          { ...request, server, system: connection, account, others, unopened, jwts, words, ...sources, tool, confirm },
           options,
         );
       },

@@ -4,6 +4,7 @@ import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { accountIdentity, type SiteAccount, splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { OpenOptions, SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import type { Session } from "../../jetstream/session.ts";
+import type { AccountJwts } from "../observe/find-foreign-origins.ts";
 import type { UnopenedAccount } from "../state/cluster-state.ts";
 import type { ClusterSession } from "./cluster-session.ts";
 
@@ -24,6 +25,7 @@ class AllAccounts implements ClusterSession {
   readonly session = undefined;
   readonly account = undefined;
   unopened: readonly UnopenedAccount[] = [];
+  jwts: AccountJwts = [];
   readonly #access: SiteAccess;
   readonly #options: Omit<OpenOptions, "jwt">;
   readonly #sessions = new Map<string, Session>();
@@ -52,6 +54,7 @@ class AllAccounts implements ClusterSession {
     const wanted = accounts
       .filter((one) => one.id !== systemAccount && mayHaveStreams(one, domain))
       .map(({ id }) => accountIdentity(id, domain));
+    this.jwts = accounts;
     const kept = new Set(wanted);
     for (const [identity, session] of this.#sessions) {
       const isDeleted = listsAll && gaps.length === 0 && !kept.has(identity);

@@ -12,7 +12,10 @@ import { usableBackups } from "./usable-backups.ts";
 
 /** The operator's request, before Relight connects or checks anything. */
 export interface ApplyRequest
-  extends Omit<RecoveryRequest, "system" | "account" | "others" | "unopened" | "ledger" | "backups" | "earlier"> {
+  extends Omit<
+    RecoveryRequest,
+    "system" | "account" | "others" | "unopened" | "jwts" | "ledger" | "backups" | "earlier"
+  > {
   readonly connect: () => Promise<ClusterSession>;
   readonly ledger: LedgerChoice;
   readonly backups: readonly string[];
@@ -58,10 +61,10 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
   const onReading = (count: number, bytes: number): void => onEvent?.({ kind: "reading-backups", count, bytes });
   const { refused } = await usableBackups(found, probe, { signal, onReading });
   onStart?.({ probe, ledger: before, refused });
-  const { session: account, others, unopened } = session;
+  const { session: account, others, unopened, jwts } = session;
   // `await` keeps the connections open until the recovery has ended.
   return await recoverCluster(
-    { ...rest, words, accept, backups, system, account, others, unopened, ledger, earlier: probe },
+    { ...rest, words, accept, backups, system, account, others, unopened, jwts, ledger, earlier: probe },
     { signal, onEvent },
   );
 }

@@ -22,7 +22,8 @@ const uncommitted: ReadonlySet<PlanStep["kind"]> = new Set(["back-up-first", "sa
 /** The gap that the two probes of the next plan need after this step. */
 export const gapAfter = ({ kind }: PlanStep): number => (uncommitted.has(kind) ? defaultGapMs : committedGapMs);
 
-export interface ClusterObserverOptions extends Pick<RecoveryRequest, "account" | "others" | "unopened" | "earlier"> {
+export interface ClusterObserverOptions
+  extends Pick<RecoveryRequest, "account" | "others" | "unopened" | "jwts" | "earlier"> {
   /** Undefined: only the account's own streams are visible. */
   readonly system: NatsConnection | undefined;
 }
@@ -31,15 +32,15 @@ export interface ClusterObserverOptions extends Pick<RecoveryRequest, "account" 
  * Takes the probes of a recovery, one after the other. A cluster state consists of the newest probe and an older one.
  */
 export class ClusterObserver {
-  readonly #sight: Pick<ObserveOptions, "account" | "others" | "unopened" | "system">;
+  readonly #sight: Pick<ObserveOptions, "account" | "others" | "unopened" | "jwts" | "system">;
   readonly #options: RecoveryOptions;
   readonly #history = new ProbeHistory();
   /** The probe that is being taken, and the one that starts after it. */
   #running: Promise<Probe> | undefined;
   #next: Promise<Probe> | undefined;
 
-  constructor({ account, others, unopened, system, earlier }: ClusterObserverOptions, options: RecoveryOptions) {
-    this.#sight = { account: account?.api, others: others?.map(({ api }) => api), unopened, system };
+  constructor({ account, others, unopened, jwts, system, earlier }: ClusterObserverOptions, options: RecoveryOptions) {
+    this.#sight = { account: account?.api, others: others?.map(({ api }) => api), unopened, jwts, system };
     this.#options = options;
     if (earlier) this.#history.add(earlier);
   }

@@ -18,6 +18,8 @@ export interface ClusterSession extends AsyncDisposable {
   readonly others: readonly Session[];
   /** Only with `--all-accounts`: the accounts that could not be connected to. */
   readonly unopened?: readonly UnopenedAccount[] | undefined;
+  /** Only with `--all-accounts`. */
+  readonly jwts?: ObserveOptions["jwts"];
   /** The system account, which can query the servers themselves. */
   readonly system: NatsConnection | undefined;
   /** The names that people have for the accounts, where the servers know them by keys. */
@@ -31,9 +33,10 @@ export function observersOf({
   account,
   others,
   unopened,
+  jwts,
   system,
-}: ClusterSession): Pick<ObserveOptions, "account" | "others" | "unopened" | "system"> {
-  return { account, others: others.map(({ api }) => api), unopened, system };
+}: ClusterSession): Pick<ObserveOptions, "account" | "others" | "unopened" | "jwts" | "system"> {
+  return { account, others: others.map(({ api }) => api), unopened, jwts, system };
 }
 
 type Sessions = Pick<RecoveryRequest, "account" | "others">;

@@ -24,6 +24,8 @@ export interface StepExecution {
   readonly sourcesAt?: StepContext["sourcesAt"];
   readonly restoreLog?: StepContext["restoreLog"];
   readonly snapshots?: StepContext["snapshots"];
+  readonly restoredIn?: StepContext["restoredIn"];
+  readonly sessionOf?: StepContext["sessionOf"];
   readonly planned: PlanRequest;
   readonly observer: ClusterObserver;
   readonly log: AuditLog;
@@ -93,6 +95,8 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
       sourcesAt,
       restoreLog: execution.restoreLog,
       snapshots: execution.snapshots,
+      restoredIn: execution.restoredIn,
+      sessionOf: execution.sessionOf,
       note: (change) => changeLedgerFile(request.ledger, change).then(share),
       signal: options.signal,
       say,

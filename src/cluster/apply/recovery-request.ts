@@ -1,6 +1,7 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { AccountJwts } from "../observe/find-foreign-origins.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { OperatorWords, PlanRequest, Thresholds } from "../plan/plan-request.ts";
 import type { Probe, UnopenedAccount } from "../state/cluster-state.ts";
@@ -15,6 +16,8 @@ export interface RecoveryRequest {
   readonly others?: readonly Session[];
   /** Accounts that should be among them, but could not be connected to. */
   readonly unopened?: readonly UnopenedAccount[] | undefined;
+  /** Their imports show which streams copy from other accounts. */
+  readonly jwts?: AccountJwts | undefined;
   readonly words: OperatorWords;
   /** Streams ("ACCOUNT/STREAM") whose present state is correct, even if the ledger says otherwise. */
   readonly accept?: readonly string[];

@@ -273,6 +273,8 @@ export class Recovery {
       newBackups: this.#places.newBackups,
       shared: this.#shared,
       restored,
+      restoredIn: (other) => this.#restored.get(other),
+      sessionOf: (other) => sessionsByAccount(planned.clusterState.later, this.#request).get(other),
       restoreLog: account && this.#restoreLogOf(account),
     });
     this.#steps.push(record);

@@ -16,6 +16,7 @@ import { type AccountView, askStreams, listAccount } from "./account-view.ts";
 import { type AskedAccount, describeAccounts, heldStreams, ownAccount } from "./describe-accounts.ts";
 import { describeMeta } from "./describe-meta.ts";
 import { describeServers, spokenOf } from "./describe-servers.ts";
+import { type AccountJwts, withForeignOrigins } from "./find-foreign-origins.ts";
 import { type ConnectedServer, isAlone } from "./servers-here.ts";
 import { probeAsSystem, type SystemView } from "./system-view.ts";
 
@@ -26,6 +27,8 @@ export interface ObserveOptions {
   readonly others?: readonly JetStreamApi[] | undefined;
   /** Accounts that should be among those, but could not be connected to. Only they could list their dead streams. */
   readonly unopened?: readonly UnopenedAccount[] | undefined;
+  /** Their imports show which streams copy from other accounts. */
+  readonly jwts?: AccountJwts | undefined;
   /** A connection of the system account. Without it no servers are seen, only the account's own streams. */
   readonly system?: NatsConnection | undefined;
   /** How long to wait for PING answers if a server is missing, in ms. Default 2000. */
@@ -63,7 +66,9 @@ export async function observeCluster(options: ObserveOptions): Promise<Probe> {
   const asked = await Promise.all(
     lists.map((listed, index) => observeAccount(apis[index] as JetStreamApi, listed, view, options)),
   );
-  const accounts = await describeAccounts({ system: view, asked, unopened, timeoutMs: streamMs });
+  const described = await describeAccounts({ system: view, asked, unopened, timeoutMs: streamMs });
+  const domain = knownOr(view, undefined)?.servers.find(({ ping }) => ping.server.domain)?.ping.server.domain;
+  const accounts = withForeignOrigins(described, options.jwts ?? [], domain ?? null);
   const meta = isUnknown(view) ? view : describeMeta(view.servers);
   const servers = gatherServers({ view, meta, accounts, earlier });
   const names = asked.map((one) => ownAccount(view, one.view));

@@ -12,7 +12,7 @@ import type { UsableBackup } from "./plan-request.ts";
 import { scaleUpStep } from "./plan-scale-ups.ts";
 import { RestoreOrder, restoresUnattended } from "./restore-order.ts";
 import { ask, backUpStep } from "./simple-steps.ts";
-import { originsOf, type View } from "./view.ts";
+import { originKey, originsOf, type View } from "./view.ts";
 
 /** Measured on 2.10: every server does so for at least two minutes after the removal, and until its restart. */
 const stillCharged =
@@ -180,7 +180,7 @@ function fromMirrors(copies: readonly StreamHealth[], { lastSeq }: UsableBackup)
 function originsOfLost(view: View, { account, key, health }: Loss): readonly string[] {
   const told = health === null ? [] : originsOf(health);
   if (told.length > 0) return told;
-  return (view.memory.get(key)?.origins ?? []).map((name) => streamKey(account, name));
+  return (view.memory.get(key)?.origins ?? []).map((name) => originKey(account, name));
 }
 
 /** Consumers that a restore does not bring back. */

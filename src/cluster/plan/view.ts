@@ -25,7 +25,7 @@ export interface View {
   readonly inventoryComplete: boolean;
   /** What the ledger knows of streams, by key. */
   readonly memory: ReadonlyMap<string, LedgerStream>;
-  /** Streams with a leader that copy from another stream of their account, by the key of that stream. */
+  /** Streams with a leader that copy from another stream of this cluster, by the key of that stream. */
   readonly copies: ReadonlyMap<string, readonly StreamHealth[]>;
   /** Proven backups by the stream's name, those that reach furthest first. */
   readonly backups: ReadonlyMap<string, readonly UsableBackup[]>;
@@ -62,11 +62,15 @@ export function viewOf(request: PlanRequest): View {
   };
 }
 
-/** Keys of the streams of the same account that a stream mirrors or sources. */
+/** Keys of the streams of this cluster that a stream mirrors or sources. */
 export function originsOf({ account, settings, remembered }: StreamHealth): readonly string[] {
   const names = settings === null ? (remembered?.origins ?? []) : localOrigins(settings);
-  return names.map((name) => streamKey(account, name));
+  return names.map((name) => originKey(account, name));
 }
+
+/** The key of one of the `localOrigins` of a stream in `account`. No stream has "/" in its name. */
+export const originKey = (account: string, name: string): string =>
+  name.includes("/") ? name : streamKey(account, name);
 
 function group<Value>(entries: readonly (readonly [string, Value])[]): ReadonlyMap<string, readonly Value[]> {
   const groups = new Map<string, Value[]>();

@@ -63,7 +63,7 @@ export interface LedgerStream {
   readonly storage: "file" | "memory" | null;
   /** Where its replicas were when it was last seen with a leader. */
   readonly servers: readonly string[];
-  /** Streams of the same account that it mirrors or sources. */
+  /** Streams that it mirrors or sources: "ORDERS" in the same account, else "ACCOUNT/ORDERS". */
   readonly origins: readonly string[];
   /**
    * The baseline: what it held when Relight last saw it whole. It never goes back by itself; `acceptStream` resets it.

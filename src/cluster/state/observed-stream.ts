@@ -74,6 +74,8 @@ export interface StreamOrigin {
   readonly name: string;
   /** API prefix of another account or domain; null: the same account. */
   readonly external: string | null;
+  /** Only present with `--all-accounts`: the account of this cluster that `external` leads to. */
+  readonly account?: string;
 }
 
 export interface StreamCounters {
@@ -128,9 +130,11 @@ export interface ObservedConsumer {
 export const laggards = ({ peers }: Pick<ObservedConsumer, "peers">): readonly ObservedPeer[] =>
   knownOr(peers, []).filter(({ standing }) => isKnown(standing) && !standing.offline && !keepsUp(standing));
 
-/** Names of the streams of its own account that a stream mirrors or sources. */
+/** The streams of this cluster that a stream mirrors or sources: "ORDERS" in its own account, else "ACCOUNT/ORDERS". */
 export function localOrigins({ mirror, sources }: StreamSettings): readonly string[] {
-  return [...(mirror ? [mirror] : []), ...sources].filter(({ external }) => external === null).map(({ name }) => name);
+  return [...(mirror ? [mirror] : []), ...sources].flatMap(({ name, external, account }) =>
+    external === null ? name : account === undefined ? [] : `${account}/${name}`,
+  );
 }
 
 /** Whether the leader reports that a peer keeps up, or that it does not. Both are false if nothing is reported. */

@@ -67,7 +67,7 @@ export class Replacements {
   async actOn(
     proposal: Proposal,
     { clusterState }: PlanRequest,
-    { system, session, others, unopened }: ClusterSession,
+    { system, session, others, unopened, jwts }: ClusterSession,
     { contacts, backups }: { readonly contacts: Contacts; readonly backups: readonly string[] },
   ): Promise<RecoveryOutcome | null> {
     const { auto, ledger, goneAfterMs, audit, tool } = this.#request;
@@ -84,6 +84,7 @@ export class Replacements {
           account: session,
           others,
           unopened,
+          jwts,
           words: noWords,
           backups,
           repository: this.#request.repository,

@@ -116,15 +116,7 @@ class Watch implements AsyncDisposable {
   /** Probes once and acts on it. Returns true if the watch was ended during a recovery. */
   async #probe(connections: ClusterSession): Promise<boolean> {
     const { system } = connections;
-    const { signal } = this.#options;
-    const last = this.#history.last;
-    if (last !== undefined) await this.#findAccounts(connections, last);
-    const probe = await observeCluster({
-      ...observersOf(connections),
-      earlier: last,
-      brief: last !== undefined,
-      signal,
-    });
+    const probe = await this.#observe(connections);
     this.#probes += 1;
     this.#contacts = noteContacts(this.#contacts, probe);
     if (isSilent(probe, connections)) {
@@ -161,14 +153,24 @@ class Watch implements AsyncDisposable {
     return acted.status === "cancelled";
   }
 
-  /** Looks for new accounts now and then, and at once if servers have shown streams of one, or a connection is closed. */
-  async #findAccounts({ findAccounts, others }: ClusterSession, { sight, accounts }: Probe): Promise<void> {
-    const tried = new Set([sight.account, ...sight.others, ...(sight.unopened ?? []).map(({ account }) => account)]);
-    const isDue =
-      Date.now() >= this.#accountsFoundAt + findAccountsMs ||
-      accounts.some(({ name }) => !tried.has(name)) ||
-      others.some(({ api }) => api.connection.isClosed());
-    if (!findAccounts || !isDue) return;
+  /** Looks for new accounts now and then, and at once if a connection is closed or a probe shows streams of one. */
+  async #observe(connections: ClusterSession): Promise<Probe> {
+    const { signal } = this.#options;
+    const earlier = this.#history.last;
+    const observe = (): Promise<Probe> =>
+      observeCluster({ ...observersOf(connections), earlier, brief: earlier !== undefined, signal });
+    const { findAccounts, others } = connections;
+    if (!findAccounts) return await observe();
+    const isDue = Date.now() >= this.#accountsFoundAt + findAccountsMs;
+    if (isDue || others.some(({ api }) => api.connection.isClosed())) await this.#findAccounts(findAccounts);
+    const probe = await observe();
+    const tried = new Set([probe.sight.account, ...probe.sight.others, ...(probe.sight.unopened ?? []).map(({ account }) => account)]);
+    if (probe.accounts.every(({ name }) => tried.has(name))) return probe;
+    await this.#findAccounts(findAccounts);
+    return await observe();
+  }
+
+  async #findAccounts(findAccounts: () => Promise<void>): Promise<void> {
     this.#accountsFoundAt = Date.now();
     await findAccounts().catch((error: unknown) => {
       this.#options.signal.throwIfAborted();

@@ -12,6 +12,7 @@ import type { BackupSource } from "../../../source/backup-source.ts";
 import { countText, groupDigits } from "../../../text.ts";
 import { mergeBegan, notePendingRestores, pendingBackup, withAbsolutePath } from "../../state/pending-restores.ts";
 import { warningMark } from "../recovery-request.ts";
+import { copiesElsewhere, noteOriginsElsewhere } from "./other-accounts.ts";
 import { RecoverySafety } from "./recovery-safety.ts";
 import {
   accountOf,
@@ -35,6 +36,7 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
   if (backup === null || !context.sourcesAt) throw new RelightError("INTERNAL", `${step.id} has no backup`);
   const sources = await context.sourcesAt(backup, stream);
   if (sources.length === 0) throw new RelightError("BACKUP_NOT_FOUND", `${backup} holds no backup of ${stream}`);
+  noteOriginsElsewhere(context, (await sources[0]?.describe(context.signal))?.config.sources ?? []);
   const safety = await RecoverySafety.open(context);
   const unfinished = await safety.unfinished(stream);
   const isMirrored = view.copies.get(keyOf(context))?.some(({ settings }) => settings?.mirror);
@@ -73,6 +75,7 @@ async function restore(context: StepContext, options: Restore): Promise<StreamRe
     liftInactiveThreshold: context.liftInactiveThreshold ?? false,
     tool: context.tool,
     restored: context.restored,
+    elsewhere: await copiesElsewhere(context),
     sharedLog: context.restoreLog,
     signal: context.signal,
     onEvent: (event) => {

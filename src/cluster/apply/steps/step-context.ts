@@ -31,6 +31,9 @@ export interface StepContext {
   readonly liftInactiveThreshold?: boolean | undefined;
   /** The last sequence in the backup of each stream restored so far. Streams that copy from them need it. */
   readonly restored?: Map<string, number> | undefined;
+  /** The same of another account, and its session. */
+  readonly restoredIn?: ((account: string) => ReadonlyMap<string, number> | undefined) | undefined;
+  readonly sessionOf?: ((account: string) => Session | undefined) | undefined;
   /** Records the account's restores in the repository. */
   readonly restoreLog?: RestoreLog | undefined;
   /** The account's state before this group of steps began. */
