@@ -52,9 +52,10 @@ async function payloadsOf(site: TestSite, path: StreamPath): Promise<readonly st
   const [account = "", name] = path.split("/");
   const [nc, { state }] = [await site.connect(account), await infoOf(site, path)];
   const payloads: string[] = [];
-  for (let seq = state.first_seq; seq <= state.last_seq && state.messages > 0; seq++) {
-    const { message } = await jsRequest<{ message: { data: string } }>(nc, `STREAM.MSG.GET.${name}`, { seq });
+  for (let seq = state.first_seq; payloads.length < state.messages; seq++) {
+    const { message } = await jsRequest<{ message: { seq: number; data: string } }>(nc, `STREAM.MSG.GET.${name}`, { seq, next_by_subj: ">" });
     payloads.push(atob(message.data));
+    seq = message.seq;
   }
   return payloads;
 }
@@ -149,12 +150,13 @@ describe("a cluster in operator mode", () => {
 
     const applied = await relight(site, 3, "cluster", "apply", "--gone", "n3", "--yes", ...flagsOf(site));
     assert.match(applied, /Left for a person:\n +- AUDIT\/MIRROR mirrors ORIGIN\/ORDERS[^\n]*\n[^\n]*\n\n/);
-    assert.deepEqual(await payloadsOf(site, "ORIGIN/ORDERS"), before);
     await publishTo(site, "ORIGIN/ORDERS", 3);
-    for (const copy of ["AUDIT/MIRROR", "AUDIT/ALL"] as const) {
-      await awaitMessages(site, copy, 28);
-      assert.deepEqual(await payloadsOf(site, copy), await payloadsOf(site, "ORIGIN/ORDERS"), copy);
-    }
+    const origin = await payloadsOf(site, "ORIGIN/ORDERS");
+    assert.deepEqual(origin.slice(0, -3), before.slice(0, 20));
+    await awaitMessages(site, "AUDIT/MIRROR", 28);
+    assert.deepEqual(await payloadsOf(site, "AUDIT/MIRROR"), [...before, ...origin.slice(-3)]);
+    await awaitMessages(site, "AUDIT/ALL", 23);
+    assert.deepEqual(await payloadsOf(site, "AUDIT/ALL"), origin);
   });
 
   it("a watch finds a new account, whose followed messages come back too", async () => {

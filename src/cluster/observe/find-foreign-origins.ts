@@ -14,24 +14,17 @@ export function withForeignOrigins(
   jwts: AccountJwts,
   domain: string | null,
 ): readonly ObservedAccount[] {
-  // Without a JWT the finder guesses by names, and a recovery must not take messages from a stranger's mirror.
-  const known = new Set(jwts.flatMap(({ id, jwt }) => (jwt === null ? [] : id)));
-  if (known.size === 0) return accounts;
-  const named = ({ account, name }: ObservedStream) => ({ account: accountIdentity(account, domain), stream: name });
-  const finder = new OriginFinder(
-    jwts,
-    accounts.flatMap(({ streams }) => streams.map(named)),
-  );
+  if (jwts.length === 0) return accounts;
+  // The origin itself need not exist: it may be lost, and about to be restored.
+  const finder = new OriginFinder(jwts, []);
   const resolved = (copy: ObservedStream): ObservedStream => {
-    if (!isKnown(copy.config) || !known.has(copy.account)) return copy;
+    if (!isKnown(copy.config)) return copy;
     const resolve = (origin: StreamOrigin): StreamOrigin => {
-      const [key] =
-        origin.external === null
-          ? []
-          : finder.find(named(copy), { name: origin.name, external: { api: origin.external } });
-      return key === undefined
-        ? origin
-        : { ...origin, account: splitIdentity(key.slice(0, key.lastIndexOf("/"))).account };
+      const found =
+        origin.external && finder.follow(accountIdentity(copy.account, domain), origin.external, origin.name);
+      return found && splitIdentity(found).domain === domain
+        ? { ...origin, account: splitIdentity(found).account }
+        : origin;
     };
     const { mirror, sources } = copy.config;
     return { ...copy, config: { ...copy.config, mirror: mirror && resolve(mirror), sources: sources.map(resolve) } };

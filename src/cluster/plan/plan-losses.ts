@@ -138,7 +138,8 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
         // Without a baseline, that text calls everything after the backup lost.
         ...(isMerged && coverage.baseline === null ? [] : [coverage.text]),
         ...(isMerged ? [mergeText(loss, coverage.backup)] : []),
-        ...fromMirrors(copies, coverage.backup),
+        // A restore takes no messages from another account.
+        ...fromMirrors(copies.filter((copy) => copy.account === account), coverage.backup),
         ...setBack(loss, coverage),
       ],
       arguments: {

@@ -74,6 +74,15 @@ const rows: readonly UnattendedRow[] = [
     },
     against: ["account"],
   },
+  {
+    story: "UN-01: also if the R1 stream belongs to a further account that the watch has opened",
+    situation: {
+      ...withLostR1(),
+      backups: [backup("ONE")],
+      later: (probe) => ({ ...probe, sight: { ...probe.sight, account: "OTHER", others: [probe.sight.account] } }),
+    },
+    against: [],
+  },
 ];
 
 describe("what may be done unasked if an R1 stream is lost with the server", () => {

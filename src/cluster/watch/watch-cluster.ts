@@ -164,7 +164,11 @@ class Watch implements AsyncDisposable {
     const isDue = Date.now() >= this.#accountsFoundAt + findAccountsMs;
     if (isDue || others.some(({ api }) => api.connection.isClosed())) await this.#findAccounts(findAccounts);
     const probe = await observe();
-    const tried = new Set([probe.sight.account, ...probe.sight.others, ...(probe.sight.unopened ?? []).map(({ account }) => account)]);
+    const tried = new Set([
+      probe.sight.account,
+      ...probe.sight.others,
+      ...(probe.sight.unopened ?? []).map(({ account }) => account),
+    ]);
     if (probe.accounts.every(({ name }) => tried.has(name))) return probe;
     await this.#findAccounts(findAccounts);
     return await observe();

@@ -43,14 +43,14 @@ export class OriginFinder {
    */
   find(copy: Named, { name, external }: StreamSource): readonly string[] {
     const namesakes = this.#byName.get(name) ?? [];
-    const found = external?.api ? this.#follow(copy.account, external.api, name) : copy.account;
+    const found = external?.api ? this.follow(copy.account, external.api, name) : copy.account;
     if (found !== undefined) return namesakes.filter(({ account }) => account === found).map(keyOf);
     const own = splitIdentity(copy.account).account;
     return this.#imports.has(own) ? [] : namesakes.filter(({ account }) => account !== copy.account).map(keyOf);
   }
 
   /** Follows the request for a consumer, as a server sends it, to the account and domain that answer. */
-  #follow(from: string, api: string, stream: string): string | undefined {
+  follow(from: string, api: string, stream: string): string | undefined {
     let { account, domain } = splitIdentity(from);
     let subjects = ["", ".consumer", ".consumer.filter"].map((end) => `${api}.CONSUMER.CREATE.${stream}${end}`);
     for (let hops = 0; hops < mostHops; hops++) {

@@ -23,7 +23,7 @@ export async function copiesElsewhere(context: StepContext): Promise<Elsewhere> 
     if (api && info) copies.push(...(await copiesIn({ api, account }, info, isMeant, signal)));
   }
   // Copies that are lost too have their own steps, which delete them before this one.
-  return { copies, renumbered: new Map(), takeCopiesAway: async () => [] };
+  return { copies, renumbered: new Map(), takeCopiesAway: async () => [], wasTakenAway: () => false };
 }
 
 /** Adds the origins that this run has restored in other accounts to `context.restored`, under the names in headers. */

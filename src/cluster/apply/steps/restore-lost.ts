@@ -39,7 +39,7 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
   noteOriginsElsewhere(context, (await sources[0]?.describe(context.signal))?.config.sources ?? []);
   const safety = await RecoverySafety.open(context);
   const unfinished = await safety.unfinished(stream);
-  const isMirrored = view.copies.get(keyOf(context))?.some(({ settings }) => settings?.mirror);
+  const isMirrored = view.copies.get(keyOf(context))?.some(({ account, settings }) => settings?.mirror && account === step.target.account);
   let target = await context.target?.();
   if (newer === null && !unfinished && !isMirrored && sources.length === 1) {
     let result = await restore(context, { sources, target });
