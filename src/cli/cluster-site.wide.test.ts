@@ -53,7 +53,10 @@ async function payloadsOf(site: TestSite, path: StreamPath): Promise<readonly st
   const [nc, { state }] = [await site.connect(account), await infoOf(site, path)];
   const payloads: string[] = [];
   for (let seq = state.first_seq; payloads.length < state.messages; seq++) {
-    const { message } = await jsRequest<{ message: { seq: number; data: string } }>(nc, `STREAM.MSG.GET.${name}`, { seq, next_by_subj: ">" });
+    const { message } = await jsRequest<{ message: { seq: number; data: string } }>(nc, `STREAM.MSG.GET.${name}`, {
+      seq,
+      next_by_subj: ">",
+    });
     payloads.push(atob(message.data));
     seq = message.seq;
   }

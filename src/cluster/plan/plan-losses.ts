@@ -139,7 +139,10 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
         ...(isMerged && coverage.baseline === null ? [] : [coverage.text]),
         ...(isMerged ? [mergeText(loss, coverage.backup)] : []),
         // A restore takes no messages from another account.
-        ...fromMirrors(copies.filter((copy) => copy.account === account), coverage.backup),
+        ...fromMirrors(
+          copies.filter((copy) => copy.account === account),
+          coverage.backup,
+        ),
         ...setBack(loss, coverage),
       ],
       arguments: {

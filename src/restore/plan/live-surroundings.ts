@@ -32,7 +32,10 @@ export function withSurroundings(
   const created = keepsCreated(plan, target) ? backup.created : undefined;
   const copies = planCopies({ ...live, existing: live.existing, last, lastTime, created, version: target.version });
   const leaving = live.content && planLeaving(live.content, content.kept ?? sequencesOf(backup));
-  const isMirrorAhead = action === "create" && copies.some(({ kind, seen }) => kind === "mirror" && seen > last);
+  // A merge reads no mirror in another account, and only those have "/" in their names.
+  const isMirrorAhead =
+    action === "create" &&
+    copies.some((copy) => copy.kind === "mirror" && !copy.stream.includes("/") && copy.seen > last);
   const skipped =
     `new messages get sequences from ${expected.streamLastSequence + 1} on, not from ${last + 1}, ` +
     "because a copy has seen those before";

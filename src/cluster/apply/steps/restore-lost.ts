@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
 import { withoutAside } from "../../../jetstream/aside.ts";
+import { originInHeaders } from "../../../jetstream/copies/source-positions.ts";
 import type { UnfinishedMerge } from "../../../restore/merge/merge-safety.ts";
 import { allowsReplicas } from "../../../restore/plan/account-limits.ts";
 import { observeTarget } from "../../../restore/plan/observe-target.ts";
@@ -36,10 +37,11 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
   if (backup === null || !context.sourcesAt) throw new RelightError("INTERNAL", `${step.id} has no backup`);
   const sources = await context.sourcesAt(backup, stream);
   if (sources.length === 0) throw new RelightError("BACKUP_NOT_FOUND", `${backup} holds no backup of ${stream}`);
-  noteOriginsElsewhere(context, (await sources[0]?.describe(context.signal))?.config.sources ?? []);
   const safety = await RecoverySafety.open(context);
   const unfinished = await safety.unfinished(stream);
-  const isMirrored = view.copies.get(keyOf(context))?.some(({ account, settings }) => settings?.mirror && account === step.target.account);
+  const isMirrored = view.copies
+    .get(keyOf(context))
+    ?.some(({ account, settings }) => settings?.mirror && account === step.target.account);
   let target = await context.target?.();
   if (newer === null && !unfinished && !isMirrored && sources.length === 1) {
     let result = await restore(context, { sources, target });
@@ -68,6 +70,8 @@ async function restore(context: StepContext, options: Restore): Promise<StreamRe
   const { replicas } = context.step.arguments;
   // If the account only has limits for three replicas, the stream must be created with three.
   const isAllowed = replicas !== null && (!options.target || allowsReplicas(options.target.account, replicas));
+  const origins = (await options.sources[0]?.describe(context.signal))?.config.sources ?? [];
+  noteOriginsElsewhere(context, origins);
   const [result] = await restoreStreams(accountOf(context), {
     ifExists: "fail",
     ...options,
@@ -76,6 +80,7 @@ async function restore(context: StepContext, options: Restore): Promise<StreamRe
     tool: context.tool,
     restored: context.restored,
     elsewhere: await copiesElsewhere(context),
+    withOrigins: origins.every((one) => context.restored?.has(one.external ? originInHeaders(one) : one.name)),
     sharedLog: context.restoreLog,
     signal: context.signal,
     onEvent: (event) => {
