@@ -54,7 +54,7 @@ export async function compareSite(
 ): Promise<SiteComparison> {
   const differences = await compareJwts(run, accounts);
   const waiting: SiteComparison["waiting"][number][] = [];
-  const garbage = new GarbageNudge({ everyBytes: 200 });
+  const garbage = new GarbageNudge({ everyBytes: 50 });
   let until: number | undefined;
   await inParallel([...Map.groupBy(streams, ({ stream }) => stream.account)], 4, async ([account, own]) => {
     const open = new Set(own);

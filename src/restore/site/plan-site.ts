@@ -51,7 +51,7 @@ export async function planSite(run: SiteRun): Promise<PlannedSite> {
   );
   const byTarget = new Map(accounts.map((account) => [account.target, account]));
   const live = streamsOfSite(survey);
-  const garbage = new GarbageNudge({ everyBytes: 200 });
+  const garbage = new GarbageNudge({ everyBytes: 50 });
   const planAccount = async ([identity, streams]: [string, SiteStream[]]): Promise<PlannedWithDemand[]> => {
     const account = byTarget.get(splitIdentity(identity).account) as PlannedAccount;
     const isKnown =

@@ -118,7 +118,7 @@ async function runSteps(run: SiteRun, { plan, streams }: PlannedSite, tally: Tal
   const turns = new Turns(small.steps);
   // A server may crash if two restores of one account overlap: see `Connections.turn`.
   const inAccount = new Map(plan.steps.map(({ account }) => [account, new Turns(1)]));
-  const garbage = new GarbageNudge({ everyBytes: 20 });
+  const garbage = new GarbageNudge({ everyBytes: 10 });
   const ends: Promise<void>[] = [];
   const carryOut = async (step: SiteStep, index: number): Promise<void> => {
     const own = step.streams.map((key) => streams.get(key) as SiteStream).filter((one) => !tally.outcomeOf(one));

@@ -66,7 +66,7 @@ export async function readSiteStreams(
     const isMeant = meant.has(first);
     streams.set(key, { key, stream, account, name: `${name}/${stream}`, isMeant, states, origins: [], copies: [] });
   }
-  const garbage = new GarbageNudge({ everyBytes: 200 });
+  const garbage = new GarbageNudge({ everyBytes: 50 });
   await inParallel([...streams.values()], atOnce, async (one) => {
     signal?.throwIfAborted();
     garbage.used(1);
