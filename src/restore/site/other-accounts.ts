@@ -1,3 +1,4 @@
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { StreamSource } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
@@ -91,7 +92,13 @@ export class OtherAccounts implements Elsewhere, AsyncDisposable {
   }
 
   #open({ account }: SiteStream): Promise<Session> {
-    const session = this.#sessions.get(account) ?? this.#run.open(account);
+    const run = this.#run;
+    // A leaf node with live copies may connect only now, after the push.
+    const session =
+      this.#sessions.get(account) ??
+      (run.live.has(account) && run.lacking.has(splitIdentity(account).account)
+        ? run.openWhenReady(account, [])
+        : run.open(account));
     this.#sessions.set(account, session);
     return session;
   }

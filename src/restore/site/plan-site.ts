@@ -50,13 +50,13 @@ export async function planSite(run: SiteRun): Promise<PlannedSite> {
     new Set(own.map(({ account }) => splitIdentity(account).account)),
   );
   const byTarget = new Map(accounts.map((account) => [account.target, account]));
-  const live = streamsOfSite(survey);
+  run.live = streamsOfSite(survey);
   const garbage = new GarbageNudge({ everyBytes: 50 });
   const planAccount = async ([identity, streams]: [string, SiteStream[]]): Promise<PlannedWithDemand[]> => {
     const account = byTarget.get(splitIdentity(identity).account) as PlannedAccount;
     const isKnown =
       account.action === "push" || (survey.listsAll && run.jwts.has(account.target) && survey.gaps.length === 0);
-    const isLookedAt = (live.has(identity) || !isKnown) && !isDomainMissing(run, splitIdentity(identity).domain);
+    const isLookedAt = (run.live.has(identity) || !isKnown) && !isDomainMissing(run, splitIdentity(identity).domain);
     garbage.used(streams.length);
     const planned = await planStreams(run, { account, streams, isLookedAt });
     return survey.listsAll ? planned : planned.map(withResolverHint);
@@ -90,15 +90,19 @@ async function accountsOf(
   const { backup } = run.options;
   const targets = backup.accounts.map(({ id }) => map.targetOf(id));
   run.hasResolvers = site.operators.length > 0 && site.listsAll;
+  const resolvers = run.hasResolvers ? await Resolvers.ask(run.link, run.servers) : undefined;
+  for (const id of targets) if (resolvers?.lacking(id).length) run.lacking.add(id);
   const jwts = new Map([
     ...site.accounts.flatMap(({ id, jwt }) => (jwt === null ? [] : [[id, jwt] as const])),
     // The survey has the JWTs of one server, which may be behind.
-    ...(run.hasResolvers ? await (await Resolvers.ask(run.link, run.servers)).newest(targets) : []),
+    ...((await resolvers?.newest(targets)) ?? []),
   ]);
   const stored = new Map(backup.accounts.map(({ id, jwt }) => [id, jwt]));
   const accounts = planAccounts({ backup, site, jwts, map, now: Date.now() });
-  return await Array.fromAsync(accounts, async (account) => {
-    const { id, target, action } = account;
+  return await Array.fromAsync(accounts, async (decided) => {
+    const { id, target, action } = decided;
+    const isSpread = action === "keep" && jwts.has(target) && run.lacking.has(target);
+    const account: PlannedAccount = isSpread ? { ...decided, action: "push" } : decided;
     const jwt = action === "push" ? stored.get(id) : (jwts.get(target) ?? (target === id ? stored.get(id) : undefined));
     if (jwt && action !== "refuse") run.jwts.set(target, jwt);
     const isUnseen = !site.listsAll && !jwts.has(target) && action === "keep" && !withStreams.has(target);

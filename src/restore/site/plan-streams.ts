@@ -70,7 +70,9 @@ export async function planStreams(
     if (session) seen = await run.observeSettled(session, identity, streams);
   } catch (error) {
     unlessCancelled(error);
-    return refuseAll(refusalOf(error));
+    // The streams of a leaf domain that has outlived its hub can be reached only after the push.
+    if (!run.lacking.has(account.target)) return refuseAll(refusalOf(error));
+    session = undefined;
   }
   const coming = streams.flatMap(({ backup }) => (backup ? [[backup.config.name, backup.config] as const] : []));
   let target: RestoreTarget = {
@@ -87,7 +89,8 @@ export async function planStreams(
   for (const one of streams) {
     try {
       if (one.unreadable) throw one.unreadable;
-      const anew = run.options.ifExists === "merge" || run.isMerging(one) ? "merge" : "create";
+      const isThere = run.live.get(identity)?.includes(one.stream);
+      const anew = run.options.ifExists === "merge" || run.isMerging(one) ? "merge" : isThere ? "back" : "create";
       const decision: Decision = session
         ? await decideStream(run, session, seen, one).catch(unlessUnsettled)
         : { action: anew };

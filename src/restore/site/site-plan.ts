@@ -28,7 +28,7 @@ export interface PlannedAccount {
   readonly target: string;
   readonly name: string;
   /**
-   * `push`: the site lacks its JWT, or has an older one. `keep`: the site has the same one, or the account needs none.
+   * `push`: a server lacks its JWT, or has an older one. `keep`: the site has the same one, or the account needs none.
    * `keep-newer`: the site has another one that is not older. `refuse`: the site cannot get it.
    */
   readonly action: "push" | "keep" | "keep-newer" | "refuse";
