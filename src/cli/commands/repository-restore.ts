@@ -68,7 +68,7 @@ export function registerRepositoryRestore(parent: Command): void {
       "\nExamples:\n" +
         "  relight restore latest -r /backups/nats\n" +
         "  relight restore latest --if-exists merge --yes\n" +
-        "  relight restore latest --all-accounts --system-creds sys.creds --signing-keys keys\n" +
+        "  relight restore latest --all-accounts --system-creds sys.creds \\\n    --signing-keys keys\n" +
         "  relight restore '10m ago' ORDERS --as ORDERS_BEFORE\n" +
         "  relight restore latest ORDERS --at 2026-12-18T03:10:00Z --as ORDERS_CHECK\n" +
         "  relight restore latest ORDERS --until-seq 4711 --subject 'eu.>' --as EU\n" +

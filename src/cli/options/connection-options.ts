@@ -90,7 +90,7 @@ export function addLedgerOptions(command: Command, { required = false } = {}): C
   command.addOption(
     new Option(
       "--ledger <file>",
-      "the ledger, which records what streams hold and where (default: ~/.local/state/relight/clusters/<cluster>.json)",
+      "the ledger, which records what streams hold and where (default: <cluster>.json in ~/.local/state/relight/clusters)",
     ),
   );
   if (!required) command.addOption(new Option("--no-ledger", "do not use a ledger"));
