@@ -23,7 +23,7 @@ import { relatedGroups } from "./split-streams.ts";
 
 export interface JoinOptions<Facts> extends Omit<PlanRequest<Facts>, "count">, WaitOptions {
   readonly shard: Shard;
-  /** Streams that the last restore with the same words has made count as finished, and do not refuse this one. */
+  /** Streams that the last restore with the same words has made do not refuse this one, while they are whole. */
   readonly inherits: boolean;
   readonly dryRun?: boolean | undefined;
 }
@@ -77,10 +77,11 @@ export class RestoreShard<Facts> implements AsyncDisposable {
       const part = await partOf(index);
       const names = await listProgress(repository, plan.name, index);
       const before = options.inherits && plan.follows ? await listOwn(repository.store, `${plan.follows}-shard-`) : [];
-      const keys = new Set(part.map(({ key }) => key));
-      const inherited = (await readProgress(repository, progressNames(before))).lines.filter(
-        (line) => line.state === "finished" && keys.has(keyOf(line)),
-      );
+      const entries = new Map(part.map(({ key, state }) => [key, state.entry]));
+      const inherited = (await readProgress(repository, progressNames(before))).lines.flatMap((line) => {
+        const entry = line.state === "finished" && entries.get(keyOf(line));
+        return entry ? { ...line, inherited: { messages: entry.messages, lastSequence: entry.lastSequence } } : [];
+      });
       const lines = [...inherited, ...(await readProgress(repository, names)).lines];
       const writer = dryRun ? undefined : new ProgressWriter(repository, plan.name, index, names.at(-1)?.number);
       const joined = new RestoreShard(repository, request, {
@@ -91,7 +92,8 @@ export class RestoreShard<Facts> implements AsyncDisposable {
         writer,
         continues: names.length > 0,
       });
-      writer?.add({ lines: inherited });
+      // The last line of a stream counts, so these must not come after the shard's own.
+      if (names.length === 0) writer?.add({ lines: inherited });
       await writer?.flush();
       // Another shard may have judged the plan before it saw this one's sign of life.
       if (dryRun || (await joined.#others()) !== undefined) return joined;

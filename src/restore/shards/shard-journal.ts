@@ -1,3 +1,4 @@
+import { inParallel } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -11,8 +12,9 @@ import {
   startLine,
 } from "../pending/journal-lines.ts";
 import type { PendingRestores } from "../pending/pending-restores.ts";
+import { hasLast } from "../pending/stream-progress.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
-import type { ProgressWriter } from "./shard-progress.ts";
+import type { ProgressWriter, ShardLine } from "./shard-progress.ts";
 
 /** Streams are noted as begun this many at a time, so that few wait for the store. */
 const notedAhead = 32;
@@ -39,7 +41,11 @@ export class ShardJournal implements Journal {
 
   /** Asks the server which streams of earlier runs are complete. It changes nothing. */
   static async open(api: JetStreamApi, start: JournalStart): Promise<ShardJournal> {
-    const lines = [...new Map(start.lines.map((line) => [line.stream, line])).values()];
+    const last = new Map(start.lines.map((line) => [line.stream, line]));
+    await inParallel([...last.values()], 16, async (line) => {
+      if (!(await stillCounts(api, line))) last.delete(line.stream);
+    });
+    const lines = [...last.values()];
     // A transfer that was complete when its process was killed may still become a stream.
     if (start.writer) await awaitTransfers({ lines, isNoted: () => true });
     return new ShardJournal({ ...start, lines }, await finishedOf(api, lines, start.since));
@@ -89,11 +95,20 @@ export class ShardJournal implements Journal {
   }
 }
 
+/** A stream may have lost messages since an earlier restore, which is a likely reason to run the command again. */
+async function stillCounts(api: JetStreamApi, line: ShardLine): Promise<boolean> {
+  if (line.inherited === undefined) return true;
+  const { messages, lastSequence } = line.inherited;
+  const info = await api.findStream(line.as);
+  if (!info || info.state.messages < messages || info.state.last_seq < lastSequence) return false;
+  return messages === 0 || (await hasLast(api, info, line).catch(() => undefined)) === true;
+}
+
 interface JournalStart {
   /** As the backup calls it. */
   readonly account: string;
   /** Those of earlier runs, oldest first. */
-  readonly lines: readonly JournalLine[];
+  readonly lines: readonly ShardLine[];
   /** When the restore began; RFC 3339. */
   readonly since: string;
   /** Undefined in a dry run. */

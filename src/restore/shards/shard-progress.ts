@@ -28,9 +28,15 @@ export interface OnServer {
   readonly created?: string | undefined;
 }
 
+export interface ShardLine extends JournalLine {
+  readonly account: string;
+  /** Set if an earlier restore has finished the stream: what the backup of this one has. */
+  readonly inherited?: { readonly messages: number; readonly lastSequence: number } | undefined;
+}
+
 /** What a shard has done since its last object. */
 export interface ProgressNote {
-  readonly lines: readonly (JournalLine & { readonly account: string })[];
+  readonly lines: readonly ShardLine[];
   readonly ready: readonly ReadyStream[];
 }
 

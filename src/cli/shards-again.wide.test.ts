@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { addStreams, backUpShards, exits, loseStreams, shardsOf } from "../../test/support/shard-story.ts";
+import { createStream } from "../../test/support/stream-setup.ts";
+
+const start = (): Promise<RepositoryStory> => RepositoryStory.start("2.15", { encrypted: false });
+
+describe("a restore in shards that follows an ended one", () => {
+  it("SH-11: does not take a stream for restored that has lost messages since", async () => {
+    await using story = await start();
+    const { nc, session } = story.server;
+    const names = await addStreams(story, 3);
+    const empty = { name: "EMPTY", subjects: ["EMPTY.>"] };
+    await createStream(nc, empty);
+    await story.backUp();
+    await loseStreams(story, [...names, "EMPTY"]);
+    await exits(story, 0, "restore latest --shard 0/1");
+    await story.publish("EMPTY", 2);
+    await story.backUp();
+    await session.api.request("STREAM.PURGE.S1", {});
+    await session.api.request("STREAM.PURGE.S2", { keep: 1 });
+    await loseStreams(story, ["EMPTY"]);
+    await createStream(nc, empty);
+    await story.publish("EMPTY", 3);
+    const { stdout } = await exits(story, 3, "restore latest --shard 0/1");
+    assert.equal(stdout.match(/is restored already/g)?.length, 1, stdout);
+  });
+});
+
+describe("a shard that has never run", () => {
+  it("SH-7: makes the restore of a time incomplete", async () => {
+    await using story = await start();
+    await addStreams(story, 5);
+    await backUpShards(story, shardsOf(3).slice(0, 2));
+    const { stderr } = await exits(story, 3, `restore ${await story.moment()} --if-exists skip`);
+    assert.match(stderr, /shard 2\/3 .* may have none/);
+  });
+
+  it("SH-7: is not hidden by the safety snapshot of a merge", async () => {
+    await using story = await start();
+    await addStreams(story, 5);
+    const backups = await backUpShards(story, shardsOf(3).slice(0, 2));
+    const stream = backups.flatMap(({ snapshot }) => snapshot.streams)[0]?.stream ?? assert.fail();
+    await story.server.session.api.request(`STREAM.PURGE.${stream}`, {});
+    await story.publish(stream, 1);
+    for (let run = 0; run < 2; run++) await exits(story, 3, "restore latest --if-exists merge --yes");
+  });
+});
