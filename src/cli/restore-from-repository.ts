@@ -1,7 +1,7 @@
 import { accountName } from "../backup/repository/account-name.ts";
 import { ExitCode, type RelightError } from "../errors.ts";
 import { siteOf } from "../jetstream/site-of.ts";
-import { type LateShard, lateShards } from "../repository/late-shards.ts";
+import { type LateShard, lateShards, shardsLateFor } from "../repository/late-shards.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
 import { readRestores, restoresSince } from "../repository/restore-records.ts";
@@ -157,6 +157,7 @@ async function select(job: Job, times: Times): Promise<readonly StreamState[]> {
 }
 
 async function lateAt(job: Job, times: Times): Promise<readonly LateShard[]> {
+  if (times.at) return await shardsLateFor(job.repository, new Date(times.at));
   return isLatest(job, times) && times.latestAt
     ? await lateShards(job.repository, new Date(), new Date(times.latestAt))
     : [];

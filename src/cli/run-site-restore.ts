@@ -1,8 +1,9 @@
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../errors.ts";
-import { lateShards } from "../repository/late-shards.ts";
+import { lateShards, shardsLateFor } from "../repository/late-shards.ts";
 import { readAccountNames } from "../repository/site-records.ts";
 import { readPriorities, streamMatcher } from "../repository/targets.ts";
+import { timeIn } from "../repository/times.ts";
 import { restoreSite } from "../restore/site/restore-site.ts";
 import { lateShardsJson } from "../results/repository-json.ts";
 import { exitCodeOfSite, restoredSiteJson, siteResultJson } from "../results/site-restore-json.ts";
@@ -49,7 +50,8 @@ export async function runSiteRestore(
     options: { backup, part },
     lostAt,
   } = run;
-  const late = snapshot === "latest" && !flags.at ? await lateShards(repository) : [];
+  const at = flags.at ?? timeIn(snapshot);
+  const late = at ? await shardsLateFor(repository, at) : snapshot === "latest" ? await lateShards(repository) : [];
   if (lostAt) printMessage(`Backups since ${timeText(lostAt)} found no account, so "latest" is the one before them.\n`);
   const matchers = first.map((pattern) => {
     const fits = streamMatcher([names.streamOf(pattern)]);

@@ -39,10 +39,21 @@ export async function lateShards(catalogue: Snapshots, now = new Date(), until?:
   const own = ofLayout(names);
   const newest = own.at(-1);
   if (newest?.shard === undefined) return [];
-  for (const name of names.slice(names.indexOf(newest) + 1).reverse()) {
-    // A backup without shards ends them. A safety snapshot, a release or an import lists no account, and does not.
-    if ((await read(name))?.blocked !== undefined) return [];
-  }
+  // A safety snapshot, a release or an import lists no account, so it has not looked for the streams of any shard.
+  const isBackup = async (name: SnapshotName): Promise<boolean> => (await read(name))?.blocked !== undefined;
+  // A backup without shards ends them.
+  for (const name of names.slice(names.indexOf(newest) + 1).reverse()) if (await isBackup(name)) return [];
+  const findWhole = async (): Promise<boolean> => {
+    for (const name of names.toReversed()) if (!name.shard && (await isBackup(name))) return true;
+    return false;
+  };
+  let hasWhole: Promise<boolean> | undefined;
+  const ofShards = names.filter(({ shard }) => shard);
+  const hasBackup = async (shard: Shard): Promise<boolean> => {
+    if (newestCover(ofShards, shard).isComplete) return true;
+    hasWhole ??= findWhole();
+    return await hasWhole;
+  };
   const { count, index: newestIndex } = newest.shard;
   const runs = Map.groupBy(own, ({ shard }) => shard?.index);
   const gaps = [...runs.values()].flatMap((some) => (some.length > 1 ? between(some.at(-2), some.at(-1)) : []));
@@ -62,9 +73,14 @@ export async function lateShards(catalogue: Snapshots, now = new Date(), until?:
     const [shard, last] = [{ index, count }, runs.get(index)?.at(-1)];
     if (last && (await isInRound(last, index))) continue;
     const isOverdue = !last || Number(now) - Number(last.time) > 1.5 * periodMs;
-    late.push({ shard, lastAt: last?.time, isOverdue, lacksBackup: !newestCover(names, shard).isComplete });
+    late.push({ shard, lastAt: last?.time, isOverdue, lacksBackup: !(await hasBackup(shard)) });
   }
   return late;
+}
+
+/** The late shards that have made no backup since a moment, so a restore of it lacks something. */
+export async function shardsLateFor(catalogue: Snapshots, at: Date): Promise<readonly LateShard[]> {
+  return (await lateShards(catalogue)).filter(({ lastAt }) => lastAt === undefined || lastAt < at);
 }
 
 /** The snapshots of as many shards as the newest one counts. */
