@@ -16,6 +16,10 @@ podFailurePolicy:
     # Damage, a failed drill, lost data: a retry finds the same. The other shards go on.
     {{- $retriesLoss := eq (toString $given.failUntilReleased) "false" }}
     - { action: FailIndex, onExitCodes: { operator: In, values: {{ ternary "[13, 15]" "[13, 15, 16]" $retriesLoss }} } }
+    {{- if and (eq .Values.mode "restore") (has "--salvage" ($given.arguments | default list)) }}
+    # A retry would find the salvaged streams restored, and succeed without a word about the lost messages.
+    - { action: FailIndex, onExitCodes: { operator: In, values: [3] } }
+    {{- end }}
     # Failed, incomplete, locked, unreachable. All other codes count too, such as 137 after a kill.
     - { action: Count, onExitCodes: { operator: In, values: [1, 3, 11, 14] } }
 template: {{- include "relight.pod" (dict "root" . "component" .Values.mode) | nindent 2 }}
