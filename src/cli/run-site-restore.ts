@@ -5,6 +5,7 @@ import { readAccountNames } from "../repository/site-records.ts";
 import { readPriorities, streamMatcher } from "../repository/targets.ts";
 import { timeIn } from "../repository/times.ts";
 import { restoreSite } from "../restore/site/restore-site.ts";
+import { lackingBackups } from "../restore/site/select-site.ts";
 import { lateShardsJson } from "../results/repository-json.ts";
 import { exitCodeOfSite, restoredSiteJson, siteResultJson } from "../results/site-restore-json.ts";
 import type { LostMessages } from "../source/stream-reader.ts";
@@ -35,15 +36,13 @@ export interface SiteRestoreCommand {
 
 /** Restores all accounts as the flags say, and prints the plan, the progress and the result. */
 export async function runSiteRestore(
-  { command, snapshot, flags, ...typed }: SiteRestoreCommand,
+  { command, snapshot, streams, flags }: SiteRestoreCommand,
   signal: AbortSignal,
 ): Promise<ExitCode> {
   const { json = false, dryRun = false, whatFits = false, mapAccount, first = [] } = flags;
   const ifExists = flags.ifExists as "fail" | "skip" | "merge";
   await using access = await openSite(command, signal);
   const repository = await openRepository(flags);
-  const names = await readAccountNames(repository);
-  const streams = typed.streams.map((stream) => names.streamOf(stream));
   const request = { snapshot, at: flags.at, streams, isMerge: ifExists === "merge" };
   await using run = await startSiteRestore({ command, access, repository, signal, ...request }, flags);
   const {
@@ -52,9 +51,10 @@ export async function runSiteRestore(
   } = run;
   const at = flags.at ?? timeIn(snapshot);
   const late = at ? await shardsLateFor(repository, at) : snapshot === "latest" ? await lateShards(repository) : [];
-  if (lostAt) printMessage(`Backups since ${timeText(lostAt)} found no account, so "latest" is the one before them.\n`);
+  if (lostAt) printMessage(`Backups since ${timeText(lostAt)} found no stream, so "latest" is the one before them.\n`);
+  const names = (await readAccountNames(repository)).among(backup.states.map(({ entry }) => entry));
   const matchers = first.map((pattern) => {
-    const fits = streamMatcher([names.streamOf(pattern)]);
+    const fits = streamMatcher(names.streamsOf([pattern]));
     if (part || backup.states.some(({ entry }) => fits(entry))) return fits;
     throw new RelightError("USAGE", `--first ${pattern} fits none of the streams to restore`, {
       hint: "Give the name of a stream, or a pattern such as 'SHOP/*'.",
@@ -97,7 +97,10 @@ export async function runSiteRestore(
   });
   progress.clear();
   const { shard, ...end } = await run.end(restored, exitCodeOfSite(restored, whatFits));
-  const isPartial = lost.length > 0 || (streams.length === 0 && late.some(({ lacksBackup }) => lacksBackup));
+  const isPartial =
+    lost.length > 0 ||
+    (await lackingBackups(repository, backup)).length > 0 ||
+    (streams.length === 0 && late.some(({ lacksBackup }) => lacksBackup));
   const exitCode = end.exitCode || (isPartial ? ExitCode.incomplete : ExitCode.ok);
   printLateShards(late, { withCure: false });
   if (json)

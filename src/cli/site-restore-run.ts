@@ -29,7 +29,7 @@ interface Start extends Omit<SiteRequest, "words"> {
 /** One run of a site's restore, alone or as a shard, and what it leaves to a later one. */
 export interface SiteRestoreRun extends AsyncDisposable {
   readonly options: Pick<RestoreSiteOptions, "backup" | "continues" | "part">;
-  /** Set if `latest` stops before backups that found every account gone; RFC 3339. */
+  /** Set if `latest` stops before backups that found the site empty; RFC 3339. */
   readonly lostAt: string | undefined;
   /** Call it before the site is changed. Returns false if the repository cannot be written. */
   begin(): Promise<boolean>;

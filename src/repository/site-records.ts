@@ -6,7 +6,7 @@ import type { Catalogue } from "./catalogue.ts";
 import { continueSite, type RecordedAccount, type RecordedSite } from "./continue-site.ts";
 import { isUnreadable } from "./latest-entries.ts";
 import { listOwn } from "./object-names.ts";
-import { snapshotId, timeOf } from "./snapshot.ts";
+import { type StreamEntry, snapshotId, timeOf } from "./snapshot.ts";
 
 export type { RecordedAccount, RecordedSite } from "./continue-site.ts";
 
@@ -55,9 +55,18 @@ export async function readAccountNames(repository: Sites): Promise<AccountNames>
   return record ? new AccountNames(record.accounts) : AccountNames.none;
 }
 
-/** Puts keys in the place of the accounts' names in "APP/ORDERS". Throws USAGE for a name of several accounts. */
-export async function withAccountKeys(repository: Sites, streams: readonly string[]): Promise<readonly string[]> {
-  return streams.some((name) => name.includes("/")) ? (await readAccountNames(repository)).streamsOf(streams) : streams;
+/**
+ * Puts keys in the place of the accounts' names in "APP/ORDERS". `among`: the streams that can be meant. Default: those
+ * that the site had at the last backup. Throws USAGE for a name of several accounts.
+ */
+export async function withAccountKeys(
+  repository: Sites,
+  streams: readonly string[],
+  among?: Iterable<Pick<StreamEntry, "account" | "stream">>,
+): Promise<readonly string[]> {
+  if (!streams.some((name) => name.includes("/"))) return streams;
+  const names = await readAccountNames(repository);
+  return (among ? names.among(among) : names).streamsOf(streams);
 }
 
 /** What {@link writeSiteRecord} would record. */

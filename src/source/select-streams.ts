@@ -26,8 +26,12 @@ export async function findStreams(
   repository: Repository,
   { streams: typed, onGone, withGone, ...moment }: StreamSelection,
 ): Promise<readonly StreamState[]> {
-  const streams = await withAccountKeys(repository, typed);
   const states = [...(await statesOf(repository, moment)).values()];
+  const streams = await withAccountKeys(
+    repository,
+    typed,
+    states.map(({ entry }) => entry),
+  );
   for (const name of streams) {
     if (states.some(({ entry }) => isNamed(entry, name))) continue;
     const meant = didYouMean(

@@ -11,9 +11,8 @@ import { ifWritable } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isInShard } from "../../repository/shard.ts";
 import { readSiteRecord, type SiteRecord } from "../../repository/site-records.ts";
-import { coverage, readTargets } from "../../repository/targets.ts";
 import { type RestoreSiteOptions, restoreSite } from "../../restore/site/restore-site.ts";
-import { type SiteBackup, selectSite } from "../../restore/site/select-site.ts";
+import { lackingBackups, type SiteBackup, selectSite } from "../../restore/site/select-site.ts";
 import { secondsSince } from "../cluster/prepare-drill.ts";
 import { prepareRestoreDrill, type RestoreDrillOptions, reportDrill, runDrill } from "../restore/drill-restore.ts";
 import { DrilledBackup, type RestoredStream } from "../restore/drilled-backup.ts";
@@ -43,7 +42,8 @@ export async function drillSite(repository: Repository, options: SiteDrillOption
         hint: "Pass --all-accounts to relight backup first. To drill only the streams, leave it out here.",
       });
     }
-    const backup = await withoutExcluded(repository, await selectSite(repository, options));
+    const selected = await selectSite(repository, options);
+    const backup = { ...selected, neverBackedUp: await lackingBackups(repository, selected) };
     const { id = "", jwt = null } = site.accounts.find((one) => one.id === site.systemAccount) ?? {};
     if (site.operators.length === 0 || jwt === null) return await withoutOperator(repository, backup, options);
     const trust = { operators: site.operators, system: { id, jwt }, accounts: backup.accounts };
@@ -56,16 +56,6 @@ export async function drillSite(repository: Repository, options: SiteDrillOption
     await ifWritable(reportOf(repository, "drill-site", { beyondStreamsMs, failure }));
   }
   return report;
-}
-
-/** A stream that the agent's file leaves out is not missed. */
-async function withoutExcluded(repository: Repository, backup: SiteBackup): Promise<SiteBackup> {
-  const isCovered = coverage((await readTargets(repository)) ?? { streams: null, exclude: [] });
-  const neverBackedUp = backup.neverBackedUp?.filter((key) => {
-    const slash = key.lastIndexOf("/");
-    return isCovered({ account: key.slice(0, slash), stream: key.slice(slash + 1) });
-  });
-  return { ...backup, neverBackedUp };
 }
 
 /** No server tells the users, limits and imports of a configuration file, so only the streams can be drilled. */

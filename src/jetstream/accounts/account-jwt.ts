@@ -40,3 +40,6 @@ export function accountOfUser(jwt: string): string | undefined {
 /** Whether the first JWT was issued before the second. */
 export const isOlderJwt = (one: string, other: string): boolean =>
   (claimsOf(one).iat ?? 0) < (claimsOf(other).iat ?? 0);
+
+export const isExpiredJwt = (jwt: string): boolean =>
+  (claimsOf(jwt).exp || Number.POSITIVE_INFINITY) * 1_000 <= Date.now();

@@ -40,6 +40,13 @@ describe("the names of accounts", () => {
     ]);
   });
 
+  it("find streams and domains that only the backups still have", () => {
+    const stored = names.among([{ account: `${shop}@old`, stream: "GONE" }]);
+    assert.deepEqual(stored.streamsOf(["SHOP/GONE", "SH*/G*", "SH*/ORDERS"]), [
+      ...[`${shop}@old/GONE`, `${shop}@old/G*`, "~SH*/ORDERS"],
+    ]);
+  });
+
   it("replace keys in sentences, but not in paths and in the names of streams", () => {
     const kept = ` --creds /keys/${shop}.creds ${shop}.creds tenant-${shop}, the key ${shop}`;
     assert.equal(names.inText(`'${shop}@hub/S' of ${shop}.${kept}`), `'SHOP@hub/S' of SHOP.${kept}`);

@@ -53,6 +53,15 @@ export class AccountNames {
     return new AccountNames([...this.#accounts, ...newer.#accounts]);
   }
 
+  /** The same names, for a choice among these streams. A backup has streams that the site no longer has. */
+  among(streams: Iterable<{ readonly account: string; readonly stream: string }>): AccountNames {
+    const domains = [...Map.groupBy(streams, ({ account }) => account)].map(([identity, own]) => {
+      return { ...splitIdentity(identity), streams: own.map(({ stream }) => stream) };
+    });
+    const byId = Map.groupBy(domains, ({ account }) => account);
+    return new AccountNames(this.#accounts.map(({ id, name }) => ({ id, name, domains: byId.get(id) ?? [] })));
+  }
+
   /** "APP" or "APP@hub" for an {@link accountIdentity}. */
   nameOf(identity: string): string {
     const { account, domain } = splitIdentity(identity);

@@ -7,7 +7,7 @@ import { connect, openSettingsSession } from "../connection/connect.ts";
 import type { ConnectionSettings } from "../connection/connection-settings.ts";
 import { orAnnouncedServers } from "../connection/with-announced-servers.ts";
 import type { Session } from "../session.ts";
-import { claimsOf } from "./account-jwt.ts";
+import { claimsOf, isExpiredJwt } from "./account-jwt.ts";
 import { AccountNames } from "./account-names.ts";
 import { readJwt } from "./read-jwts.ts";
 import { accountIdentity, type SiteSurvey, splitIdentity } from "./site.ts";
@@ -110,7 +110,7 @@ export class SiteAccess implements AsyncDisposable {
         );
       } catch (error) {
         if (!isRelightError(error) || signal?.aborted) throw error;
-        failure ??= error;
+        failure ??= jwt !== undefined && error.code === "AUTH_FAILED" ? refusedByAccount(error, jwt) : error;
       }
     }
     throw failure ?? this.#ways.noWayInto({ id, name, jwt });
@@ -158,6 +158,14 @@ export class SiteAccess implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#system.close();
   }
+}
+
+/** A server gives no reason, and the flags of an ordinary user are not the cure. */
+function refusedByAccount(error: RelightError, jwt: string): RelightError {
+  const hint = isExpiredJwt(jwt)
+    ? "The account's JWT has expired. Issue it again with the operator's key, and push it."
+    : "Check the account's signing key or user. If the account was deleted from these servers, restart them, or issue its JWT again and push it.";
+  return new RelightError(error.code, error.message, { cause: error, context: error.context, hint });
 }
 
 async function connectSystem(settings: ConnectionSettings, signal: AbortSignal | undefined): Promise<NatsConnection> {

@@ -36,10 +36,14 @@ export async function* diffStreams(
   typed: readonly string[],
   onWarning?: (stream: string, text: string) => void,
 ): AsyncGenerator<StreamDifference> {
-  const names = await withAccountKeys(repository, typed);
   const before = await statesOf(repository, { snapshot: moments[0] });
   const after = await statesOf(repository, { snapshot: moments[1] });
   const states = new Map([...before, ...after]);
+  const names = await withAccountKeys(
+    repository,
+    typed,
+    [...states.values()].map(({ entry }) => entry),
+  );
   for (const name of names) {
     if ([...states.values()].some(({ entry }) => isNamed(entry, name))) continue;
     const meant = didYouMean(

@@ -30,7 +30,13 @@ export interface ReleasePlan {
 export async function planRelease(repository: Repository, wanted: string): Promise<ReleasePlan> {
   const last = [...(await lastBackups(repository, await repository.snapshots())).values()];
   // A name without its domain may become a pattern. A typed pattern releases nothing.
-  const names = wanted.includes("*") ? [] : await withAccountKeys(repository, [wanted]);
+  const names = wanted.includes("*")
+    ? []
+    : await withAccountKeys(
+        repository,
+        [wanted],
+        last.map(({ entry }) => entry),
+      );
   const found = last.filter(({ entry }) => names.some((name) => hasName(entry, name)));
   const [one] = found;
   if (one === undefined) {

@@ -24,7 +24,7 @@ export interface FoundSiteBackup {
   readonly at: Date | undefined;
   /** When the interrupted run began that this one continues; RFC 3339. */
   readonly continues: string | undefined;
-  /** Set if `latest` stops before backups that found every account gone. */
+  /** Set if `latest` stops before backups that found the site empty. */
   readonly lostAt: Date | undefined;
   /** Call it before the site is changed. Returns false if the repository cannot be written. */
   begin(): Promise<boolean>;

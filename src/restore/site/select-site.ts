@@ -1,9 +1,11 @@
 import { RelightError } from "../../errors.ts";
 import { accountIdentity, splitIdentity } from "../../jetstream/accounts/site.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
+import { newestTime } from "../../newest-time.ts";
+import { exactEntries, keyOf } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type RecordedAccount, readSiteRecord, type SiteRecord } from "../../repository/site-records.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
+import { coverage, readTargets } from "../../repository/targets.ts";
 import { timeIn } from "../../repository/times.ts";
 import { type Moment, type StreamState, statesOf } from "../../source/choose-state.ts";
 import { findStreams } from "../../source/select-streams.ts";
@@ -58,19 +60,50 @@ export async function selectSite(repository: Repository, selection: SiteSelectio
     ...{ record, states, others: others.filter(isThere) },
     accounts: [...ids].sort().map((id) => jwts.get(id) ?? { id, name: id, jwt: null }),
     gone: isWhole ? others.map(({ entry }) => entry) : [],
-    neverBackedUp: isWhole ? neverBackedUp([...known.values()], all) : [],
+    // A record from after the moment has streams that did not exist yet.
+    neverBackedUp: isWhole && record && !(at && at < record.time) ? neverBackedUp([...known.values()], all) : [],
   };
 }
 
+/** Those of `neverBackedUp` that somebody will miss, because the agent's file does not leave them out. */
+export async function lackingBackups(repository: Repository, { neverBackedUp = [] }: SiteBackup): Promise<string[]> {
+  if (neverBackedUp.length === 0) return [];
+  const isCovered = coverage((await readTargets(repository)) ?? { streams: null, exclude: [] });
+  return neverBackedUp.filter((key) => {
+    const slash = key.lastIndexOf("/");
+    return isCovered({ account: key.slice(0, slash), stream: key.slice(slash + 1) });
+  });
+}
+
 /**
- * The time before a backup found every account gone. An agent that reaches the new, empty servers makes such a backup,
- * and `latest` must not mean that one. Undefined if an account is left. Throws the repository's read errors.
+ * The time before a backup found the site empty. An agent that reaches the new servers makes such a backup, and
+ * `latest` must not mean that one. Throws the repository's read errors.
  */
 export async function timeBeforeLoss(repository: Repository): Promise<Date | undefined> {
-  const record = await readSiteRecord(repository);
-  const own = record?.accounts.filter(({ id }) => id !== record.systemAccount) ?? [];
-  if (own.length === 0 || own.some(({ vanishedAt }) => vanishedAt === undefined)) return undefined;
-  return new Date(own.reduce((last, { vanishedAt = "" }) => Math.max(last, Date.parse(vanishedAt)), 0) - 1);
+  const [record, entries] = await Promise.all([readSiteRecord(repository), exactEntries(repository)]);
+  return beforeLoss(record?.accounts.filter(({ id }) => id !== record.systemAccount) ?? [], [...entries.values()]);
+}
+
+/**
+ * A site is empty if all its accounts are gone. But accounts stay if they are in the servers' files, or in a leaf domain
+ * that does not answer. So it is also empty if a domain has lost all its streams, and no backup has seen any stream
+ * since. Pure.
+ */
+export function beforeLoss(
+  accounts: readonly Pick<RecordedAccount, "vanishedAt">[],
+  entries: readonly Pick<StreamEntry, "account" | "takenAt" | "vanishedAt">[],
+): Date | undefined {
+  const lastSeen = newestTime(entries.map(({ takenAt }) => takenAt));
+  const ofAccounts = accounts.flatMap(({ vanishedAt }) => vanishedAt ?? []).sort();
+  const ofStreams = [...Map.groupBy(entries, ({ account }) => splitIdentity(account).domain).values()]
+    .filter((own) => own.every(({ vanishedAt }) => vanishedAt !== null))
+    .flatMap((own) => own.flatMap(({ vanishedAt }) => (vanishedAt && vanishedAt > lastSeen ? vanishedAt : [])));
+  const times = [
+    ...(ofAccounts.length === accounts.length ? ofAccounts.slice(-1) : []),
+    ...(ofStreams.length > 0 ? [...ofStreams, ...ofAccounts.filter((time) => time > lastSeen)] : []),
+  ];
+  const [first] = times.sort();
+  return first === undefined ? undefined : new Date(Date.parse(first) - 1);
 }
 
 const lastLook = (states: readonly StreamState[]): Date =>
