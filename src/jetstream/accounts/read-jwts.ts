@@ -31,7 +31,8 @@ export async function readJwts(link: SystemLink, servers: readonly ServerSurvey[
   const lacking = [...jwts.keys()].filter((id) => jwts.get(id) === undefined);
   await inParallel(lacking, 8, async (id) => {
     const holders = servers.filter(({ loaded }) => loaded.includes(id)).map(({ sender }) => sender.id);
-    jwts.set(id, await readJwt(link, id, holders));
+    if (pack.length > 0 && !listed.includes(id) && (await isDeleted(link, id, holders))) jwts.delete(id);
+    else jwts.set(id, await readJwt(link, id, holders));
   });
   return { jwts, listsAll: pack.length > 0 };
 }
@@ -54,10 +55,27 @@ export async function readJwt(
   const found = answers.map((answer) => answer.string()).filter((jwt) => claimsOf(jwt).sub === id);
   if (found.length > 0) return found.reduce((one, other) => (isOlderJwt(one, other) ? other : one));
   for (const server of serverIds) {
-    const answer = await askOne<{ readonly account_detail?: { readonly jwt?: string } }>(link, server, "ACCOUNTZ", {
-      account: id,
-    }).catch(ignoring("API_ERROR", "TIMEOUT"));
-    if (answer?.account_detail?.jwt) return answer.account_detail.jwt;
+    const jwt = (await loadedAccount(link, server, id))?.jwt;
+    if (jwt) return jwt;
   }
   return undefined;
+}
+
+/** A server keeps a deleted account loaded until it restarts, and marks it as expired although its JWT is not. */
+async function isDeleted(link: SystemLink, id: string, serverIds: readonly string[]): Promise<boolean> {
+  for (const server of serverIds) {
+    const { expired, jwt = "" } = (await loadedAccount(link, server, id)) ?? {};
+    if (!expired || (claimsOf(jwt).exp || Number.POSITIVE_INFINITY) * 1_000 <= Date.now()) return false;
+  }
+  return serverIds.length > 0;
+}
+
+interface LoadedAccount {
+  readonly jwt?: string;
+  readonly expired?: boolean;
+}
+
+async function loadedAccount(link: SystemLink, server: string, account: string): Promise<LoadedAccount | undefined> {
+  const asking = askOne<{ readonly account_detail?: LoadedAccount }>(link, server, "ACCOUNTZ", { account });
+  return (await asking.catch(ignoring("API_ERROR", "TIMEOUT")))?.account_detail;
 }

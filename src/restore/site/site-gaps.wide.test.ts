@@ -20,3 +20,14 @@ it("restores past a backup of empty servers that have the accounts, and misses a
   assert.deepEqual(remains.find(({ code }) => code === "no-backup")?.about, ["VAULT/SECRETS"]);
   for (const path of ["T1/ORDERS", "T2/ORDERS"] as const) await awaitMessages(site, path, 3);
 });
+
+it("does not bring back an account that was deleted, although the old servers still had it loaded", async () => {
+  await using story = await SiteStory.start({ accounts: ["SHOP", "LEFT"] });
+  const { site } = story;
+  for (const path of ["SHOP/ORDERS", "LEFT/ORDERS"] as const) await addStream(site, path, 3);
+  await story.backUp();
+  await site.deleteAccount("LEFT");
+  await story.run(16, "backup", ...story.repository, ...site.flags);
+  await site.wipe();
+  assert.deepEqual((await story.restoreJson(0, "--yes", "--if-exists", "merge")).pushed, ["SHOP"]);
+});

@@ -65,7 +65,7 @@ async function startOnce(
   const ports = await freePorts(2 * size);
   const [routes, leafPorts] = [ports.slice(0, size), ports.slice(size)];
   const start = (name: string, own: LocalServerOptions, more: string): Promise<LocalServer> => {
-    const full = `{ type: full, dir: ${JSON.stringify(resolverDirectory(directory, name))}, timeout: "1.9s" }`;
+    const full = `{ type: full, dir: ${JSON.stringify(resolverDirectory(directory, name))}, timeout: "1.9s", allow_delete: true }`;
     const config = [
       `operator: ${trust.operatorJwt}`,
       `system_account: ${trust.systemAccount}`,

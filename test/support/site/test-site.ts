@@ -157,6 +157,15 @@ export class TestSite implements AsyncDisposable {
     await this.push(name);
   }
 
+  /** Deletes an account from the hub's resolvers, as `nsc push --prune` does. Its key stays in the directory. */
+  async deleteAccount(name: string): Promise<void> {
+    await this.#connections.get(`hub ${name}`)?.then((connection) => connection.close());
+    this.#connections.delete(`hub ${name}`);
+    const request = signJwt(this.#operator.getPublicKey(), this.#operator, "", { accounts: [this.account(name).key] });
+    const reply = await (await this.connect("SYS")).request("$SYS.REQ.CLAIMS.DELETE", request, { timeout: answerMs });
+    if (reply.json<{ error?: unknown }>().error) throw new Error(`${name} was not deleted: ${reply.string()}`);
+  }
+
   /** Gives the servers the current JWTs of these accounts, as `nsc push` does, and waits until they work. */
   async push(...names: readonly string[]): Promise<void> {
     const parts: readonly SitePart[] = this.#servers.leaf ? ["hub", "leaf"] : ["hub"];
