@@ -1,6 +1,6 @@
 import { ignoring } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
-import { claimsOf, isOlderJwt } from "./account-jwt.ts";
+import { claimsOf, isExpiredJwt, isOlderJwt } from "./account-jwt.ts";
 import type { ServerSurvey } from "./survey-server.ts";
 import { answerIn, askOne, gather, type SystemLink } from "./system-requests.ts";
 
@@ -65,7 +65,7 @@ export async function readJwt(
 async function isDeleted(link: SystemLink, id: string, serverIds: readonly string[]): Promise<boolean> {
   for (const server of serverIds) {
     const { expired, jwt = "" } = (await loadedAccount(link, server, id)) ?? {};
-    if (!expired || (claimsOf(jwt).exp || Number.POSITIVE_INFINITY) * 1_000 <= Date.now()) return false;
+    if (!expired || isExpiredJwt(jwt)) return false;
   }
   return serverIds.length > 0;
 }
