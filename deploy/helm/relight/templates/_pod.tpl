@@ -74,7 +74,7 @@ spec:
               {{- else }}
               fieldPath: metadata.annotations['batch.kubernetes.io/job-completion-index']
               {{- end }}
-        {{- if eq $values.mode "restore" }}
+        {{- if or (eq $values.mode "restore") (and (eq $values.mode "job") (eq (first $values.job.arguments) "restore")) }}
         # The pods of one Job follow one plan, also those that replace lost ones.
         - name: RELIGHT_RESTORE_ID
           valueFrom:
