@@ -26,6 +26,21 @@ describe("a restore in shards that follows an ended one", () => {
     const { stdout } = await exits(story, 3, "restore latest --shard 0/1");
     assert.equal(stdout.match(/is restored already/g)?.length, 1, stdout);
   });
+
+  it("SH-11: merges a stream that a repeated shard has passed over", async () => {
+    await using story = await start();
+    const { api } = story.server.session;
+    const names = await addStreams(story, 2);
+    await story.backUp();
+    await loseStreams(story, names);
+    for (const index of [0, 1]) await exits(story, 0, `restore latest --shard ${index}/2`);
+    await story.backUp();
+    for (const name of names) await api.request(`STREAM.PURGE.${name}`, {});
+    await story.backUp();
+    await exits(story, 0, "restore latest --shard 0/2");
+    for (const index of [0, 1]) await exits(story, 0, `restore latest --if-exists merge --yes --shard ${index}/2`);
+    assert.deepEqual(await Array.fromAsync(names, async (name) => (await api.streamInfo(name)).state.messages), [1, 2]);
+  });
 });
 
 describe("a shard that has never run", () => {

@@ -82,7 +82,8 @@ export class RestoreShard<Facts> implements AsyncDisposable {
         const entry = line.state === "finished" && entries.get(keyOf(line));
         return entry ? { ...line, inherited: { messages: entry.messages, lastSequence: entry.lastSequence } } : [];
       });
-      const lines = [...inherited, ...(await readProgress(repository, names)).lines];
+      const own = (await readProgress(repository, names)).lines.filter((line) => options.inherits || !line.inherited);
+      const lines = [...inherited, ...own];
       const writer = dryRun ? undefined : new ProgressWriter(repository, plan.name, index, names.at(-1)?.number);
       const joined = new RestoreShard(repository, request, {
         plan,

@@ -78,6 +78,17 @@ describe("the plan that shards share", () => {
     await assert.rejects(slow.end([]), { code: "LOCKED" });
   });
 
+  it("says how to go on if it is damaged", async (context) => {
+    const { run, repository } = await newScene(context);
+    await run(0);
+    const { name } =
+      (await repository.store.list("restores/")).find((one) => one.name.endsWith("-plan")) ?? assert.fail();
+    await repository.store.delete(name);
+    await repository.store.put(name, new Uint8Array(9));
+    await assert.rejects(run(1), { code: "REPOSITORY_DAMAGED", hint: /--restore-id/ });
+    assert.equal(await run(1, { id: "again" }), 2);
+  });
+
   it("is not given up for a stream that does not answer", async (context) => {
     const { run } = await newScene(context);
     await run(0);

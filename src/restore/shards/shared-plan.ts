@@ -1,10 +1,11 @@
 import { createHash, randomBytes } from "node:crypto";
 import { dayMs, hourMs } from "../../duration.ts";
-import { ignoring } from "../../errors.ts";
+import { ignoring, RelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isOtherSite } from "../../jetstream/site-of.ts";
 import { claimName, openClaims, winClaim, withdrawClaim } from "../../repository/claims.ts";
+import { isDamage } from "../../repository/latest-entries.ts";
 import { listOwn } from "../../repository/object-names.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { restorePrefix } from "../../repository/restore-objects.ts";
@@ -69,7 +70,7 @@ export async function newestPlan<Facts>(repository: Repository, request: PlanReq
   const number = Number.parseInt(heads[0]?.name.slice(prefix.length) ?? "0", 10);
   const next = `${prefix}${String(number + 1).padStart(6, "0")}`;
   for (const head of heads) {
-    const plan = (await repository.readNote(head.name)) as SharedPlan<Facts>;
+    const plan = (await readOfPlan(repository, head.name)) as SharedPlan<Facts>;
     if (request.id === undefined && isOtherSite(plan.site, request.site)) continue;
     return { next, plan, objects: all.filter(({ name }) => name.startsWith(`${plan.name}-`)) };
   }
@@ -120,10 +121,20 @@ export async function agreeOnPlan<Facts>(
   }
 }
 
+/** No shard may just plan anew: those that are done would not restore what another split gives them. */
+const readOfPlan = (repository: Repository, name: string): Promise<unknown> =>
+  repository.readNote(name).catch((cause: unknown) => {
+    if (!isDamage(cause)) throw cause;
+    throw new RelightError("REPOSITORY_DAMAGED", `the plan of this restore cannot be read: ${cause.message}`, {
+      cause,
+      hint: "This does not affect the backups. Run all shards again with a new --restore-id, and with --if-exists merge.",
+    });
+  });
+
 const partName = ({ name, id }: SharedPlan<unknown>, index: number): string => `${name}-part-${id}-${index}`;
 
 async function readPart(repository: Repository, plan: SharedPlan<unknown>, index: number): Promise<PlannedPart[]> {
-  const { part } = (await repository.readNote(partName(plan, index))) as { readonly part: readonly PlannedPart[] };
+  const { part } = (await readOfPlan(repository, partName(plan, index))) as { readonly part: readonly PlannedPart[] };
   return part.map((one) => ({ ...one, state: revivedState(one.state) }));
 }
 
