@@ -78,6 +78,7 @@ export class SiteAccounts implements AccountsOfRun {
     const failedAccounts: FailedAccount[] = this.#survey.gaps.map(({ about, text }) => {
       return { account: about, error: new RelightError("SITE_INCOMPLETE", text) };
     });
+    failedAccounts.push(...this.#misnamed(existing, selection));
     const stored = Map.groupBy(known.values(), ({ account }) => account);
     const wanted = this.#wanted(stored, selection);
     await inParallel([...wanted], atOnce, async ([account, streams]) => {
@@ -123,6 +124,22 @@ export class SiteAccounts implements AccountsOfRun {
 
   #open(identity: string): ReturnType<SiteSource["open"]> {
     return this.#source.open(identity, { purpose: "backup", signal: this.#signal });
+  }
+
+  /** A configuration file may name an account "A@B". Without a domain, that reads as the account A in the domain B. */
+  #misnamed(ids: ReadonlySet<string>, selection: BackupSelection): FailedAccount[] {
+    return [...this.#seen].flatMap(([account, all]) => {
+      if (ids.has(splitIdentity(account).account)) return [];
+      const streams = all.filter((stream) => isSelected({ account, stream }, selection));
+      const error = new RelightError(
+        "SITE_INCOMPLETE",
+        'a backup of all accounts takes the "@" in its name for a domain',
+        {
+          hint: "Back it up with a user of its own and without --all-accounts, and leave it out here with --exclude.",
+        },
+      );
+      return streams.length > 0 ? { account, error: this.#unread(account, streams, error) } : [];
+    });
   }
 
   /** The accounts to open, each with the selected streams that it is known to have. */

@@ -7,6 +7,7 @@ import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { continueAfterCopies, startAfterCopied } from "./continue-after-copies.ts";
 import { AccountMap } from "./map-accounts.ts";
+import { withOtherOrigins } from "./other-origins.ts";
 import { planAccounts } from "./plan-accounts.ts";
 import { planRoom, readHosts } from "./plan-room.ts";
 import { planSteps } from "./plan-steps.ts";
@@ -64,7 +65,7 @@ export async function planSite(run: SiteRun): Promise<PlannedSite> {
   const all = (
     await Array.fromAsync(readAhead([...Map.groupBy(own, ({ account }) => account)], 4, planAccount))
   ).flat();
-  const { room, planned } = withRoom(run, all);
+  const { room, planned } = withRoom(run, withOtherOrigins(all, streams));
   const work = planned.filter(({ action }) => action !== "refuse" && action !== "skip");
   const steps = planSteps(
     work.map(({ key, account, origins }) => {

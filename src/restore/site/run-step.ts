@@ -12,6 +12,7 @@ import { restoreStreams, type StreamRestoreResult } from "../restore-streams.ts"
 import { settleConfig } from "../send/read-back.ts";
 import { type Decision, decideStream, mayPass } from "./decide-stream.ts";
 import { OtherAccounts } from "./other-accounts.ts";
+import { afterOrigin } from "./other-origins.ts";
 import { warningsOf } from "./plan-streams.ts";
 import { type SiteRun, type SiteStreamResult, settleMs } from "./site-run.ts";
 import type { SiteStream } from "./site-streams.ts";
@@ -79,6 +80,7 @@ async function restoreOnce(
       const decision = await decideStream(run, session, target, one);
       const { action, leftovers = [] } = decision;
       if (action === "merge") requireOrigins(run, one, target, context);
+      if (action === "create") requireSameOrigins(one, context);
       for (const name of leftovers) await session.api.deleteStream(name);
       isChanged ||= leftovers.length > 0;
       if (action === "create" || action === "merge") work[action].push(one);
@@ -128,6 +130,14 @@ function restoredOrigins(streams: readonly SiteStream[], { outcomeOf }: StepCont
   return new Map(
     links.map(({ source }) => [source.external ? originInHeaders(source) : source.name, Number.MAX_SAFE_INTEGER]),
   );
+}
+
+/** An application may have created an origin since the plan was made. */
+function requireSameOrigins({ origins }: SiteStream, { outcomeOf }: StepContext): void {
+  const link = origins.find(({ origin, isCertain }) => isCertain && outcomeOf(origin)?.error?.code === "STREAM_EXISTS");
+  if (!link) return;
+  const { text, cure } = afterOrigin(link.origin);
+  throw new RelightError("RESTORE_REFUSED", text, { hint: cure });
 }
 
 /** A live copy has to follow the new sequences of its origin, which only that origin's merge finds. */

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { addStream, awaitMessages } from "../../../test/support/site/fill-site.ts";
+import { connect } from "@nats-io/transport-node";
+import { jsRequest } from "../../../test/support/js-request.ts";
+import { addMirror, addStream, awaitMessages } from "../../../test/support/site/fill-site.ts";
+import { commandsIn } from "../../../test/support/site/site-commands.ts";
 import { SiteStory } from "../../../test/support/site/site-story.ts";
+import { LocalServer } from "../../drill/servers/local-server.ts";
 
 it("restores past a backup of empty servers that have the accounts, and misses a stream without a backup", async () => {
   await using story = await SiteStory.start({
@@ -30,4 +34,53 @@ it("does not bring back an account that was deleted, although the old servers st
   await story.run(16, "backup", ...story.repository, ...site.flags);
   await site.wipe();
   assert.deepEqual((await story.restoreJson(0, "--yes", "--if-exists", "merge")).pushed, ["SHOP"]);
+});
+
+it("keeps a copy back while another stream has its origin's name, so that a merge gives it all messages", async () => {
+  await using story = await SiteStory.start({
+    accounts: [
+      { name: "SHOP", exports: true },
+      { name: "AUDIT", importsFrom: ["SHOP"] },
+    ],
+  });
+  const { site } = story;
+  await addStream(site, "SHOP/ORDERS", 5);
+  await addMirror(site, "AUDIT/COPY", "SHOP/ORDERS");
+  await awaitMessages(site, "AUDIT/COPY", 5);
+  await story.backUp();
+  await site.wipe();
+  await site.push("SHOP");
+  await addStream(site, "SHOP/ORDERS", 8);
+  assert.match((await story.restore(0, "--dry-run", "--if-exists", "skip")).stdout, /AUDIT\/COPY: it may miss/);
+  assert.match((await story.restore(1, "--yes")).stdout, /AUDIT\/COPY: it would miss messages of its origin/);
+  await story.restore(0, "--yes", "--if-exists", "merge");
+  await awaitMessages(site, "AUDIT/COPY", 13);
+});
+
+it("names an account whose name reads as one with a domain", async () => {
+  const users = ["A", "a@b"].map(
+    (name) => `"${name}": { jetstream: enabled, users: [{ user: "${name}", password: p }] }`,
+  );
+  const config = `accounts { ${users.join("\n")}\nSYS: { users: [{ user: sys, password: p }] } }\nsystem_account: SYS`;
+  await using server = await LocalServer.start({ config });
+  for (const user of ["A", "a@b"]) {
+    const connection = await connect({ servers: server.url, user, pass: "p" });
+    await jsRequest(connection, "STREAM.CREATE.S", { name: "S" }).finally(() => connection.close());
+  }
+  const relight = await commandsIn(server);
+  const flags = [
+    "--all-accounts",
+    "-s",
+    server.url,
+    "--system-user",
+    "sys",
+    "--system-password",
+    "p",
+    "--user",
+    "A",
+    "--password",
+    "p",
+  ];
+  assert.match((await relight(3, "backup", flags)).stdout, /^FAILED +a@b: 1 stream not backed up/m);
+  await relight(0, "backup", flags, "--exclude", "a@b/*");
 });
