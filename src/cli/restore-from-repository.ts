@@ -109,13 +109,19 @@ async function restoreShard(job: Job, shard: Shard): Promise<Outcome> {
     findStream: ({ name }) => api.findStream(name),
     select: async () => {
       const times = timesOf(command);
-      return { streams: await sizeStates(repository, await select(job, times)), facts: { times } };
+      let gone: readonly { readonly stream: string }[] = [];
+      const states = await select(job, times, (entries) => {
+        gone = entries.map(({ stream }) => ({ stream }));
+      });
+      return { streams: await sizeStates(repository, states), facts: { times, gone } };
     },
   });
   const {
-    facts: { times },
+    facts: { times, gone },
     streams: total,
   } = joined.plan;
+  // Also in a merge that joins the plan of another restore, and would have brought them back by itself.
+  if (gone.length > 0) printGone(gone);
   const late = await lateAt(job, times);
   const account = joined.part[0]?.state.entry.account ?? "";
   const journal = await joined.journalFor(api, account);
@@ -140,7 +146,7 @@ const isLatest = ({ snapshot }: Job, { at }: Times): boolean => snapshot === "la
 const isLatestMerge = (job: Job, times: Times): boolean => job.flags.ifExists === "merge" && isLatest(job, times);
 
 /** Adds the times that are missing. Backups go on meanwhile, and take the streams that are not back yet for deleted. */
-async function select(job: Job, times: Times): Promise<readonly StreamState[]> {
+async function select(job: Job, times: Times, onGone = printGone): Promise<readonly StreamState[]> {
   const { repository, flags, snapshot, streams, account } = job;
   times.at ??= (flags.at ?? timeIn(snapshot))?.toISOString();
   times.latestAt ??= (await latestTime(repository, flags.ifExists === "merge"))?.toISOString();
@@ -148,7 +154,7 @@ async function select(job: Job, times: Times): Promise<readonly StreamState[]> {
   const selection = { snapshot, at, latestAt, streams, account };
   const states = await selectStreams(repository, {
     ...selection,
-    onGone: printGone,
+    onGone,
     withGone: isLatestMerge(job, times),
   });
   if (isLatest(job, times) && !isLatestMerge(job, times)) await printMergedSince(repository, states);

@@ -43,6 +43,21 @@ describe("a restore in shards that follows an ended one", () => {
   });
 });
 
+describe("a stream that a backup has found gone", () => {
+  it("is named by every shard that leaves it out", async () => {
+    await using story = await start();
+    await addStreams(story, 3);
+    await story.backUp();
+    await loseStreams(story, ["S1"]);
+    await story.backUp();
+    await exits(story, 3, "restore latest --shard 0/2");
+    for (const index of [0, 1]) {
+      const { stderr } = await exits(story, 0, `restore latest --if-exists merge --yes --shard ${index}/2`);
+      assert.match(stderr, /Left out.*: S1/);
+    }
+  });
+});
+
 describe("a shard that has never run", () => {
   it("SH-7: makes the restore of a time incomplete", async () => {
     await using story = await start();
