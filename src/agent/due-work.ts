@@ -75,11 +75,12 @@ export function dueWork(
   const usual = drilled.filter((name) => !unfinished.has(name)).slice(0, drilledAtOnce);
   // A stream whose drill did not end comes last and alone, so that it takes no others along again.
   const retried = drilled.find((name) => mayRetry(drill, unfinished.get(name), now));
+  const lastAttempt = attemptFinder(facts, overview);
   return {
     backups: accounts
       .filter(
         (account) =>
-          isDue(backup, { last: since(lastAttempt(facts, overview, account)), name: "backup" }, now) ||
+          isDue(backup, { last: since(lastAttempt(account)), name: "backup" }, now) ||
           wasRestored(facts, overview, account),
       )
       .map(({ label }) => label),
@@ -102,8 +103,9 @@ export function nextBackup(
   facts: RepositoryFacts,
   overview: RepositoryOverview,
 ): string | null {
+  const lastAttempt = attemptFinder(facts, overview);
   const times = accounts.flatMap((account) => {
-    const last = lastAttempt(facts, overview, account);
+    const last = lastAttempt(account);
     const lastTime = { last: last === undefined ? undefined : new Date(last), name: "backup" };
     return nextDue(when, lastTime, new Date(overview.at))?.toISOString() ?? [];
   });
@@ -143,24 +145,24 @@ function isDrillDue(when: Schedule, stream: StreamOverview, drills: StreamDrills
   return hasGrown && now.getTime() - Date.parse(drills.lastAt) > hourMs;
 }
 
-/** When the whole account was last backed up, or when that was last tried. */
-function lastAttempt(
+/** Finds when a whole account was last backed up, or when that was last tried. It reads the streams once for all. */
+function attemptFinder(
   { unexpected, streams: entries }: RepositoryFacts,
-  { streams, at: now }: RepositoryOverview,
-  { label, name, triedAt }: DueAccount,
-): string | undefined {
-  // The oldest backup counts: a person who backs up one stream must not postpone the others.
-  // Nor must a follower postpone snapshots.
+  { streams, at }: RepositoryOverview,
+): (account: DueAccount) => string | undefined {
+  const now = Date.parse(at);
   const takenAt = new Map(entries.map((entry) => [keyOf(entry), entry.takenAt]));
-  const [oldest] = streams
-    .filter(({ account, vanishedAt }) => account === name && vanishedAt === null)
-    .map((stream) => takenAt.get(keyOf(stream)) ?? stream.safeUntil)
-    .sort();
-  const failures = unexpected.filter(
-    ({ account, stream }) => stream === "*" && (account === name || account === label),
-  );
-  return [oldest, triedAt, ...failures.map(({ at }) => at)]
-    .filter((time) => time !== undefined && !isInFuture(time, Date.parse(now)))
-    .sort()
-    .at(-1);
+  const present = streams.filter(({ vanishedAt }) => vanishedAt === null);
+  const byAccount = Map.groupBy(present, ({ account }): string | null => account);
+  const ofAccounts = unexpected.filter(({ stream }) => stream === "*");
+  return ({ label, name, triedAt }) => {
+    // The oldest backup counts: a person who backs up one stream must not postpone the others.
+    // Nor must a follower postpone snapshots.
+    const [oldest] = (byAccount.get(name) ?? []).map((one) => takenAt.get(keyOf(one)) ?? one.safeUntil).sort();
+    const failures = ofAccounts.filter(({ account }) => account === name || account === label);
+    return [oldest, triedAt, ...failures.map((one) => one.at)]
+      .filter((time) => time !== undefined && !isInFuture(time, now))
+      .sort()
+      .at(-1);
+  };
 }
