@@ -67,6 +67,16 @@ describe("the agent's configuration", () => {
     assert.deepEqual(repository, { repository: "/etc/relight/backups", passwordFile: "~/secret" });
   });
 
+  it("finds the program of a credentials command beside the file", () => {
+    const head = "server: nats://127.0.0.1:4999\nrepository: /b\nall accounts: true\nsystem creds: sys.creds\n";
+    assert.deepEqual(
+      ["./creds", "../creds --from ./x", "vault read ./x"].map(
+        (command) => read(`${head}credentials command: ${command}\n`).site?.credentialsCommand,
+      ),
+      ["/etc/relight/creds", "/etc/creds --from ./x", "vault read ./x"],
+    );
+  });
+
   it("keeps passwords out of what it prints", () => {
     const { accounts } = read("server: nats://bob:secret@127.0.0.1:4999\nrepository: /b\n");
     assert.deepEqual(

@@ -4,6 +4,7 @@ import {
   resolveConnectionSettings,
 } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { resolveSystemSettings } from "../../jetstream/connection/resolve-system-settings.ts";
+import { shellCommand } from "../../shell-command.ts";
 import { type AccountSettings, accountEnvironment, accountsOf, checkConnection, withoutUsers } from "./accounts.ts";
 import type { ConfigurationText } from "./configuration-text.ts";
 import type { accountKeys, siteKeys } from "./keys.ts";
@@ -32,7 +33,12 @@ type Given = Values<typeof accountKeys> & Values<typeof siteKeys>;
 /** Notes what is wrong in `text`. */
 export function connectionsOf(given: Given, text: ConfigurationText): Connections {
   const { "system context": systemContext, "system creds": systemCreds, "all accounts": allAccounts = false } = given;
-  const { "signing keys": signingKeys, "credentials command": credentialsCommand } = given;
+  const signingKeys = given["signing keys"];
+  // Like all paths in the file, "./get-creds" must not depend on where the agent or a pasted command runs.
+  const credentialsCommand = given["credentials command"]?.replace(
+    /^\.\.?\/[\w./-]+(?=\s|$)/,
+    (program) => shellCommand`${text.resolvePath(program)}`,
+  );
   const hasSystem = systemContext !== undefined || systemCreds !== undefined;
   if (systemContext && systemCreds) text.wrong(["system creds"], "give either `system context` or `system creds`");
   if (allAccounts && !hasSystem)
