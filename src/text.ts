@@ -31,6 +31,23 @@ export function shortNameList(names: readonly string[], shown = 5): string {
   return nameList(more > 0 ? [...names.slice(0, shown), `${more} more`] : names);
 }
 
+/** Up to this many faults with one cause are each told in full. */
+const fewFaults = 3;
+
+/** Keeps the order, but the first of many faults with one cause stands for the `same`. Undefined is no known cause. */
+export function foldByCause<Fault>(
+  faults: readonly Fault[],
+  causeOf: (fault: Fault) => string | undefined,
+): readonly { readonly fault: Fault; readonly same: readonly Fault[] }[] {
+  const groups = Map.groupBy(faults, causeOf);
+  return faults.flatMap((fault) => {
+    const cause = causeOf(fault);
+    const group = cause === undefined ? [] : (groups.get(cause) ?? []);
+    if (group.length <= fewFaults) return { fault, same: [] };
+    return group[0] === fault ? { fault, same: group.slice(1) } : [];
+  });
+}
+
 /** Like {@link shortNameList}, but a whole list has only commas. */
 export const shortCommaList = (names: readonly string[], shown = 5): string =>
   names.length > shown ? shortNameList(names, shown) : names.join(", ");

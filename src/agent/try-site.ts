@@ -2,7 +2,7 @@ import { RelightError } from "../errors.ts";
 import { inParallel } from "../in-parallel.ts";
 import { coveredAccounts, type SiteFacts, siteFactsOf } from "../maintenance/overview/site-facts.ts";
 import { coverage } from "../repository/targets.ts";
-import { countText, shortNameList } from "../text.ts";
+import { countText, foldByCause, shortNameList } from "../text.ts";
 import { openSiteAccess } from "./agent-host.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 import { withIdentities } from "./named-targets.ts";
@@ -47,11 +47,15 @@ export async function trySite(settings: AgentSettings, signal: AbortSignal): Pro
       }
     });
     const seen = `sees ${countText(survey.servers.length, "server")} and ${countText(survey.accounts.length, "account")}`;
-    if (opened.length === 0) return `${seen}, and has nothing to back up`;
+    if (opened.length === 0) return failed.length > 0 ? seen : `${seen}, and has nothing to back up`;
     return `${seen}; backs up ${countText(streams, "stream")} of ${shortNameList(opened.sort())}`;
   };
   const tried = await tryAll([["all accounts", attempt]], signal);
-  return { site, tried: [...tried, ...failed.sort((a, b) => (a.what < b.what ? -1 : 1))] };
+  failed.sort((a, b) => (a.what < b.what ? -1 : 1));
+  const folded = foldByCause(failed, ({ text }) => text).map(({ fault, same }) =>
+    same.length > 0 ? { ...fault, what: `${fault.what} and ${same.length} more` } : fault,
+  );
+  return { site, tried: [...tried, ...folded] };
 }
 
 const noWayIn = "Add `signing keys`, a `credentials command` or a user for it. Or list it under `exclude`.";

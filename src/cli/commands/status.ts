@@ -3,7 +3,7 @@ import { ExitCode, RelightError } from "../../errors.ts";
 import { momentText } from "../../moment.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
 import { type Status, statusJson } from "../../results/status-json.ts";
-import { countText, timeText } from "../../text.ts";
+import { countText, foldByCause, shortNameList, timeText } from "../../text.ts";
 import type { AlarmRow, PageState } from "../../web/server/api.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { whereaboutsOf } from "../options/whereabouts.ts";
@@ -60,15 +60,25 @@ export function registerStatus(parent: Command): void {
   });
 }
 
-function printStatus({ at, headline, shards, alarms: [worst, ...others] }: Status): void {
-  const details = ({ since, cure }: AlarmRow): string =>
-    `${since < at ? `  Since ${momentText(new Date(since), new Date(at))}.\n` : ""}  ${suggest(cure)}\n`;
+const subjectOf = ({ account, accountName, stream }: AlarmRow): string =>
+  `${accountName ?? account}${stream === null ? "" : `/${stream}`}`;
+
+function printStatus({ at, headline, shards, alarms }: Status): void {
+  const [worst, ...others] = foldByCause(alarms, ({ kind, account, cause, cure }) =>
+    cause && account ? `${kind} ${cause} ${cure}` : undefined,
+  );
+  const details = ({ fault: { text, since, cure }, same }: (typeof others)[number]): string =>
+    [
+      `${text}\n`,
+      same.length > 0 ? `  The same goes for ${shortNameList(same.map(subjectOf).sort())}.\n` : "",
+      since < at ? `  Since ${momentText(new Date(since), new Date(at))}.\n` : "",
+      `  ${suggest(cure)}\n`,
+    ].join("");
   const [first, ...rest] = headline;
   printText(`${first}\n`);
-  if (worst) printText(`  ${worst.text}\n${details(worst)}`);
+  if (worst) printText(`  ${details(worst)}`);
   for (const sentence of rest) printText(`${suggest(sentence)}\n`);
-  for (const alarm of others)
-    printText(`\n${alarm.state === "wrong" ? "Wrong" : "Due"}: ${alarm.text}\n${details(alarm)}`);
+  for (const one of others) printText(`\n${one.fault.state === "wrong" ? "Wrong" : "Due"}: ${details(one)}`);
   if (shards.length > 0) printText("\n");
   for (const { shard, isRunning, host, seenAt, streams } of shards) {
     const last = seenAt === null ? "has never run" : `not running since ${timeText(seenAt)}`;
