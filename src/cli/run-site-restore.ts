@@ -78,7 +78,8 @@ export async function runSiteRestore(
       const place = matchers.findIndex((fits) => fits(entry));
       return place < 0 ? priorityOf(entry) : Number.MAX_SAFE_INTEGER - place;
     },
-    onPlan: (plan) => (json ? printJson({ type: "plan", ...plan }) : printText(`${sitePlanText(plan, dryRun)}\n`)),
+    onPlan: (plan, leftOut) =>
+      json ? printJson({ type: "plan", ...plan }) : printText(`${sitePlanText(plan, leftOut, dryRun)}\n`),
     agree: async () => {
       if (!(flags.yes || (await confirmSite(signal)))) return false;
       if (!(await run.begin()))

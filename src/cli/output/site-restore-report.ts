@@ -18,7 +18,7 @@ type Finding = Omit<Remainder, "code">;
 const shown = { findings: 12, accounts: 20 };
 
 /** The plan for a person: first whether it fits, then what happens. `isWhole`: a dry run, which lists every account. */
-export function sitePlanText(plan: SitePlan, isWhole: boolean): string {
+export function sitePlanText(plan: SitePlan, leftOut: readonly Finding[], isWhole: boolean): string {
   const refusals = plan.streams.flatMap(({ name, refusals }) => refusals.map((one) => ({ ...one, name })));
   const ofAccounts = plan.accounts.flatMap(({ name, action, refusal }) =>
     action === "refuse" && refusal ? { ...refusal, name } : [],
@@ -38,6 +38,7 @@ export function sitePlanText(plan: SitePlan, isWhole: boolean): string {
       "Cannot be restored:",
       findings([...ofAccounts, ...refusals.filter((one) => !isLackOfRoom(one) && !told.has(one.text))]),
     ),
+    listText("Not in the plan:", leftOut),
     listText("Changes:", joined(sentences(({ changes }) => changes))),
     listText("Warnings:", joined([...warnings, ...sentences(({ warnings }) => warnings)])),
   ]

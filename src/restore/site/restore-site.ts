@@ -5,7 +5,7 @@ import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { known } from "../restore-run.ts";
 import { compareSite, type SiteComparison } from "./compare-site.ts";
-import { listRemainders } from "./list-remainders.ts";
+import { listLeftOut, listRemainders } from "./list-remainders.ts";
 import { type PlannedSite, planSite } from "./plan-site.ts";
 import { Resolvers } from "./resolvers.ts";
 import { failed, runStep } from "./run-step.ts";
@@ -19,7 +19,7 @@ export type { RestoreSiteOptions, SiteStreamResult };
 
 export interface RestoredSite {
   readonly plan: SitePlan;
-  /** False after a dry run, and if the site cannot hold it all. Nothing was changed then, and the lists are empty. */
+  /** False after a dry run, and if the site cannot hold it all. Nothing was changed then. */
   readonly isCarriedOut: boolean;
   /** The names of the accounts whose JWTs were pushed. */
   readonly pushed: readonly string[];
@@ -48,7 +48,8 @@ export async function restoreSite(access: SiteAccess, options: RestoreSiteOption
   const run = new SiteRun(access, options);
   const planned = await planSite(run);
   const { plan } = planned;
-  options.onPlan?.(plan);
+  const leftOut = listLeftOut(options.backup, planned.map);
+  options.onPlan?.(plan, leftOut);
   if (options.dryRun || (!plan.fits && !options.whatFits)) {
     return {
       plan,
@@ -57,7 +58,7 @@ export async function restoreSite(access: SiteAccess, options: RestoreSiteOption
       failedAccounts: [],
       results: [],
       comparison: undefined,
-      remainders: [],
+      remainders: leftOut,
     };
   }
   if (isChanging(plan) && options.agree && !(await options.agree(plan)))

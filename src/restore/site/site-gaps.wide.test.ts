@@ -20,6 +20,7 @@ it("restores past a backup of empty servers that have the accounts, and misses a
 
   const part = await story.restoreJson(0, "T*/ORDERS", "--first", "T*/O*", "--dry-run");
   assert.deepEqual(part.plan.streams.map(({ name }) => name).sort(), ["T1/ORDERS", "T2/ORDERS"]);
+  assert.match((await story.restore(3, "--dry-run")).stdout, /Not in the plan:\n +VAULT\/SECRETS: /);
   const { remains } = await story.restoreJson(3, "--yes");
   assert.deepEqual(remains.find(({ code }) => code === "no-backup")?.about, ["VAULT/SECRETS"]);
   for (const path of ["T1/ORDERS", "T2/ORDERS"] as const) await awaitMessages(site, path, 3);

@@ -22,7 +22,7 @@ import { withHosts } from "./account-target.ts";
 import { judgeStream, type Verdict } from "./judge-stream.ts";
 import type { Host } from "./plan-room.ts";
 import type { SiteBackup } from "./select-site.ts";
-import type { PlannedStream, SitePlan } from "./site-plan.ts";
+import type { PlannedStream, Remainder, SitePlan } from "./site-plan.ts";
 import type { SiteStream } from "./site-streams.ts";
 
 export interface RestoreSiteOptions extends Omit<RestoreOptions, "ifExists" | "as" | "config" | "cut" | "withOrigins"> {
@@ -52,7 +52,8 @@ export interface RestoreSiteOptions extends Omit<RestoreOptions, "ifExists" | "a
   readonly parallel?: number | undefined;
   readonly tool: string;
   readonly signal?: AbortSignal | undefined;
-  readonly onPlan?: ((plan: SitePlan) => void) | undefined;
+  /** `leftOut`: the streams of the old site that are not in the plan. */
+  readonly onPlan?: ((plan: SitePlan, leftOut: readonly Remainder[]) => void) | undefined;
   /** Asked once, if the plan would change something. Default: it goes on. */
   readonly agree?: ((plan: SitePlan) => Promise<boolean>) | undefined;
   readonly onEvent?: ((event: StreamRestoreEvent, stream: PlannedStream) => void) | undefined;
