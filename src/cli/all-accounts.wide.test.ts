@@ -137,14 +137,15 @@ describe("relight backup --all-accounts", () => {
   it("goes on when its users expire during a backup", async () => {
     await using site = await TestSite.start({ accounts: ["APP"] });
     await addStream(site, "APP/BIG");
-    const payloads = Array.from({ length: 300 }, () => crypto.getRandomValues(new Uint8Array(65_536)));
+    // Much more than a backup holds in memory, so that the slow upload keeps its connections open.
+    const payloads = Array.from({ length: 1_200 }, () => crypto.getRandomValues(new Uint8Array(65_536)));
     await publishAll(
       await site.connect("APP"),
       payloads.map((payload) => ({ subject: "hub.BIG.x", payload })),
     );
     for (let index = 0; index < 40; index++) await addStream(site, `APP/S${index}`, 2);
     const relight = await commandsIn(site);
-    await relight(0, "backup", "--limit-upload", "2MiB", await expiringUsers(site, 5));
+    await relight(0, "backup", "--limit-upload", "4MiB", await expiringUsers(site, 5));
     assert.ok((await expiries(site)) > 0, "no user has expired");
     await relight(0, "verify", "--against-live", "--read-data", site.flags);
   });

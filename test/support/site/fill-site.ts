@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { headers } from "@nats-io/nats-core";
 import { eventually } from "../eventually.ts";
 import { jsRequest } from "../js-request.ts";
 import { publishAll } from "../publish.ts";
@@ -24,7 +25,17 @@ export async function addStream(site: TestSite, path: StreamPath, messages = 0, 
     subjects: [`${prefixOf(path)}.>`],
     ...config,
   });
+  if (messages > 0 && site.servers.length > 1) await awaitSubjects(site, path);
   await publishTo(site, path, messages);
+}
+
+/** Other servers learn of a stream's subjects a moment after it was created. The stream refuses this message. */
+async function awaitSubjects(site: TestSite, path: StreamPath): Promise<void> {
+  const { account, part } = split(path);
+  const connection = await site.connect(account, part);
+  const refused = headers();
+  refused.set("Nats-Expected-Stream", "none");
+  await eventually(() => connection.request(`${prefixOf(path)}.0`, "", { headers: refused, timeout: 2_000 }));
 }
 
 /** Publishes messages that differ from all others. */
