@@ -28,7 +28,7 @@ export function nameList(names: readonly string[]): string {
 /** The first names, and how many more there are. */
 export function shortNameList(names: readonly string[], shown = 5): string {
   const more = names.length - shown;
-  return nameList(more > 0 ? [...names.slice(0, shown), `${more} more`] : names);
+  return nameList(more > 0 ? [...names.slice(0, shown), `${groupDigits(more)} more`] : names);
 }
 
 /** Up to this many faults with one cause are each told in full. */

@@ -136,7 +136,7 @@ export class Backups {
     ];
     const kib = groupDigits(Math.round(snapshot.addedBytes / 1024));
     const streams = countText(results.length, "stream");
-    if (changed > 0) report("backup", `backed up ${streams}, ${changed} of them changed: ${kib} KiB`);
+    if (changed > 0) report("backup", `backed up ${streams}, ${groupDigits(changed)} of them changed: ${kib} KiB`);
     if (postponed.length > 0)
       report("paused", `left for later, as a restore runs: ${shortNameList(postponed.map(keyOf))}`);
     for (const failure of failures.slice(0, failuresSaid)) report("backup-failed", `not backed up: ${failure}`);

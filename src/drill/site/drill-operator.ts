@@ -10,14 +10,15 @@ import {
   fmtCreds,
 } from "@nats-io/jwt";
 import { claimsOf } from "../../jetstream/accounts/account-jwt.ts";
+import { nativeKey } from "../../jetstream/connection/native-key.ts";
 
 /**
  * An operator that exists for one drill. It signs an account's JWT again with one more signing key, so that the drill
  * can issue users. The account keeps its public key, so its imports, exports and activation tokens stay valid.
  */
 export class DrillOperator {
-  readonly #key = createOperator();
-  readonly #signingKey = createAccount();
+  readonly #key = nativeKey(createOperator().getSeed());
+  readonly #signingKey = nativeKey(createAccount().getSeed());
   readonly #trusted: ReadonlySet<unknown>;
 
   /** `operators`: the JWTs of the real ones. */
@@ -51,7 +52,7 @@ export class DrillOperator {
 
   /** The credentials file of a user of an adopted account, who may do everything. */
   async creds(account: string): Promise<Uint8Array> {
-    const user = createUser();
+    const user = nativeKey(createUser().getSeed());
     const rights = { pub: { allow: [">"] }, sub: { allow: [">"] } };
     return fmtCreds(await encodeUser("relight-drill", user, account, rights, { signer: this.#signingKey }), user);
   }

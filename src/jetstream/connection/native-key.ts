@@ -4,6 +4,8 @@ import { nkeys } from "@nats-io/nats-core";
 type KeyPair = ReturnType<typeof nkeys.fromSeed>;
 
 const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
+/** It makes a private key begin with a P. */
+const privatePrefix = 15 << 3;
 /** What PKCS #8 puts before the 32 bytes of an Ed25519 key (RFC 8410). */
 const pkcs8 = Buffer.from("302e020100300506032b657004220420", "hex");
 
@@ -22,12 +24,24 @@ export function nativeKey(seed: Uint8Array): KeyPair {
   const der = Buffer.concat([pkcs8, Buffer.from(rest.slice(0, 32))]);
   const key = createPrivateKey({ key: der, format: "der", type: "pkcs8" });
   const { x = "" } = createPublicKey(key).export({ format: "jwk" });
-  const bytes = [((first & 7) << 5) | (second >> 3), ...Buffer.from(x, "base64url")];
+  const point = Buffer.from(x, "base64url");
+  const publicKey = encoded([((first & 7) << 5) | (second >> 3), ...point]);
+  return Object.assign(pair, {
+    getPublicKey: () => publicKey,
+    // The JWT library asks for this each time that it issues a user.
+    getPrivateKey: () => Buffer.from(encoded([privatePrefix, ...rest.slice(0, 32), ...point])),
+    sign: (input: Uint8Array) => sign(null, input, key),
+  });
+}
+
+/** With a checksum, in base32 without padding. */
+function encoded(bytes: readonly number[]): string {
   const sum = crc16(bytes);
-  const publicKey = regroup([...bytes, sum & 0xff, sum >> 8], 8, 5)
+  const whole = [...bytes, sum & 0xff, sum >> 8];
+  return regroup([...whole, 0], 8, 5)
+    .slice(0, Math.ceil((whole.length * 8) / 5))
     .map((digit) => alphabet[digit])
     .join("");
-  return Object.assign(pair, { getPublicKey: () => publicKey, sign: (input: Uint8Array) => sign(null, input, key) });
 }
 
 /** The same bits in groups of another size. A last group that is not full is left out. */
