@@ -71,12 +71,27 @@ interface Named {
 
 /** Whether a stream fits one of the patterns: "ORDERS", "KV_*" or "APP/ORDERS". */
 export function streamMatcher(patterns: readonly string[]): (stream: Named) => boolean {
-  const expressions = patterns.map((pattern) => {
+  const lastFit = lastFitFinder(patterns);
+  return (stream) => lastFit(stream) >= 0;
+}
+
+/**
+ * The index of the last pattern that a stream fits, or -1. A site has patterns for each of its accounts, so a stream is
+ * not compared with those that begin with another account.
+ */
+function lastFitFinder(patterns: readonly string[]): (stream: Named) => number {
+  const expressions = patterns.map((pattern, index) => {
     const escaped = pattern.replace(/[.+?^${}()|[\]\\]/g, "\\$&").replaceAll("*", ".*");
-    return { isFull: pattern.includes("/"), expression: new RegExp(`^${escaped}$`) };
+    const start = /^[^*/]*(?=\/)/.exec(pattern)?.[0];
+    return { index, start, isFull: pattern.includes("/"), expression: new RegExp(`^${escaped}$`) };
   });
-  return ({ account, stream }) =>
-    expressions.some(({ isFull, expression }) => expression.test(isFull ? `${account}/${stream}` : stream));
+  const byStart = Map.groupBy(expressions, ({ start }) => start);
+  return ({ account, stream }) => {
+    const full = `${account}/${stream}`;
+    const among = (start: string | undefined): number =>
+      byStart.get(start)?.findLast(({ isFull, expression }) => expression.test(isFull ? full : stream))?.index ?? -1;
+    return Math.max(among(undefined), among(account.split("/", 1)[0]));
+  };
 }
 
 /** Whether a stream of these accounts is backed up. */
@@ -93,9 +108,9 @@ export interface StreamTarget {
 
 /** The target of each stream. */
 export function targetFinder(targets: Targets): (stream: Named) => StreamTarget {
-  const exceptions = targets.exceptions.map((one) => ({ ...one, fits: streamMatcher([one.match]) }));
+  const lastFit = lastFitFinder(targets.exceptions.map(({ match }) => match));
   return (stream) => {
-    const own = exceptions.findLast(({ fits }) => fits(stream));
+    const own = targets.exceptions[lastFit(stream)];
     return {
       loseAtMostMs: own?.loseAtMostMs ?? targets.loseAtMostMs,
       backWithinMs: own?.backWithinMs ?? targets.backWithinMs,
@@ -117,8 +132,7 @@ export async function readTargets(repository: Repository): Promise<Targets | und
 /** The priority of each stream. All are 0 without targets: it only decides the order. */
 export async function readPriorities(repository: Repository): Promise<(stream: Named) => number> {
   const { exceptions = [] } = (await readTargets(repository)) ?? {};
-  const given = exceptions.flatMap(({ match, priority }) =>
-    priority === undefined ? [] : { priority, fits: streamMatcher([match]) },
-  );
-  return (stream) => given.findLast(({ fits }) => fits(stream))?.priority ?? 0;
+  const given = exceptions.filter(({ priority }) => priority !== undefined);
+  const lastFit = lastFitFinder(given.map(({ match }) => match));
+  return (stream) => given[lastFit(stream)]?.priority ?? 0;
 }
