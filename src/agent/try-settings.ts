@@ -5,6 +5,7 @@ import { probeAsSystem } from "../cluster/observe/system-view.ts";
 import { isKnown } from "../cluster/state/known.ts";
 import { RelightError } from "../errors.ts";
 import { connect } from "../jetstream/connection/connect.ts";
+import type { SiteFacts } from "../maintenance/overview/site-facts.ts";
 import { didYouMean } from "../nearest-name.ts";
 import type { Repository } from "../repository/repository.ts";
 import { probeStore } from "../repository/store/probe-store.ts";
@@ -35,8 +36,15 @@ export async function trySettings(
   for (const { identity: account, streams } of ofSite?.site?.identities ?? []) {
     for (const stream of streams) found.push({ account, stream });
   }
-  const patterns = [...(targets.streams ?? []), ...targets.exceptions.map(({ match }) => match)];
-  const { exclude } = targets;
+  // Names count as the file has them: "SHOP/ORDERS" is right if one of the domains has that stream.
+  const { streams, exceptions, exclude } = settings.targets;
+  const patterns = [...(streams ?? []), ...exceptions.map(({ match }) => match)];
+  const named = (): readonly Found[] => underAllNames(found, seen);
+  // This never fails, because a stream that is left out may not exist yet.
+  const tryExclusions = async (): Promise<string> => {
+    const leftOut = countText(found.filter(streamMatcher(targets.exclude)).length, "stream");
+    return [`leaves out ${leftOut}`, ...nearMisses(exclude, named())].join("; ");
+  };
   const preparing = host.preparePage(settings);
   const attempts: readonly Attempt[] = [
     [
@@ -56,8 +64,8 @@ export async function trySettings(
     ...(ofSite ? [] : accounts).map((account) => {
       return [account.label, () => tryAccount({ targets }, account, found, signal)] as const;
     }),
-    ...(patterns.length === 0 ? [] : [["stream names", async () => tryNames(patterns, found)] as const]),
-    ...(exclude.length === 0 ? [] : [["exclude", async () => tryExclusions(exclude, found)] as const]),
+    ...(patterns.length === 0 ? [] : [["stream names", async () => tryNames(patterns, named())] as const]),
+    ...(exclude.length === 0 ? [] : [["exclude", tryExclusions] as const]),
     ...(site && !ofSite
       ? [
           [
@@ -102,10 +110,12 @@ function tryNames(patterns: readonly string[], found: readonly Found[]): string 
   );
 }
 
-/** Never fails, because a stream that is left out may not exist yet. */
-function tryExclusions(patterns: readonly string[], found: readonly Found[]): string {
-  const leftOut = `leaves out ${countText(found.filter(streamMatcher(patterns)).length, "stream")}`;
-  return [leftOut, ...nearMisses(patterns, found)].join("; ");
+/** Each stream once for each name that a person may give its account. */
+function underAllNames(found: readonly Found[], site: SiteFacts | undefined): readonly Found[] {
+  const aliases = new Map(site?.identities.map((one) => [one.identity, one.aliases]));
+  return found.flatMap(({ account, stream }) =>
+    (aliases.get(account) ?? [account]).map((alias) => ({ account: alias, stream })),
+  );
 }
 
 /** Adds the streams of the account to `found`. */

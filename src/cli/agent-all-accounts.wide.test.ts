@@ -148,6 +148,19 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
     await story.isSafe("SHOP/ORDERS 5");
   });
 
+  it("checks a name without a domain against all domains", async () => {
+    await using story = await startSite({ leaf: true, accounts: [{ name: "SHOP", leaf: true }] });
+    const { site, file } = story;
+    for (const path of ["SHOP/ORDERS", "SHOP/leaf/TILL"] as const) await addStream(site, path, 1);
+    const check = async (name: string): Promise<string> => {
+      const usual = [`server: ${site.url}`, "system creds: sys.creds", "repository: repository", ...allAccounts];
+      writeFileSync(file, [...usual, `streams: [${name}]`, "exclude: [SHOP/TILL]"].join("\n"));
+      return (await story.relight("agent", "--config", file, "--check")).stdout;
+    };
+    assert.match(await check("SHOP/ORDERS"), /stream names: each one matches a stream\n.*leaves out 1 stream\n/);
+    assert.match(await check("SHOP/ORDRES"), /no stream matches SHOP\/ORDRES; did you mean SHOP\/ORDERS\?/);
+  });
+
   it("in shards, sends one alarm for a domain that is gone, and one for a site that is gone", async () => {
     await using story = await startSite({ leaf: true, accounts: [{ name: "SHOP", leaf: true }, "BANK"] });
     const { site } = story;
