@@ -16,7 +16,7 @@ import { testedVersions } from "./tested-versions.ts";
 
 const maxPayload = 16 * 1024 * 1024;
 
-for (const version of testedVersions(["2.15", "2.9"], "2.10")) {
+for (const version of testedVersions(["2.15", "2.10"], "2.9")) {
   describe(`on nats-server ${version}`, () => {
     let server: LocalServer;
     let nc: NatsConnection;

@@ -14,6 +14,7 @@ import { Accidents, withLosses } from "../../src/restore/undo/find-accidents.ts"
 import type { StreamState } from "../../src/source/choose-state.ts";
 import { repositorySources } from "../../src/source/repository-source.ts";
 import { selectStreams } from "../../src/source/select-streams.ts";
+import { eventually } from "./eventually.ts";
 import { jsRequest } from "./js-request.ts";
 import { publishAll } from "./publish.ts";
 import { answer, fetchMessages } from "./pull.ts";
@@ -111,9 +112,9 @@ export class UndoScene {
   /** The same for all that the consumer has to get, which must be so many. */
   async consumeAll(consumer: string, count: number): Promise<string[]> {
     const texts = await this.consume(consumer, count);
-    const { num_pending, num_ack_pending } = await jsRequest<ConsumerInfo>(
-      this.nc,
-      `CONSUMER.INFO.${this.name}.${consumer}`,
+    // A replica that knows no leader may answer first.
+    const { num_pending, num_ack_pending } = await eventually(() =>
+      jsRequest<ConsumerInfo>(this.nc, `CONSUMER.INFO.${this.name}.${consumer}`),
     );
     assert.deepEqual([num_pending, num_ack_pending], [0, 0], `what is left for ${consumer}`);
     return texts;

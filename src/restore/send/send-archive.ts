@@ -32,7 +32,9 @@ export interface ToSend {
 /** A server that dies after the last chunk never answers, and publishers may wait meanwhile. This allows for a slow disk. */
 function finishMs({ facts, storedBytes }: ToSend["size"]): number {
   const bytes = Math.max(facts.decodedBytes, facts.bytes ?? 0, storedBytes);
-  return Math.min(2 ** 30, 60_000 + bytes / 2_000 + facts.messages / 10 + facts.consumers.length * 1_000);
+  // A deleted sequence costs the server time too.
+  const sequences = Math.max(facts.messages, facts.streamLastSequence - facts.firstSequence);
+  return Math.min(2 ** 30, 60_000 + bytes / 2_000 + sequences / 10 + facts.consumers.length * 1_000);
 }
 
 export interface SendOptions {
