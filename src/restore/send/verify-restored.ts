@@ -13,7 +13,7 @@ export interface RestoreOutcome {
   readonly arrived: number;
   /** The one of `notes` that tells of them. */
   readonly arrivedNote?: string | undefined;
-  /** Consumers that have done less than the archive says: somebody else was quicker to create them. */
+  /** Consumers that have delivered less than the archive says: somebody else was quicker to create them. */
   readonly overtaken?: readonly string[];
 }
 
@@ -60,16 +60,12 @@ export function verifyRestored(
     else if (outcome.outcome !== "exact" && (outcome.outcome !== "ahead" || plan.action !== "merge"))
       notes.push(outcome.text);
   }
-  const archived = new Map(facts.consumers.map(({ name, state }) => [name, state]));
+  const archived = new Map(facts.consumers.map(({ name, state }) => [name, state?.delivered]));
   const inexact = new Set(outcomes.filter(({ outcome }) => outcome !== "exact").map(({ name }) => name));
   const overtaken = consumers
-    .filter(({ name, delivered, ack_floor }) => {
+    .filter(({ name, delivered: { consumer_seq, stream_seq } }) => {
       const was = !anew && inexact.has(name) && archived.get(name);
-      if (!was) return false;
-      const isBehind =
-        delivered.consumer_seq < was.delivered.consumer_seq || delivered.stream_seq < was.delivered.stream_seq;
-      // A new consumer with a busy client has soon delivered as much.
-      return isBehind || (ack_floor.consumer_seq === 0 && ack_floor.stream_seq < was.ack_floor.stream_seq);
+      return was && (consumer_seq < was.consumer_seq || stream_seq < was.stream_seq);
     })
     .map(({ name }) => name);
   return { mismatches, notes, consumers: outcomes, arrived, ...(overtaken.length > 0 && { overtaken }) };
