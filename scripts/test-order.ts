@@ -16,7 +16,8 @@ const longOnly = `demo-agent first-sentence histories stream-kinds trials cluste
   killed-replacements killed-backups interrupted-snapshots cut-message-restores moving-streams busy-interest-streams
   offline-streams salvaged-backups many-small-streams slow-links large-archives odd-names library-examples completion
   edit-archive archive-damage unattended-property killed-recovery wrong-clocks damaged-archives unruly-s3 failed-restores
-  capture-archive publish-restore-cluster read-list busy-buckets subject-counts few-of-each two-lost-nodes`.split(/\s+/);
+  capture-archive publish-restore-cluster read-list busy-buckets subject-counts few-of-each
+  two-lost-nodes`.split(/\s+/);
 
 export const isLongOnly = (file: string): boolean => longOnly.includes(basename(file, ".test.ts"));
 

@@ -77,7 +77,8 @@ describe("a whole site in Kubernetes, by the commands of the manual", needsKuber
     await awaitBackups(namespace);
   });
 
-  for (const [round, told] of [/relight cluster apply/, /3 streams were lost together/].entries()) {
+  // In this order, because a server may not create a stream again that a recovery has just restored.
+  for (const [round, told] of [/3 streams were lost together/, /relight cluster apply/].entries()) {
     it(`gets back the streams of a server with an empty volume, by the alarm that says ${told}`, async () => {
       const { namespace } = first;
       const seen = new Set(namespace.logs.split("\n"));
