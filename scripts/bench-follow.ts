@@ -1,6 +1,7 @@
 // npm run bench:follow -- [cases] [--rounds 100] [--moments 1000] [--seconds 30] [--rate 20000] [--streams 1]
-// [--idle 1000]: measures what `relight backup --follow` promises, and fails if a promise does not hold. The cases are the
-// keys below; default: all.
+// [--idle 1000]
+// Measures what `relight backup --follow` promises. It fails if a promise does not hold.
+// The keys of `cases` name the cases. Without a name, all of them run.
 import { parseArgs } from "node:util";
 import { busy, idle, publishers, requests } from "./bench-follow/costs.ts";
 import { kills } from "./bench-follow/kills.ts";

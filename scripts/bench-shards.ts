@@ -1,6 +1,6 @@
 // npm run bench:shards -- [--streams 1000] [--messages 5000] [--later 20] [--shards 1,2,4,8,16]:
-// backs up and restores the same streams with each number of shards, and prints their processor time together over that
-// of one process. `--messages`: of 1 KB, in each stream. `--later`: the percentage that is added before the later backup.
+// Backs up and restores the same streams with each number of shards. It compares their total processor time with that of
+// one process. Each stream gets `--messages` of 1 KB, and `--later` percent more before the later backup.
 //
 // The shards are processes of the built program, one for each core at a time, as pods would be. The repositories are
 // directories with an age key. Servers and repositories lie in TMPDIR, which needs 20 GB.

@@ -4,7 +4,7 @@ import { replicaWait } from "../plan/replicas-behind.ts";
 import { openStream } from "./block-publishers.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
 
-/** Opens the complete stream of a killed merge, which may not have looked after its replicas. Throws what the API throws. */
+/** Opens the complete stream of a killed merge, and then waits for its replicas. Throws what the API throws. */
 export async function openOnly(
   session: Session,
   { prepared: { plan }, config }: PlannedMerge,

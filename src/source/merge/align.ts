@@ -31,7 +31,7 @@ export interface AlignOptions {
 interface Shared extends Pick<Alignment, "older" | "newer"> {
   /** The last message of the newer one that belongs to the older one; 0 if there is none. */
   readonly last: number;
-  /** The sequence of the first message that was found after it, or the next one that the stream gives. */
+  /** The first sequence after `last` whose message could be read. Without one, the stream's next sequence. */
   readonly younger?: number;
   readonly overlapsInTime?: boolean;
 }
