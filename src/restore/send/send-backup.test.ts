@@ -86,18 +86,22 @@ for (const version of testedVersions(["2.10", "2.15"], "2.14")) {
         const files = kept.filter((entry) => entry.isFile()).map((entry) => stat(join(entry.parentPath, entry.name)));
         return (await Promise.all(files)).reduce((sum, { size }) => sum + size, 0);
       };
+      await eventually(async () => assert.ok((await staged()) < 1_000_000));
       const verdict = Promise.withResolvers<void>();
       const transfer = begin(verdict.promise);
+      await eventually(async () => assert.ok((await staged()) > 8_000_000, "the server has most of it"));
       // A server gives up a restore after 5 s without data.
-      await sleep(7_000);
-      assert.ok((await staged()) > 8_000_000, "the server has most of it");
+      await sleep(6_000);
       assert.equal(await story.session.api.findStream("LARGE"), undefined);
       verdict.resolve();
       assert.equal((await transfer)[0]?.status, "restored");
       assert.equal((await story.session.api.streamInfo("LARGE")).state.messages, mebibytes * 64);
       await story.session.api.deleteStream("LARGE");
 
+      // The server removes the files of a deleted stream later. They must not count as the next transfer.
+      await eventually(async () => assert.ok((await staged()) < 1_000_000));
       const damage = Promise.withResolvers<void>();
+      damage.promise.catch(() => {});
       const givenUp = begin(damage.promise);
       await eventually(async () => assert.ok((await staged()) > 8_000_000));
       damage.reject(new Error("damaged"));
