@@ -52,6 +52,12 @@ export async function runSiteRestore(
   const at = flags.at ?? timeIn(snapshot);
   const late = at ? await shardsLateFor(repository, at) : snapshot === "latest" ? await lateShards(repository) : [];
   if (lostAt) printMessage(`Backups since ${timeText(lostAt)} found no stream, so "latest" is the one before them.\n`);
+  if (backup.lost?.length) {
+    const streams = countText(backup.lost.length, "stream");
+    printMessage(
+      `A backup ran after the site was lost. The ${streams} that it found missing\nor created again ${backup.lost.length > 1 ? "count" : "counts"} as lost, not as deleted.\n`,
+    );
+  }
   const names = (await readAccountNames(repository)).among(backup.states.map(({ entry }) => entry));
   const matchers = first.map((pattern) => {
     const fits = streamMatcher(names.streamsOf([pattern]));

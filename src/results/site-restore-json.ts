@@ -56,15 +56,16 @@ export function restoredSiteJson(restored: RestoredSite, dryRun: boolean): Resto
 
 /** 1 if the site cannot hold it all, and 3 if a part is not back or differs. A dry run has the code that its plan promises. */
 export function exitCodeOfSite(restored: RestoredSite, whatFits: boolean): ExitCode {
-  const { plan, isCarriedOut, failedAccounts, results, comparison } = restored;
+  const { plan, isCarriedOut, failedAccounts, results, comparison, remainders } = restored;
+  const lacksLost = remainders.some(({ code }) => code === "lost");
   if (!plan.fits && !whatFits) return ExitCode.failed;
   if (!isCarriedOut) {
-    return [...plan.accounts, ...plan.streams].some(({ action }) => action === "refuse")
+    return lacksLost || [...plan.accounts, ...plan.streams].some(({ action }) => action === "refuse")
       ? ExitCode.incomplete
       : ExitCode.ok;
   }
   if (!comparison) return ExitCode.cancelled;
   const errors = [...failedAccounts, ...results].flatMap(({ error }) => error ?? []);
   const code = exitCodeOf(errors, failedAccounts.length + results.length);
-  return code === ExitCode.ok && comparison.differences.length > 0 ? ExitCode.incomplete : code;
+  return code === ExitCode.ok && (lacksLost || comparison.differences.length > 0) ? ExitCode.incomplete : code;
 }

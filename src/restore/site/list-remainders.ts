@@ -1,16 +1,10 @@
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
 import { shellCommand } from "../../shell-command.ts";
 import type { SiteComparison } from "./compare-site.ts";
-import type { AccountMap } from "./map-accounts.ts";
+import { each, type Finding } from "./left-out.ts";
 import type { PlannedSite } from "./plan-site.ts";
-import type { SiteBackup } from "./select-site.ts";
 import type { Remainder } from "./site-plan.ts";
 import type { SiteStreamResult } from "./site-run.ts";
-
-interface Finding extends Omit<Remainder, "about"> {
-  readonly about: string;
-}
 
 export interface SiteEnd {
   /** Accounts that the site did not get. */
@@ -20,7 +14,7 @@ export interface SiteEnd {
 }
 
 /** All that is left for a person, the most urgent first. Equal findings are joined. Pure. */
-export function listRemainders(backup: SiteBackup, { plan, streams, map }: PlannedSite, end: SiteEnd): Remainder[] {
+export function listRemainders({ plan, streams, leftOut }: PlannedSite, end: SiteEnd): Remainder[] {
   const { failedAccounts, results, comparison } = end;
   const ahead = results.flatMap(({ key, name, status }): Finding | [] => {
     const { ahead, backup } = streams.get(key) ?? {};
@@ -39,7 +33,7 @@ export function listRemainders(backup: SiteBackup, { plan, streams, map }: Plann
       error ? { code: "not-restored", about: name, text: error.message, hint: error.hint || undefined } : [],
     ),
     ...(comparison?.differences ?? []).map((one): Finding => ({ ...one, code: "differs" })),
-    ...leftOut(backup, map),
+    ...leftOut,
     ...each(
       results.filter(({ status }) => status === "skipped").map(({ name }) => name),
       {
@@ -77,25 +71,8 @@ export function listRemainders(backup: SiteBackup, { plan, streams, map }: Plann
   ]);
 }
 
-const each = (names: readonly string[], finding: Omit<Finding, "about">): Finding[] =>
-  names.map((about) => ({ ...finding, about }));
-
-/** The streams of the old site that are in no plan. Pure. */
-export const listLeftOut = (backup: SiteBackup, map: AccountMap): Remainder[] => joined(leftOut(backup, map));
-
-function leftOut({ neverBackedUp = [], gone = [] }: SiteBackup, map: AccountMap): Finding[] {
-  const nameOf = (key: string): string => {
-    const slash = key.lastIndexOf("/");
-    return `${map.placeOf(key.slice(0, slash)).name}${key.slice(slash)}`;
-  };
-  return [
-    ...each(neverBackedUp.map(nameOf), { code: "no-backup", text: "the old site had it, but no backup has it" }),
-    ...each(gone.map(keyOf).map(nameOf), {
-      ...{ code: "gone", text: "it is left out, because the last backup found it deleted" },
-      hint: "To get its last backup, name it after the snapshot in this command. To get many, name an earlier time.",
-    }),
-  ];
-}
+/** What the old site had, and no plan brings back. Pure. */
+export const listLeftOut = ({ leftOut }: PlannedSite): Remainder[] => joined(leftOut);
 
 function joined(findings: readonly Finding[]): Remainder[] {
   const groups = Map.groupBy(findings, ({ code, text }) => `${code} ${text}`).values();

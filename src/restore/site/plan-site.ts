@@ -6,6 +6,7 @@ import type { StreamState } from "../../source/choose-state.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { continueAfterCopies, startAfterCopied } from "./continue-after-copies.ts";
+import { type Finding, findLeftOut } from "./left-out.ts";
 import { AccountMap } from "./map-accounts.ts";
 import { withOtherOrigins } from "./other-origins.ts";
 import { planAccounts } from "./plan-accounts.ts";
@@ -23,6 +24,8 @@ export interface PlannedSite {
   readonly streams: ReadonlyMap<string, SiteStream>;
   readonly map: AccountMap;
   readonly survey: SiteSurvey;
+  /** What the old site had, and the plan does not bring back. */
+  readonly leftOut: readonly Finding[];
 }
 
 /** Looks at the servers and the backups, and changes nothing. Throws USAGE, and the errors of the system account. */
@@ -76,7 +79,8 @@ export async function planSite(run: SiteRun): Promise<PlannedSite> {
     ifExists === "merge",
   );
   const fits = !planned.some(({ refusals }) => refusals.some(isLackOfRoom));
-  return { plan: { room, accounts, streams: planned, steps, fits }, streams, map, survey };
+  const plan = { room, accounts, streams: planned, steps, fits };
+  return { plan, streams, map, survey, leftOut: findLeftOut(run, { plan, streams, map }) };
 }
 
 const unseenAccount = "the servers have no full resolver, so its JWT is not pushed; check that they know it";

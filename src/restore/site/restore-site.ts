@@ -48,7 +48,7 @@ export async function restoreSite(access: SiteAccess, options: RestoreSiteOption
   const run = new SiteRun(access, options);
   const planned = await planSite(run);
   const { plan } = planned;
-  const leftOut = listLeftOut(options.backup, planned.map);
+  const leftOut = listLeftOut(planned);
   options.onPlan?.(plan, leftOut);
   if (options.dryRun || (!plan.fits && !options.whatFits)) {
     return {
@@ -81,7 +81,7 @@ export async function restoreSite(access: SiteAccess, options: RestoreSiteOption
     results: [...tally.results.values()],
     comparison: options.signal?.aborted ? undefined : await compareSite(run, there, tally.compared, isThere),
   };
-  return { plan, isCarriedOut: true, pushed, ...end, remainders: listRemainders(options.backup, planned, end) };
+  return { plan, isCarriedOut: true, pushed, ...end, remainders: listRemainders(planned, end) };
 }
 
 function errorOf(refusals: readonly Refusal[]): RelightError {

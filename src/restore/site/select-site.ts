@@ -9,6 +9,7 @@ import { coverage, readTargets } from "../../repository/targets.ts";
 import { timeIn } from "../../repository/times.ts";
 import { type Moment, type StreamState, statesOf } from "../../source/choose-state.ts";
 import { findStreams } from "../../source/select-streams.ts";
+import { accountsLostWith, lostWithSite } from "./lost-with-site.ts";
 
 /** A site as its backups have it at one moment. */
 export interface SiteBackup {
@@ -22,6 +23,8 @@ export interface SiteBackup {
   readonly others?: readonly StreamState[] | undefined;
   /** Streams that are left out, because the site no longer had them. */
   readonly gone?: readonly StreamEntry[] | undefined;
+  /** Only for `latest`, if backups have seen the new servers. "ACCOUNT/STREAM" of the streams that went with the old ones. */
+  readonly lost?: readonly string[] | undefined;
   /** "ACCOUNT/STREAM" of those that the system account saw, and that no backup has. */
   readonly neverBackedUp?: readonly string[] | undefined;
 }
@@ -39,12 +42,20 @@ export async function selectSite(repository: Repository, selection: SiteSelectio
   const all = [...(await statesOf(repository, selection)).values()];
   const at = selection.at ?? timeIn(snapshot) ?? (snapshot === "latest" ? latestAt : lastLook(all));
   const [record, newest] = await Promise.all([readSiteRecord(repository, { at }), readSiteRecord(repository)]);
-  const known = new Map(record?.accounts.map((account) => [account.id, account]));
+  const entries = all.map(({ entry }) => entry);
+  const isLatest = snapshot === "latest" && selection.at === undefined;
+  const losses = isLatest ? await lostWithSite(repository, entries) : [];
+  const lost = new Set(losses.map(({ entry }) => keyOf(entry)));
+  const lostAccounts = new Set(accountsLostWith(losses, record?.accounts ?? [], entries));
+  const known = new Map(
+    record?.accounts.map((one) => [one.id, lostAccounts.has(one.id) ? { ...one, vanishedAt: undefined } : one]),
+  );
   const idOf = ({ entry }: StreamState): string => splitIdentity(entry.account).account;
   const isThere = (state: StreamState): boolean =>
-    (withGone || state.entry.vanishedAt === null) && known.get(idOf(state))?.vanishedAt === undefined;
+    (withGone || state.entry.vanishedAt === null || lost.has(keyOf(state.entry))) &&
+    known.get(idOf(state))?.vanishedAt === undefined;
   const isWhole = streams.length === 0;
-  const states = isWhole ? all.filter(isThere) : await findStreams(repository, selection);
+  const states = isWhole ? all.filter(isThere) : await findNamed(repository, selection, lost);
   const ids = new Set(states.map(idOf));
   for (const { id, vanishedAt } of isWhole ? known.values() : []) if (vanishedAt === undefined) ids.add(id);
   if (ids.size === 0) {
@@ -59,10 +70,25 @@ export async function selectSite(repository: Repository, selection: SiteSelectio
   return {
     ...{ record, states, others: others.filter(isThere) },
     accounts: [...ids].sort().map((id) => jwts.get(id) ?? { id, name: id, jwt: null }),
+    lost: isLatest ? [...lost].filter((key) => chosen.has(key)) : undefined,
     gone: isWhole ? others.map(({ entry }) => entry) : [],
     // A record from after the moment has streams that did not exist yet.
     neverBackedUp: isWhole && record && !(at && at < record.time) ? neverBackedUp([...known.values()], all) : [],
   };
+}
+
+/** A pattern leaves deleted streams out, but not those that were `lost` with the site. */
+async function findNamed(
+  repository: Repository,
+  selection: SiteSelection,
+  lost: ReadonlySet<string>,
+): Promise<readonly StreamState[]> {
+  const named = await findStreams(repository, selection);
+  if (lost.size === 0) return named;
+  const keys = new Set([...lost, ...named.map(({ entry }) => keyOf(entry))]);
+  return (await findStreams(repository, { ...selection, withGone: true })).filter(({ entry }) =>
+    keys.has(keyOf(entry)),
+  );
 }
 
 /** Those of `neverBackedUp` that somebody will miss, because the agent's file does not leave them out. */

@@ -74,6 +74,7 @@ export interface Remainder {
     | "differs"
     | "no-backup"
     | "gone"
+    | "lost"
     | "copy-waits"
     | "copy-ahead"
     | "new-users"

@@ -1,0 +1,86 @@
+import { AccountNames } from "../../jetstream/accounts/account-names.ts";
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
+import { newestTime } from "../../newest-time.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import { unreleasedLosses } from "../../repository/unreleased-losses.ts";
+import { shellCommand } from "../../shell-command.ts";
+import type { StreamState } from "../../source/choose-state.ts";
+import type { AccountMap } from "./map-accounts.ts";
+import type { Remainder, SitePlan } from "./site-plan.ts";
+import type { SiteRun } from "./site-run.ts";
+import type { SiteStream } from "./site-streams.ts";
+
+export interface Finding extends Omit<Remainder, "about"> {
+  readonly about: string;
+}
+
+export const each = (names: readonly string[], finding: Omit<Finding, "about">): Finding[] =>
+  names.map((about) => ({ ...finding, about }));
+
+interface Planned {
+  readonly plan: SitePlan;
+  readonly streams: ReadonlyMap<string, SiteStream>;
+  readonly map: AccountMap;
+}
+
+/** A longer command would be hard to read. */
+const mostNamed = 20;
+
+/** What the old site had, and a plan does not bring back. */
+export function findLeftOut(run: SiteRun, planned: Planned): Finding[] {
+  const { backup, accountMap = [] } = run.options;
+  const { neverBackedUp = [], gone = [] } = backup;
+  const names = new AccountNames(backup.record?.accounts ?? backup.accounts);
+  const nameOf = (key: string): string => {
+    const slash = key.lastIndexOf("/");
+    return names.inText(`${planned.map.placeOf(key.slice(0, slash)).name}${key.slice(slash)}`);
+  };
+  const lost = new Set(backup.lost ? lostKeys(run, planned) : []);
+  const named = lost.size > mostNamed ? ["*/*"] : [...lost].map((key) => names.inText(key)).sort();
+  // A pattern may undo other losses too, so a person has to see its plan.
+  const typed = [
+    ...accountMap.flatMap((pair) => ["--map-account", pair.join("=")]),
+    ...(lost.size > mostNamed ? [] : ["--yes"]),
+  ];
+  const merge = shellCommand`relight restore latest ${named} --all-accounts --if-exists merge ${{ typed }}`;
+  return [
+    ...each([...lost].map(nameOf), {
+      ...{ code: "lost", text: "its old messages are left out, because the last backup was made after their loss" },
+      hint: `Bring them back, and keep the newer ones, with: ${merge}`,
+    }),
+    ...each(neverBackedUp.map(nameOf), { code: "no-backup", text: "the old site had it, but no backup has it" }),
+    ...each(
+      gone
+        .map(keyOf)
+        .filter((key) => !lost.has(key))
+        .map(nameOf),
+      {
+        ...{ code: "gone", text: "it is left out, because the last backup found it deleted" },
+        hint: "To get its last backup, name it after the snapshot in this command. To get many, name an earlier time.",
+      },
+    ),
+  ];
+}
+
+/** The losses that `latest` leaves as they are, if they came with the loss of the site, or on the servers that run now. */
+function lostKeys(run: SiteRun, { plan, streams }: Planned): string[] {
+  const { backup, ifExists, continues } = run.options;
+  const withSite = new Set(backup.lost);
+  const domainOf = (key: string): string | null => splitIdentity(key.slice(0, key.lastIndexOf("/"))).domain;
+  const lostDomains = new Set([...withSite].map(domainOf));
+  // A stream that is there shows that backups were made of these servers, since it was last restored.
+  const backedUpSince = new Map<string | null, string>();
+  const losses = (backup.gone ?? []).map((entry) => ({ key: keyOf(entry), at: entry.vanishedAt ?? entry.takenAt }));
+  for (const { key, action } of plan.streams) {
+    const stream = streams.get(key) as SiteStream;
+    const [{ entry }, restores] = [stream.states[0] as StreamState, run.restoresOf(stream)];
+    const [open] = ifExists === "merge" ? [] : unreleasedLosses([{ ...entry, vanishedAt: null }], restores);
+    if (open) losses.push({ key, at: open.backups[0] });
+    const [domain, since] = [domainOf(key), newestTime(restores.map(({ at }) => at))];
+    if (action !== "back" || continues || lostDomains.has(domain)) continue;
+    if (since <= (backedUpSince.get(domain) ?? since)) backedUpSince.set(domain, since);
+  }
+  return losses.flatMap(({ key, at }) =>
+    withSite.has(key) || at > (backedUpSince.get(domainOf(key)) ?? at) ? key : [],
+  );
+}

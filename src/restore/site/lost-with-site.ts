@@ -1,0 +1,101 @@
+import { dayMs } from "../../duration.ts";
+import { ignoring } from "../../errors.ts";
+import { readAhead } from "../../in-parallel.ts";
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
+import { newestTime } from "../../newest-time.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { type RestoreRecord, readRestores } from "../../repository/restore-records.ts";
+import type { RecordedAccount } from "../../repository/site-records.ts";
+import type { StreamEntry } from "../../repository/snapshot.ts";
+
+type Entry = Pick<StreamEntry, "account" | "stream" | "takenAt" | "vanishedAt" | "beforeLosses">;
+
+/** A stream that vanished or was created again between two times; RFC 3339. */
+export interface Loss {
+  readonly entry: Entry;
+  readonly after: string;
+  readonly before: string;
+}
+
+/**
+ * Backups that reach the new servers before the restore find streams missing, or created again. This tells them from
+ * streams that somebody has deleted: no other stream of their domain has outlived the loss.
+ *
+ * Throws the store's errors.
+ */
+export async function lostWithSite(repository: Repository, entries: readonly StreamEntry[]): Promise<readonly Loss[]> {
+  if (entries.every(({ vanishedAt, beforeLosses }) => vanishedAt === null && !beforeLosses)) return [];
+  return await lossesWithoutSurvivor(entries, await readRestores(repository), async ({ record }) => {
+    const { created } = (await repository.readRecord(record).catch(ignoring())) ?? {};
+    return created && new Date(created).toISOString();
+  });
+}
+
+/** `createdOf` gives undefined if the stream's record cannot be read. */
+export async function lossesWithoutSurvivor<Given extends Entry>(
+  entries: readonly Given[],
+  restores: readonly Pick<RestoreRecord, "account" | "stream" | "at" | "backups">[],
+  createdOf: (entry: Given) => Promise<string | undefined>,
+): Promise<readonly Loss[]> {
+  const found: Loss[] = [];
+  const restoresOf = Map.groupBy(restores, keyOf);
+  const withBirth = async (entry: Given): Promise<{ entry: Given; born: string | undefined }> => {
+    const created = await createdOf(entry);
+    // A restored stream may keep its creation time.
+    const restored = (restoresOf.get(keyOf(entry)) ?? []).flatMap(({ at }) => (at <= entry.takenAt ? at : []));
+    return { entry, born: created && newestTime([created, ...restored]) };
+  };
+  for (const own of Map.groupBy(entries, ({ account }) => splitIdentity(account).domain).values()) {
+    let losses: Loss[] = own.flatMap((entry) =>
+      entry.vanishedAt === null ? [] : { entry, after: entry.takenAt, before: entry.vanishedAt },
+    );
+    const changed = own.filter(({ vanishedAt, beforeLosses }) => vanishedAt === null && beforeLosses);
+    for await (const { entry, born = "" } of readAhead(changed, 16, withBirth)) {
+      const after = entry.beforeLosses?.findLast((time) => time < born);
+      if (after !== undefined) losses.push({ entry, after, before: born });
+    }
+    // A stream that came back from a later backup has outlived the loss too, before another disaster.
+    const restoredFrom = newestTime(
+      own.flatMap((entry) => restoresOf.get(keyOf(entry)) ?? []).map(({ backups }) => backups.toSorted()[0] ?? ""),
+    );
+    losses = losses.filter(({ before }) => before > restoredFrom);
+    const [first] = losses.map(({ before }) => before).sort();
+    const last = newestTime(losses.map(({ after }) => after));
+    const seenSince = own.filter(({ takenAt }) => first !== undefined && takenAt >= first);
+    for await (const { entry, born } of readAhead(seenSince, 16, withBirth)) {
+      if (born === undefined || born > last) continue;
+      losses = losses.filter(({ after, before }) => born > after || entry.takenAt < before);
+      if (losses.length === 0) break;
+    }
+    for (const loss of losses) found.push(loss);
+  }
+  return found;
+}
+
+/** The vanished accounts that went with the streams of `losses`, and were not deleted by somebody. Pure. */
+export function accountsLostWith(
+  losses: readonly Loss[],
+  accounts: readonly Pick<RecordedAccount, "id" | "vanishedAt">[],
+  entries: readonly Entry[],
+): readonly string[] {
+  if (losses.length === 0) return [];
+  const idOf = ({ account }: Entry): string => splitIdentity(account).account;
+  const spanOf = (some: readonly Loss[]): Pick<Loss, "after" | "before"> => ({
+    after: newestTime(some.map(({ after }) => after)),
+    before: newestTime(some.map(({ before }) => before)),
+  });
+  const [ofAccounts, ofSite] = [Map.groupBy(losses, ({ entry }) => idOf(entry)), spanOf(losses)];
+  const lost = new Set(losses.map(({ entry }) => entry));
+  const deleted = Map.groupBy(
+    entries.filter((entry) => entry.vanishedAt !== null && !lost.has(entry)),
+    idOf,
+  );
+  return accounts.flatMap(({ id, vanishedAt = "" }) => {
+    const own = ofAccounts.get(id);
+    const { after, before } = own ? spanOf(own) : ofSite;
+    // A stream may be created again long before a backup looks.
+    const isThen = vanishedAt > after && Date.parse(vanishedAt) < Date.parse(before) + dayMs;
+    return isThen && !deleted.get(id)?.some((entry) => (entry.vanishedAt ?? "") > after) ? id : [];
+  });
+}
