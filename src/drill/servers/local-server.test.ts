@@ -10,10 +10,13 @@ import { fileURLToPath } from "node:url";
 import { wsconnect } from "@nats-io/nats-core";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { eventually } from "../../../test/support/eventually.ts";
+import { answerMs } from "../../../test/support/js-request.ts";
 import { pauseServer, resumeServer } from "../../../test/support/server-signals.ts";
 import { isLong, testedVersions } from "../../../test/support/tested-versions.ts";
 import { isRelightError } from "../../errors.ts";
 import { LocalServer, longestEndMs } from "./local-server.ts";
+
+const patient = { timeout: answerMs };
 
 async function connected<Result>(
   server: LocalServer,
@@ -30,7 +33,7 @@ async function connected<Result>(
 
 /** Sends a request to the JetStream API. */
 async function api(connection: NatsConnection, verb: string, body: unknown = {}): Promise<Record<string, unknown>> {
-  const answer = await connection.request(`$JS.API.${verb}`, JSON.stringify(body), { timeout: 20_000 });
+  const answer = await connection.request(`$JS.API.${verb}`, JSON.stringify(body), patient);
   return answer.json();
 }
 
@@ -67,7 +70,7 @@ describe("LocalServer", () => {
     const urls = [server.url, server.webSocketUrl, server.monitorUrl];
     await connected(server, async (connection) => {
       await api(connection, "STREAM.CREATE.KEPT", { name: "KEPT", subjects: ["kept"] });
-      await connection.request("kept", "one");
+      await connection.request("kept", "one", patient);
     });
     await server.kill();
     assert.equal(server.running, false);
@@ -135,7 +138,7 @@ describe("LocalServer", () => {
     });
     const one = await connected(server, (connection) => api(connection, "INFO"), { user: "one", pass: "p1" });
     assert.equal((one.limits as { max_streams: number }).max_streams, 1);
-    const pinged = await connected(server, (connection) => connection.request("$SYS.REQ.SERVER.PING", ""), {
+    const pinged = await connected(server, (connection) => connection.request("$SYS.REQ.SERVER.PING", "", patient), {
       user: "sys",
       pass: "sys",
     });
@@ -151,7 +154,7 @@ describe("LocalServer", () => {
   it("accepts clients without credentials when only the system account is configured", async () => {
     await using server = await LocalServer.start({ version: isLong ? "2.9" : "2.10", systemAccount: true });
     await connected(server, (connection) => api(connection, "INFO"));
-    await connected(server, (connection) => connection.request("$SYS.REQ.SERVER.PING", ""), {
+    await connected(server, (connection) => connection.request("$SYS.REQ.SERVER.PING", "", patient), {
       user: "sys",
       pass: "sys",
     });
@@ -173,12 +176,12 @@ describe("LocalServer", () => {
     const { secret, maxPayload, info } = await connected(server, async (connection) => {
       await api(connection, "STREAM.CREATE.SECRET", { name: "SECRET", subjects: ["secret"] });
       const secret = "a text that must not be on the disk in the clear";
-      await connection.request("secret", secret);
+      await connection.request("secret", secret, patient);
       return { secret, maxPayload: connection.info?.max_payload, info: await api(connection, "INFO") };
     });
     assert.equal(maxPayload, 4_096);
     assert.equal(info.domain, "hub");
-    const ping = await connected(server, (connection) => connection.request("$SYS.REQ.SERVER.PING.VARZ", ""), {
+    const ping = await connected(server, (connection) => connection.request("$SYS.REQ.SERVER.PING.VARZ", "", patient), {
       user: "sys",
       pass: "sys",
     });
@@ -228,7 +231,7 @@ describe("LocalServer", () => {
     });
     await using other = await LocalServer.start({ version: "2.15" });
     await assert.rejects(
-      LocalServer.start({ version: "2.15", port: other.port, startTimeoutMs: 1_500 }),
+      LocalServer.start({ version: "2.15", port: other.port, startTimeoutMs: 5_000 }),
       /already in use/,
     );
   });

@@ -99,9 +99,11 @@ export class LocalServer implements AsyncDisposable {
    * connections and JetStream has recovered. Throws SERVER_START_FAILED.
    */
   async launch(): Promise<void> {
-    const deadline = Date.now() + (this.#options.startTimeoutMs ?? 120_000);
+    const { startTimeoutMs = 120_000 } = this.#options;
+    const deadline = Date.now() + startTimeoutMs;
     for (;;) {
-      const failure = await this.#tryLaunch(deadline);
+      // Each try gets the whole time, or the last one would end before the server could name the taken port.
+      const failure = await this.#tryLaunch(Date.now() + startTimeoutMs);
       if (failure === undefined) return;
       // An outgoing connection of another process can use this port for a moment.
       if (/address already in use/.test(failure) && this.port !== 0 && Date.now() + 1_000 < deadline) {
