@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { mkdir, readdir, writeFile } from "node:fs/promises";
 import { after, before, describe, it } from "node:test";
-import { eventually } from "../../test/support/eventually.ts";
 import { runRelight, startRelight, summaryOf } from "../../test/support/relight-process.ts";
 import { serversIn } from "../../test/support/servers-in.ts";
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
@@ -53,9 +52,9 @@ describe("relight drill restore", () => {
     let output = "";
     child.stdout?.on("data", (text: string) => {
       output += text;
+      // At once, because the drill takes less than a second from here.
+      if (!child.killed && /Restore into/.test(output)) child.kill("SIGINT");
     });
-    await eventually(() => assert.match(output, /Restore into/));
-    child.kill("SIGINT");
     const { code, stderr } = await ended;
     assert.equal(code, 130, stderr);
     assert.match(stderr, /the drill was cancelled; its server was stopped, and its files were removed/);

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { mkdir } from "node:fs/promises";
 import { after, before, describe, it } from "node:test";
+import { runUntil } from "../../test/support/accidents/run-until.ts";
 import { checkedJson } from "../../test/support/checked-json.ts";
-import type { RelightProcess, RelightRun } from "../../test/support/relight-process.ts";
-import { startRelight } from "../../test/support/relight-process.ts";
+import type { RelightRun } from "../../test/support/relight-process.ts";
+import { runRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createConsumer, purgeStream } from "../../test/support/stream-setup.ts";
 import { UndoScene } from "../../test/support/undo-scene.ts";
@@ -14,18 +15,19 @@ describe("relight undo", () => {
   let homes = 0;
 
   before(async () => {
-    story = await RepositoryStory.start("2.15", { encrypted: false });
+    // With a name, it counts as the same server through the proxy that kills.
+    story = await RepositoryStory.start("2.15", { encrypted: false, name: "alone" });
     flags = ["--repository", story.store.address, "--server", story.server.server.url];
   });
   after(() => story[Symbol.asyncDispose]());
 
   /** Each command runs as on another host. */
-  async function start(...words: readonly string[]): Promise<RelightProcess> {
+  async function newHome(): Promise<string> {
     const home = story.server.path(`home-${++homes}`);
     await mkdir(home);
-    return startRelight(home, words);
+    return home;
   }
-  const run = async (...words: readonly string[]): Promise<RelightRun> => (await start(...words)).ended;
+  const run = async (...words: readonly string[]): Promise<RelightRun> => runRelight(await newHome(), words);
 
   async function purged(name: string): Promise<{ readonly scene: UndoScene; readonly texts: string[] }> {
     const scene = await new UndoScene(name, story.server.session, story.repository).create();
@@ -71,13 +73,10 @@ describe("relight undo", () => {
     assert.equal((await scene.texts()).length, 15);
   });
 
-  /** Kills a command when it sends a request. The server may or may not have carried that out. */
-  async function killedAt(request: string, words: readonly string[]): Promise<void> {
-    const { nc } = story.server;
-    const { child, ended } = await start(...words);
-    const watching = nc.subscribe(`$JS.API.STREAM.${request}`, { callback: () => void child.kill("SIGKILL") });
-    const { signal, stderr } = await ended;
-    watching.unsubscribe();
+  /** Kills a command when it sends the request of a step. The server gets that request, and no later one. */
+  async function killedAt(after: "block" | "delete", words: readonly string[]): Promise<void> {
+    const command = { home: await newHome(), words, port: story.server.server.port };
+    const { signal, stderr } = await runUntil({ after, requests: 0, isSent: true }, command);
     assert.equal(signal, "SIGKILL", stderr);
   }
 
@@ -86,8 +85,8 @@ describe("relight undo", () => {
     await scene.createAgain();
     texts.push(...(await scene.publish(4)));
     const words = ["undo", "KILLED", "--yes", ...flags];
-    await killedAt("UPDATE.KILLED", words);
-    await killedAt("DELETE.KILLED", words);
+    await killedAt("block", words);
+    await killedAt("delete", words);
     await story.server.session.api.deleteStream("KILLED");
     await scene.create();
     texts.push(...(await scene.publish(2)));
@@ -105,7 +104,7 @@ describe("relight undo", () => {
     await purgeStream(scene.nc, "FROMDIR");
     texts.push(...(await scene.publish(4)));
     const words = ["stream", "restore", directory, "--if-exists", "merge", "--yes", ...server];
-    await killedAt("DELETE.FROMDIR", words);
+    await killedAt("delete", words);
     const { code, stderr } = await run(...words);
     assert.equal(code, 0, stderr);
     assert.match(stderr, /a merge of "FROMDIR" began/);

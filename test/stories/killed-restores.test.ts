@@ -1,24 +1,23 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { JetStreamApi } from "../../src/jetstream/jetstream-api.ts";
+import { runUntil } from "../support/accidents/run-until.ts";
 import { eventually } from "../support/eventually.ts";
 import { fillStream } from "../support/fill.ts";
 import { readStream } from "../support/read-stream.ts";
-import { type RelightRun, runRelight, startRelight } from "../support/relight-process.ts";
+import { type RelightRun, runRelight } from "../support/relight-process.ts";
 import { ShippedSchemas } from "../support/shipped-schemas.ts";
 import { StoryServer } from "../support/story-server.ts";
 import { createStream } from "../support/stream-setup.ts";
 
-const messages = 60_000;
+const messages = 600;
 const schemas = new ShippedSchemas();
 
-/** Kills a restore of a stream in memory once its temporary stream exists. */
-async function killHalfWay(story: StoryServer, backup: string, begun: (api: JetStreamApi) => Promise<boolean>) {
-  const { api } = story.session;
-  const { child, ended } = startRelight(story.directory, ["stream", "restore", backup, "-s", story.server.url]);
-  await eventually(async () => assert.ok(await begun(api)), 5);
-  child.kill("SIGKILL");
-  assert.equal((await ended).signal, "SIGKILL");
+/** Kills a restore so many requests after the first that matches. The server gets none after that. */
+async function killHalfWay(story: StoryServer, backup: string, begins: RegExp, requests: number): Promise<void> {
+  const command = { home: story.directory, words: ["stream", "restore", backup], port: story.server.port };
+  const { signal, stderr } = await runUntil({ after: "restore", begins, requests, isSent: true }, command);
+  assert.equal(signal, "SIGKILL", stderr);
 }
 
 const origins = async (api: JetStreamApi): Promise<string[]> =>
@@ -31,14 +30,14 @@ describe("a restore of a stream in memory that is killed halfway", () => {
     const relight = (...args: string[]): Promise<RelightRun> =>
       runRelight(story.directory, [...args, "-s", story.server.url, "--no-progress"]);
     await createStream(nc, { name: "CACHE", subjects: ["cache.>"], storage: "memory" });
-    // Many messages, so that the copy takes a while.
     const content = { messages, size: 64, kind: "random", subjects: ["cache.a", "cache.b"] } as const;
     await fillStream(nc, "CACHE", content);
     const backup = story.path("backup");
     assert.equal((await relight("stream", "backup", "CACHE", backup)).code, 0);
     await session.api.deleteStream("CACHE");
-    await killHalfWay(story, backup, async (api) => (await api.findStream("CACHE")) !== undefined);
-    assert.equal((await session.api.streamInfo("CACHE")).config.mirror?.name.startsWith("CACHE_relight_"), true);
+    await killHalfWay(story, backup, /^\$JS\.API\.STREAM\.CREATE\.CACHE .*"mirror"/s, 0);
+    const { config } = await eventually(() => session.api.streamInfo("CACHE"));
+    assert.equal(config.mirror?.name.startsWith("CACHE_relight_"), true);
     const [left, ...others] = await origins(session.api);
     assert.ok(left && others.length === 0);
     const remove = `nats stream rm ${left} --force`;
@@ -76,12 +75,13 @@ describe("a restore of a stream in memory that is killed halfway", () => {
     const { session, nc } = story;
     const relight = (...args: string[]): Promise<RelightRun> =>
       runRelight(story.directory, [...args, "-s", story.server.url, "--no-progress"]);
-    await story.fill("CACHE", 24, { storage: "memory" });
+    await story.fill("CACHE", 2, { storage: "memory" });
     const contents = await readStream(nc, "CACHE");
     const backup = story.path("backup");
     assert.equal((await relight("stream", "backup", "CACHE", backup)).code, 0);
     await session.api.deleteStream("CACHE");
-    await killHalfWay(story, backup, async (api) => ((await api.findStream("CACHE"))?.state.messages ?? 0) > 0);
+    await killHalfWay(story, backup, /^_RELIGHT\.\w+\.CACHE\./, 60);
+    await eventually(async () => assert.ok((await session.api.streamInfo("CACHE")).state.messages > 0));
     const { state } = await session.api.streamInfo("CACHE");
     assert.ok(state.messages < contents.messages.length, `${state.messages}`);
     assert.equal((await relight("stream", "restore", backup, "--if-exists", "skip")).code, 1);

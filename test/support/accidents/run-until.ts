@@ -6,6 +6,8 @@ import { type RelightProcess, type RelightRun, startRelight } from "../relight-p
 export interface KillPoint {
   /** The step from which requests are counted. `write`: the first key. */
   readonly after: keyof typeof steps;
+  /** Matches the subject and payload of the request that begins the step, in place of the usual one. */
+  readonly begins?: RegExp;
   readonly requests: number;
   /** Whether the server still gets that request. */
   readonly isSent: boolean;
@@ -27,7 +29,7 @@ const steps = {
 export async function runUntil(
   point: KillPoint,
   { home, words, port }: { readonly home: string; readonly words: readonly string[]; readonly port: number },
-  urlOf: (port: number) => string,
+  urlOf = (port: number): string => `nats://127.0.0.1:${port}`,
 ): Promise<RelightRun & { readonly killedAt: string | undefined }> {
   let command: RelightProcess | undefined;
   let killedAt: string | undefined;
@@ -39,7 +41,7 @@ export async function runUntil(
     const [, request] = /^H?PUB (.*)/s.exec(operation.toString("latin1", 0, 4_096)) ?? [];
     if (request !== undefined) {
       isRestoring ||= steps.restore.test(request);
-      if (point.after !== "open" && steps[point.after].test(request)) left ??= point.requests;
+      if (point.after !== "open" && (point.begins ?? steps[point.after]).test(request)) left ??= point.requests;
       if ((left !== undefined && left-- === 0) || (isRestoring && steps.open.test(request))) {
         killedAt = request.slice(0, request.indexOf(" "));
         command?.child.kill("SIGKILL");
