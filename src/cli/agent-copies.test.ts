@@ -21,7 +21,9 @@ describe("relight agent with further repositories", () => {
       ...[`server: ${server.server.url}`, "repository: repository", `listen: ${port}`, "lose at most: 20s"],
       ...["drill: {every: never}", "copies: {offsite: {repository: offsite}, lost: {repository: lost}}"],
     ]);
-    await agent.says("copy", /^copied 1 snapshot to offsite$/);
+    // On a slow machine, a second backup comes before the copy.
+    const { text: copied } = await agent.says("copy", /^copied [1-9]\d* snapshots? to offsite$/);
+    assert.equal(copied.split(" ")[1], `${(await offsite.snapshots()).length}`);
     assert.equal((await story.restored({}, offsite)).messages.length, 20);
     await agent.says("trouble", /^copy to lost failed: .*lost is not a repository$/);
     await agent.says("alarm", /^nothing was ever copied to lost\. Cause: .*lost is not a repository$/);

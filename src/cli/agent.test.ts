@@ -27,7 +27,9 @@ describe("relight agent", () => {
       "streams: ORDERS",
       ...["alarms:", `  slack: ${hooks.url}/slack`, `  alertmanager: ${hooks.url}/am`, "  subject: told"],
     ];
-    const told = server.nc.subscribe("told", { max: 1 });
+    // On a slow machine, alarms about late backups come and go beside the one that this test is about.
+    const told: string[] = [];
+    server.nc.subscribe("told", { callback: (_error, message) => void told.push(message.string()) });
     await using agent = new AgentProcess(server.directory, server.path("relight.yaml"), settings);
     await agent.says("backup", /1 of them changed/);
     await story.publish("ORDERS", 5);
@@ -36,23 +38,30 @@ describe("relight agent", () => {
 
     // An alarm that does not arrive is sent again.
     hooks.status = 500;
+    // A backup between these steps would find another loss.
+    agent.signal("SIGSTOP");
     await server.session.api.deleteStream("ORDERS");
     await createStream(server.nc, config);
     await story.publish("ORDERS", 3);
+    agent.signal("SIGCONT");
     await agent.says("alarm", /ORDERS: it ends at sequence 3/);
     await agent.says("trouble", /Slack .* was not told of an alarm: status 500/);
     hooks.status = 200;
-    await eventually(() => assert.ok(hooks.calls.some(({ path }) => path === "/am/api/v2/alerts")));
-    for await (const message of told) assert.match(message.string(), /"kind":"history"/);
-    await eventually(() => assert.ok(hooks.calls.some(({ path }) => path === "/slack")));
-    const slack = hooks.calls.filter(({ path }) => path === "/slack").map(({ body }) => body);
-    assert.deepEqual([slack.length, /ends at sequence 3/.test(slack[0] ?? "")], [1, true]);
+    const toldAt = (to: string): number =>
+      hooks.calls.filter(({ path, body }) => path === to && /ends at sequence 3/.test(body)).length;
+    await eventually(() => assert.ok(toldAt("/am/api/v2/alerts") > 0 && toldAt("/slack") > 0));
+    await eventually(() => assert.match(told.join(), /"kind":"history"/));
+    assert.equal(toldAt("/slack"), 1);
 
     const ask = async (path: string): Promise<string> => (await fetch(`http://127.0.0.1:${port}${path}`)).text();
     await ask("//");
     assert.equal(await ask("/healthz"), "ok\n");
     assert.equal(await ask("/readyz"), "ok\n");
-    const { headline, state, alarms } = JSON.parse(await ask("/api/overview")) as OverviewDocument;
+    const { headline, state, alarms } = await eventually(async () => {
+      const overview = JSON.parse(await ask("/api/overview")) as OverviewDocument;
+      assert.equal(overview.alarms.length, 1);
+      return overview;
+    }, 500);
     assert.deepEqual([state, headline[0]], ["wrong", "ORDERS has lost data."]);
     assert.match(alarms[0]?.text ?? "", /ORDERS: it ends at sequence 3/);
     const metrics = await ask("/metrics");
