@@ -4,10 +4,11 @@ import asyncHooks from "node:async_hooks";
 import { flushCompileCache } from "node:module";
 import { pathToFileURL } from "node:url";
 import { inspect } from "node:util";
+import fc from "fast-check";
 import { rememberDerivedKeys } from "../test/support/remember-derived-keys.ts";
 import { shareWorkers } from "../test/support/share-workers.ts";
 import { setSurroundings, surroundings } from "../test/support/surroundings.ts";
-import { isLong } from "../test/support/tested-versions.ts";
+import { isLong, testSeed } from "../test/support/tested-versions.ts";
 
 /** What the process reports about a file. `ended` comes last, when nothing of the file is left open. */
 export type TestEvent =
@@ -24,6 +25,7 @@ const { mock, run } = await import("node:test");
 if (!isLong) {
   shareWorkers({ built: process.env.RELIGHT_IS_BUILT === "1" });
   rememberDerivedKeys();
+  fc.configureGlobal({ seed: testSeed });
 }
 
 /** Test files are never unloaded, so the heap grows with each. */

@@ -6,13 +6,12 @@ import { publishAll, publishOne } from "../../test/support/publish.ts";
 import { readStream, type StreamContents } from "../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
-import { testedVersions } from "../../test/support/tested-versions.ts";
+import { testedVersions, testSeed } from "../../test/support/tested-versions.ts";
 import { Dice } from "../../test/support/trials/dice.ts";
 import { isAtLeast } from "../jetstream/server-version.ts";
 import { forgetSnapshots } from "../repository/forget.ts";
 import { pruneRepository } from "../repository/prune.ts";
 
-const seed = Number(process.env.RELIGHT_SEED ?? Date.now() % 1_000_000);
 const steps = process.env.RELIGHT_LONG ? 80 : 14;
 const limits = [{}, { max_msgs_per_subject: 40 }, { max_msgs: 500 }, { max_bytes: 2e6 }, { retention: "workqueue" }];
 
@@ -50,12 +49,12 @@ async function change(story: RepositoryStory, dice: Dice): Promise<void> {
   if (dice.chance(15)) await api.request("STREAM.PURGE.S", { keep: dice.pick([0, 10]) });
 }
 
-describe(`a repository restores the state of every backup (RELIGHT_SEED=${seed})`, () => {
+describe(`a repository restores the state of every backup (RELIGHT_SEED=${testSeed})`, () => {
   for (const version of testedVersions(["2.15", "2.10"], "2.9", "2.12", "2.14")) {
     it(`RP-40: nats-server ${version}, message by message, also when other snapshots were forgotten`, async () => {
       await using story = await RepositoryStory.start(version);
       const { nc, session } = story.server;
-      const dice = new Dice(`${seed} ${version}`);
+      const dice = new Dice(`${testSeed} ${version}`);
       await create(story, dice);
       const moments = new Map<string, StreamContents>();
       for (let step = 0; step < steps; step++) {

@@ -11,3 +11,6 @@ export function testedVersions(usual: readonly string[], ...others: readonly str
 
 /** Options of a test about nats-server 2.9. That version has no wheel, and `npm test` compiles nothing. */
 export const needs29 = { skip: !isLong && "needs nats-server 2.9: npm run test:long" };
+
+/** The seed of random tests. It is fixed in `npm test`, which must not fail by chance. The long run tries new ones. */
+export const testSeed = Number(process.env.RELIGHT_SEED ?? (isLong ? Date.now() % 1_000_000 : 1));

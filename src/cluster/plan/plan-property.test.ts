@@ -3,7 +3,7 @@ import { after, describe, it } from "node:test";
 import fc from "fast-check";
 import { randomRequest } from "../../../test/support/random-situation.ts";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
-import { isLong } from "../../../test/support/tested-versions.ts";
+import { isLong, testSeed } from "../../../test/support/tested-versions.ts";
 import type { ObservedMeta, ObservedStream, Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import type { ClusterPlan, PlanStep } from "./cluster-plan.ts";
@@ -143,7 +143,7 @@ function holds(request: PlanRequest, server: string | null, { account, stream }:
 const isRemoval = ({ kind }: PlanStep): boolean => kind === "peer-remove";
 
 describe("for every cluster state, no plan", () => {
-  const seed = Date.now();
+  const seed = testSeed;
   /** To make a plan takes longer than to check it, so the short run checks the same plans against all rules. */
   let planned: readonly (readonly [PlanRequest, ClusterPlan])[] | undefined;
   const always = (check: (request: PlanRequest, plan: ClusterPlan) => void): void => {
