@@ -6,6 +6,7 @@ import { after, before, describe, it } from "node:test";
 import { assertSameStream, type Tolerances } from "../../test/support/compare-streams.ts";
 import { consumersWritten } from "../../test/support/consumers-written.ts";
 import { fillStream } from "../../test/support/fill.ts";
+import { publishOne } from "../../test/support/publish.ts";
 import { answer, fetchMessages } from "../../test/support/pull.ts";
 import { readStream, type StreamContents } from "../../test/support/read-stream.ts";
 import { type RelightRun, runRelight } from "../../test/support/relight-process.ts";
@@ -36,7 +37,8 @@ describe("relight archive convert of an account's backup", () => {
     await answer(nc, (await fetchMessages(nc, "ORDERS", "billing", 40)).slice(10));
     for (const sequence of [3, 4, 250]) await deleteMessage(nc, "ORDERS", sequence, false);
     await createStream(nc, { name: "KV_users", subjects: ["$KV.users.>"], max_msgs_per_subject: 2 });
-    for (let value = 0; value < 40; value++) await nc.request(`$KV.users.${value % 7}`, `${value}`);
+    for (let value = 0; value < 40; value++)
+      await publishOne(nc, { subject: `$KV.users.${value % 7}`, payload: `${value}` });
     await createStream(nc, { name: "QUIET", subjects: ["quiet"] });
     await consumersWritten(nc, "ORDERS");
     for (const name of names) contents.set(name, await readStream(nc, name));

@@ -4,7 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { fillStream } from "../../test/support/fill.ts";
+import { jsRequest } from "../../test/support/js-request.ts";
 import { openTestSession } from "../../test/support/open-test-session.ts";
+import { publishOne } from "../../test/support/publish.ts";
 import { fetchMessages } from "../../test/support/pull.ts";
 import { type RelightRun, runRelight } from "../../test/support/relight-process.ts";
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
@@ -117,7 +119,7 @@ describe("the JSON output matches schemas/", () => {
 
     const existing = await run("account-restore", "account", "restore", at("all"));
     assert.equal(existing.run.code, 3);
-    await nc.request("$JS.API.CONSUMER.DELETE.ORDERS.billing");
+    await jsRequest(nc, "CONSUMER.DELETE.ORDERS.billing");
     const updated = await run("account-restore", "account", "restore", at("all"), "--update-streams");
     assert.deepEqual(
       (updated.last.streams as Line[]).filter((result) => result.stream === "ORDERS").map((result) => result.status),
@@ -150,7 +152,7 @@ describe("the JSON output matches schemas/", () => {
       ["MEMORY", "memory"],
     ] as const) {
       await createStream(other.api.connection, { name, subjects: [`${name}.>`], storage });
-      await other.api.connection.request(`${name}.a`, "of a test");
+      await publishOne(other.api.connection, { subject: `${name}.a`, payload: "of a test" });
     }
     const { last } = await run("account-backup", "account", "backup", at("older"), "--server", older.url);
     assert.equal(last.exit_code, 0);

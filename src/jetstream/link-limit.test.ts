@@ -3,6 +3,7 @@ import { after, afterEach, before, describe, it } from "node:test";
 import { headers } from "@nats-io/nats-core";
 import { eventually } from "../../test/support/eventually.ts";
 import { type LeafPair, startLeafPair } from "../../test/support/leaf-pair.ts";
+import { publishOne } from "../../test/support/publish.ts";
 import { isLong } from "../../test/support/tested-versions.ts";
 import type { StreamConfig, StreamInfo } from "./api-types.ts";
 import { captureStream } from "./capture/capture-stream.ts";
@@ -24,7 +25,8 @@ for (const version of isLong ? ["2.10", "2.11", "2.12", "2.14", "2.15"] : ["2.14
     async function streamOf(config: StreamConfig, sizes: readonly number[]): Promise<StreamInfo> {
       const { api } = pair.atHub;
       await api.createStream({ subjects: [config.name], ...config });
-      for (const size of sizes) await api.connection.request(config.name, new Uint8Array(size));
+      for (const size of sizes)
+        await publishOne(api.connection, { subject: config.name, payload: new Uint8Array(size) });
       return pair.atLeaf.api.streamInfo(config.name);
     }
     async function sizesOf(info: StreamInfo): Promise<readonly number[]> {
@@ -54,7 +56,7 @@ for (const version of isLong ? ["2.10", "2.11", "2.12", "2.14", "2.15"] : ["2.14
 
     it("reads the messages before a large one without a consumer, which would send that too", async () => {
       const info = await streamOf({ name: "LATER" }, [1, 2]);
-      await pair.atHub.api.connection.request("LATER", new Uint8Array(100_000));
+      await publishOne(pair.atHub.api.connection, { subject: "LATER", payload: new Uint8Array(100_000) });
       assert.deepEqual(await sizesOf(info), [1, 2]);
     });
 
@@ -68,7 +70,7 @@ for (const version of isLong ? ["2.10", "2.11", "2.12", "2.14", "2.15"] : ["2.14
       const { api } = pair.atHub;
       const room = async (): Promise<void> => {
         if ((await api.streamInfo("BUSY")).state.last_seq > 2) return;
-        await api.connection.request("BUSY", new Uint8Array(500_000));
+        await publishOne(api.connection, { subject: "BUSY", payload: new Uint8Array(500_000) });
         await api.request("STREAM.MSG.DELETE.BUSY", { seq: 2 });
         await api.request("STREAM.MSG.DELETE.BUSY", { seq: 1 });
       };
@@ -95,7 +97,7 @@ for (const version of isLong ? ["2.10", "2.11", "2.12", "2.14", "2.15"] : ["2.14
     it("lists deleted messages only while the list fits, however old the given state is", async () => {
       const { api } = pair.atHub;
       const info = await api.createStream({ name: "KEYS", subjects: ["k.*"], max_msgs_per_subject: 1 });
-      for (const key of ["old", "hot", "hot"]) await api.connection.request(`k.${key}`);
+      for (const key of ["old", "hot", "hot"]) await publishOne(api.connection, { subject: `k.${key}` });
       assert.deepEqual((await streamWithDeleted(pair.atLeaf.api, info))?.state.deleted, [2]);
       for (let count = 0; count < 15_000; count++) api.connection.publish("k.hot");
       await eventually(async () => assert.equal((await api.streamInfo("KEYS")).state.last_seq, 15_003));

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { eventually } from "../../test/support/eventually.ts";
 import { fillStream } from "../../test/support/fill.ts";
+import { answerMs } from "../../test/support/js-request.ts";
 import { testedVersions } from "../../test/support/tested-versions.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import { isRelightError, type RelightError } from "../errors.ts";
@@ -18,7 +19,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.12", "2.14")) {
     const dedicated = (): Promise<NatsConnection> => connect({ servers: server.url, reconnect: false });
     before(async () => {
       server = await LocalServer.start({ version });
-      api = new JetStreamApi(await connect({ servers: server.url }), { timeoutMs: 10_000 });
+      api = new JetStreamApi(await connect({ servers: server.url }), { timeoutMs: answerMs });
       await api.createStream(config);
       await fillStream(api.connection, "S", { messages: 3_000, size: 1_000, kind: "random", subjects: ["s.1", "s.2"] });
     });
@@ -64,7 +65,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.12", "2.14")) {
     it("hands out the same memory again where that is wanted, however little may wait", async () => {
       const { bytes } = await archive();
       const connection = await dedicated();
-      const options = { reuseMemory: true, bufferBytes: 1_000, idleTimeoutMs: 2_000 };
+      const options = { reuseMemory: true, bufferBytes: 1_000, idleTimeoutMs: answerMs };
       const snapshot = await snapshotStream(connection, "S", options);
       const blocks: Buffer[] = [];
       for await (const block of snapshot.chunks) blocks.push(Buffer.from(block));

@@ -10,7 +10,7 @@ import { streamKey } from "../../src/formats/filestore/highway-keys.ts";
 import type { Session } from "../../src/jetstream/session.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
 import { directorySources } from "../../src/source/directory-source.ts";
-import { jsRequest } from "../support/js-request.ts";
+import { answerMs, jsRequest } from "../support/js-request.ts";
 import { openTestSession } from "../support/open-test-session.ts";
 import { publishAll, publishOne } from "../support/publish.ts";
 import { RandomBytes } from "../support/random-bytes.ts";
@@ -26,7 +26,7 @@ const keyOf = (subject: string): string => subject.slice("$KV.b.".length);
 
 /** The value of a key as clients get it; undefined if the server has none. */
 async function keyValue(session: Session, key: string): Promise<string | undefined> {
-  const got = await session.api.connection.request(`$JS.API.DIRECT.GET.KV_b.$KV.b.${key}`, "", { timeout: 5_000 });
+  const got = await session.api.connection.request(`$JS.API.DIRECT.GET.KV_b.$KV.b.${key}`, "", { timeout: answerMs });
   return got.headers?.code ? undefined : Buffer.from(got.data).toString("latin1");
 }
 

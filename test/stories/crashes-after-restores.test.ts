@@ -17,7 +17,7 @@ const tool = "relight test";
 const names = ["ONE", "TWO", "THREE"];
 
 for (const version of testedVersions(["2.14"], "2.10", "2.12", "2.15")) {
-  describe(`streams right after a restore to a cluster of nats-server ${version}`, { timeout: 120_000 }, () => {
+  describe(`streams right after a restore to a cluster of nats-server ${version}`, () => {
     it("are complete after all servers have crashed and restarted", async () => {
       await using story = await StoryCluster.start(version);
       const { cluster, session, directory } = story;

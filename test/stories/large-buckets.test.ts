@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { fillStream } from "../support/fill.ts";
+import { jsRequest } from "../support/js-request.ts";
 import { type RelightRun, runRelight } from "../support/relight-process.ts";
 import { StoryServer } from "../support/story-server.ts";
 import { createStream } from "../support/stream-setup.ts";
@@ -53,7 +54,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
     it("the limit works: reading 400 keys one by one would exceed it", async () => {
       const before = await received();
       for (let key = 0; key < 400; key++) {
-        await story.session.api.connection.request("$JS.API.STREAM.MSG.GET.KV_large", JSON.stringify({ seq: key + 1 }));
+        await jsRequest(story.nc, "STREAM.MSG.GET.KV_large", { seq: key + 1 });
       }
       assert.ok((await received()) - before > messageBound);
     });
@@ -69,9 +70,8 @@ for (const version of testedVersions(["2.15"], "2.10")) {
         readonly revision: number;
       };
       assert.equal(key.startsWith("group."), true);
-      const request = JSON.stringify({ last_by_subj: `$KV.large.${key}` });
-      const live = await story.session.api.connection.request("$JS.API.STREAM.MSG.GET.KV_large", request);
-      const { message } = live.json<{ readonly message: { readonly seq: number } }>();
+      const request = { last_by_subj: `$KV.large.${key}` };
+      const { message } = await jsRequest<{ message: { seq: number } }>(story.nc, "STREAM.MSG.GET.KV_large", request);
       assert.equal(message.seq, revision);
       const value = await bounded("archive", "cat", path, String(revision), "--json");
       assert.equal(JSON.parse(value.stdout).subject, `$KV.large.${key}`);

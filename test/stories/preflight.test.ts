@@ -10,6 +10,7 @@ import type { RestoreOptions } from "../../src/restore/plan/restore-plan.ts";
 import { restoreStreams, type StreamRestoreResult } from "../../src/restore/restore-streams.ts";
 import { directorySources } from "../../src/source/directory-source.ts";
 import { assertSameStream } from "../support/compare-streams.ts";
+import { eventually } from "../support/eventually.ts";
 import { publishAll } from "../support/publish.ts";
 import { readStream } from "../support/read-stream.ts";
 import { StoryServer } from "../support/story-server.ts";
@@ -27,6 +28,12 @@ async function fill(story: StoryServer, name: string, count: number, config: obj
     payload: `${index}`,
   }));
   await publishAll(story.nc, messages);
+}
+
+async function restart({ server, nc }: StoryServer): Promise<void> {
+  await server.restart();
+  // A request is lost while the client reconnects.
+  await eventually(() => nc.flush());
 }
 
 async function backUp(story: StoryServer, stream: string): Promise<string> {
@@ -152,8 +159,7 @@ describe("restores that would fail or lose something are refused before anything
     assert.equal((await restore(old, directory)).status, "restored");
     for (const restarted of [false, true]) {
       if (restarted) {
-        await old.server.restart();
-        await sleep(600);
+        await restart(old);
       }
       const { state } = (await readStream(old.nc, "EMPTIED")).info;
       assert.deepEqual([state.messages, state.last_seq], [0, 60]);
@@ -195,8 +201,7 @@ describe("restores that would fail or lose something are refused before anything
     for (const target of [old, v210, v214]) {
       assert.equal((await restore(target, directory)).status, "restored");
       assertSameStream(original, await readStream(target.nc, "NEWER"));
-      await target.server.restart();
-      await sleep(600);
+      await restart(target);
       assertSameStream(original, await readStream(target.nc, "NEWER"));
       await target.session.api.deleteStream("NEWER");
     }
@@ -288,8 +293,7 @@ describe("restores that would fail or lose something are refused before anything
     assert.match(result.plan.changes.join("; "), /first_seq 1000 is left out, because .* would empty the stream/);
     assertSameStream(original, await readStream(v210.nc, "LATER"), { streamConfig: ["first_seq"] });
     // Also after a restart.
-    await v210.server.restart();
-    await sleep(600);
+    await restart(v210);
     assertSameStream(original, await readStream(v210.nc, "LATER"), { streamConfig: ["first_seq"] });
   });
 

@@ -4,7 +4,7 @@ import { readBackup } from "../../src/archive/read-backup.ts";
 import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
 import { directorySources } from "../../src/source/directory-source.ts";
-import { jsRequest } from "../support/js-request.ts";
+import { answerMs, jsRequest } from "../support/js-request.ts";
 import { publishAll } from "../support/publish.ts";
 import { readStream } from "../support/read-stream.ts";
 import { StoryServer } from "../support/story-server.ts";
@@ -91,7 +91,7 @@ describe("leftovers of clients in a snapshot", () => {
         const { state } = await story.session.api.streamInfo("KV_keys");
         assert.deepEqual([state.messages, state.num_subjects], [60, 20]);
         for (let key = 0; key < 20; key++) {
-          const got = await story.nc.request(`$JS.API.DIRECT.GET.KV_keys.$KV.keys.k${key}`, "", { timeout: 5_000 });
+          const got = await story.nc.request(`$JS.API.DIRECT.GET.KV_keys.$KV.keys.k${key}`, "", { timeout: answerMs });
           assert.equal(got.string(), `v${40 + key}`);
         }
       },

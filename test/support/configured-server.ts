@@ -18,7 +18,9 @@ export interface ConfiguredServer {
  * Throws SERVER_NOT_FOUND, SERVER_START_FAILED.
  */
 export async function startConfiguredServer(config: string): Promise<ConfiguredServer> {
-  const server = await LocalServer.start({ version: "2.15", config });
+  // By default a server gives a client 2 s for each of these, which a busy machine can miss.
+  const patient = config.replace(/\b(?:authorization|tls) \{/g, "$& timeout: 60\n");
+  const server = await LocalServer.start({ version: "2.15", config: patient });
   return {
     address: `127.0.0.1:${server.port}`,
     port: server.port,

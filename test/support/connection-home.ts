@@ -9,6 +9,7 @@ import {
   type ConnectionFlags,
   resolveConnectionSettings,
 } from "../../src/jetstream/connection/resolve-connection-settings.ts";
+import { jsRequest } from "./js-request.ts";
 
 /** A temporary home directory. Tests connect from there like the command line, with flags and contexts. */
 export class ConnectionHome {
@@ -24,7 +25,7 @@ export class ConnectionHome {
   };
 
   readonly open = (flags: ConnectionFlags, options: ConnectOptions = {}): Promise<NatsConnection> => {
-    const settings = resolveConnectionSettings({ timeout: "3s", ...flags }, this.#environment);
+    const settings = resolveConnectionSettings({ timeout: "20s", ...flags }, this.#environment);
     return connect(settings, { environment: this.#environment, ...options });
   };
 
@@ -32,7 +33,7 @@ export class ConnectionHome {
   readonly whoAmI = async (flags: ConnectionFlags): Promise<string> => {
     const connection = await this.open(flags);
     try {
-      const answer = (await connection.request("$SYS.REQ.USER.INFO")).json<{ data: { user: string } }>();
+      const answer = await jsRequest<{ data: { user: string } }>(connection, "$SYS.REQ.USER.INFO");
       return answer.data.user;
     } finally {
       await connection.close();

@@ -68,6 +68,7 @@ export function makeOperatorMode(): OperatorMode {
     config: [
       `operator: ${operatorJwt}`,
       "resolver: MEMORY",
+      "authorization { timeout: 60 }",
       `system_account: ${systemAccount.getPublicKey()}`,
       `resolver_preload: { ${preload.join(", ")} }`,
     ].join("\n"),

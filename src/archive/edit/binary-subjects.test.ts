@@ -4,6 +4,7 @@ import { readFile } from "node:fs/promises";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { eventually } from "../../../test/support/eventually.ts";
 import { type ReadMessage, readMessages } from "../../../test/support/read-messages.ts";
 import { StoryServer } from "../../../test/support/story-server.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
@@ -18,8 +19,8 @@ const tool = "relight test";
 const subjects = ["s.\xff\xfe.x", "s.\xff.x", "s.gr\xc3\xb6\xc3\x9fe", "other.\xc3"];
 
 /** Publishes to a Latin-1 subject, like a client that does not check its subjects. */
-async function publishRaw(port: number, names: readonly string[]): Promise<void> {
-  const socket = connect(port, "127.0.0.1");
+async function publishRaw({ server, session }: StoryServer, names: readonly string[]): Promise<void> {
+  const socket = connect(server.port, "127.0.0.1");
   const answered = new Promise<void>((resolve, reject) => {
     let text = "";
     socket.on("error", reject).on("data", (data) => {
@@ -32,6 +33,8 @@ async function publishRaw(port: number, names: readonly string[]): Promise<void>
   await answered;
   socket.end();
   await once(socket, "close");
+  // A server answers the ping before it stores the messages.
+  await eventually(async () => assert.equal((await session.api.streamInfo("S")).state.messages, names.length));
 }
 
 async function takeAway(story: StoryServer, name: string): Promise<readonly ReadMessage[]> {
@@ -44,7 +47,7 @@ for (const version of ["2.10", "2.15"]) {
     it("keep their bytes through a backup, a change of other subjects, and a restore", async () => {
       await using story = await StoryServer.start(version);
       await createStream(story.nc, { name: "S", subjects: ["s.>", "other.>"] });
-      await publishRaw(story.server.port, subjects);
+      await publishRaw(story, subjects);
       const before = await takeAway(story, "before");
       assert.deepEqual(
         before.map(({ subject }) => subject),
@@ -71,7 +74,7 @@ describe("subjects that are not UTF-8, of a stream in memory", () => {
   it("make Relight refuse the restore if messages must be published, instead of changing the subject", async () => {
     await using story = await StoryServer.start("2.10");
     await createStream(story.nc, { name: "S", subjects: ["s.>", "other.>"], storage: "memory" });
-    await publishRaw(story.server.port, subjects);
+    await publishRaw(story, subjects);
     await takeAway(story, "before");
     await story.session.api.request("STREAM.DELETE.S", {});
     const [result] = await restoreStreams(story.session, {

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { describe, it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import fc from "fast-check";
 import { editArchiveBytes } from "../../../test/support/edit-archive-bytes.ts";
 import { type Sample, samples, writeV1, writeV2 } from "../../../test/support/edit-samples.ts";
@@ -40,7 +39,7 @@ async function found(server: LocalServer, name: string): Promise<{ readonly line
 }
 
 for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.12", "2.14")) {
-  describe(`synthesised streams on nats-server ${version}`, { timeout: isLong ? 1_200_000 : 120_000 }, () => {
+  describe(`synthesised streams on nats-server ${version}`, () => {
     it("have all messages, also after a kill -9", async () => {
       await using server = await LocalServer.start({ version });
       const made: { readonly name: string; readonly sample: Sample }[] = [];
@@ -68,7 +67,6 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.12", "2.14")) {
         if (killed) {
           await server.kill();
           await server.launch();
-          await sleep(300);
         }
         for (const { name, sample } of made) {
           const { lines, last } = await found(server, name);

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { RawBucket } from "../../../test/support/bucket-clients.ts";
 import { assertSameStream } from "../../../test/support/compare-streams.ts";
+import { eventually } from "../../../test/support/eventually.ts";
 import { Following, momentOf, stateOf, valuesIn } from "../../../test/support/following.ts";
 import { readStream } from "../../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
@@ -23,11 +23,13 @@ describe("following", () => {
     await story.publish("S", 50);
     await deleteMessage(nc, "S", 7, false);
     const moments: Date[] = [];
+    const sent = new Set<string>();
+    nc.subscribe("_INBOX.>", { callback: (_error, message) => void sent.add(message.string()) });
     for (let value = 0; value < 5; value++) {
       await bucket.put("a", `v${value}`);
       moments.push(new Date(await story.moment()));
       // A server skips a value that is overwritten before it is sent.
-      await sleep(100);
+      await eventually(() => assert.ok(sent.has(`v${value}`)));
     }
     await following.caughtUp("S");
     await following.caughtUp("KV_B");

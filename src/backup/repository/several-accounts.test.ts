@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { describe, it } from "node:test";
 import type { NatsConnection } from "@nats-io/nats-core";
+import { publishOne } from "../../../test/support/publish.ts";
 import { runRelight } from "../../../test/support/relight-process.ts";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
 import { StoryServer } from "../../../test/support/story-server.ts";
@@ -27,10 +28,10 @@ describe("a backup of several accounts", () => {
       const nc = await connect(resolveConnectionSettings(flags, {}), { environment: {} });
       clients.push(nc);
       await createStream(nc, { name: "ORDERS", subjects: ["orders"] });
-      await nc.request("orders", name);
+      await publishOne(nc, { subject: "orders", payload: name });
       await writeFile(story.path(`${name}.json`), JSON.stringify({ url: story.server.url, user: name, password: "x" }));
     }
-    await clients[1]?.request("orders", "another");
+    await publishOne(clients[1] ?? assert.fail(), { subject: "orders", payload: "another" });
     const repository = await Repository.init(new DiskStore(story.path("repository")), undefined);
     const schemas = new ShippedSchemas();
     const backUp = async (code: number): Promise<Summary> => {

@@ -10,6 +10,7 @@ import { clusterVersions } from "../../../test/support/cluster-versions.ts";
 import { eventually } from "../../../test/support/eventually.ts";
 import { fillStream } from "../../../test/support/fill.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
+import { publishOne } from "../../../test/support/publish.ts";
 import { fetchMessages } from "../../../test/support/pull.ts";
 import { createConsumer, createStream } from "../../../test/support/stream-setup.ts";
 import { isLong } from "../../../test/support/tested-versions.ts";
@@ -55,7 +56,7 @@ for (const version of clusterVersions("2.10", "2.15")) {
       await fillStream(nc, "QUEUE", { messages, size, kind: "json", subjects: ["queue.a", "queue.b"] });
       await fillStream(nc, "SHUT", { messages: 50, size: 300, kind: "json", subjects: ["shut.a"] });
       await createConsumer(nc, "QUEUE", { durable_name: "work" });
-      await nc.request("queue.a", "x".repeat(900_000));
+      await publishOne(nc, { subject: "queue.a", payload: "x".repeat(900_000) });
       await createConsumer(nc, "ORDERS", { durable_name: "billing" });
       // Messages that were deleted in the middle are missing on all replicas.
       await session.api.request("STREAM.MSG.DELETE.ORDERS", { seq: 10 });
@@ -157,7 +158,7 @@ for (const version of clusterVersions("2.10", "2.15")) {
       let stop = false;
       const working = (async () => {
         while (!stop) {
-          await nc.request("worked.a", "x".repeat(200));
+          await publishOne(nc, { subject: "worked.a", payload: "x".repeat(200) });
           const [message] = await fetchMessages(nc, "WORKED", "work", 1);
           if (message) nc.publish(message.reply, "+ACK");
         }

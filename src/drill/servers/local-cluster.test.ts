@@ -4,6 +4,7 @@ import { describe, it } from "node:test";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { awaitInterest } from "../../../test/support/await-interest.ts";
 import { eventually } from "../../../test/support/eventually.ts";
+import { answerMs } from "../../../test/support/js-request.ts";
 import { isLong } from "../../../test/support/tested-versions.ts";
 import { isRelightError } from "../../errors.ts";
 import { LocalCluster } from "./local-cluster.ts";
@@ -15,7 +16,7 @@ interface StreamFacts {
 }
 
 async function api<Answer>(connection: NatsConnection, verb: string, body: unknown = {}): Promise<Answer> {
-  const answer = await connection.request(`$JS.API.${verb}`, JSON.stringify(body), { timeout: 20_000 });
+  const answer = await connection.request(`$JS.API.${verb}`, JSON.stringify(body), { timeout: answerMs });
   return answer.json();
 }
 
@@ -25,7 +26,7 @@ async function fill(cluster: LocalCluster, connection: NatsConnection): Promise<
   const created = await api<StreamFacts>(connection, "STREAM.CREATE.KEPT", config);
   assert.equal(created.error, undefined);
   await awaitInterest(connection, config.subjects);
-  for (let index = 0; index < 20; index++) await connection.request("kept", `${index}`, { timeout: 20_000 });
+  for (let index = 0; index < 20; index++) await connection.request("kept", `${index}`, { timeout: answerMs });
 }
 
 /** Waits until all replicas are complete. */
@@ -61,7 +62,7 @@ describe("LocalCluster.start", () => {
       try {
         const pings = await sys.requestMany("$SYS.REQ.SERVER.PING", "", {
           strategy: "count",
-          maxWait: 5_000,
+          maxWait: answerMs,
           maxMessages: size,
         });
         const names = new Set<string>();

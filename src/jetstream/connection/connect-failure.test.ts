@@ -82,7 +82,7 @@ describe("connecting to something that does not answer as it should", () => {
         assert.ok(error.message.includes(`127.0.0.1:${port}: `), error.message);
         assert.doesNotMatch(error.message, /undefined/);
       }
-      const error = await failure("CONNECT_FAILED", { server: `ws://127.0.0.1:${http.port}`, timeout: "1s" });
+      const error = await failure("CONNECT_FAILED", { server: `ws://127.0.0.1:${http.port}` });
       assert.match(error.message, /not as a WebSocket/);
     } finally {
       closing.close();

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { type ConfiguredServer, startConfiguredServer } from "../../../test/support/configured-server.ts";
 import { ConnectionHome } from "../../../test/support/connection-home.ts";
+import { answerMs } from "../../../test/support/js-request.ts";
 import { connect } from "./connect.ts";
 import { type ConnectionFlags, resolveConnectionSettings } from "./resolve-connection-settings.ts";
 
@@ -66,7 +67,7 @@ describe("connecting with TLS", () => {
   const encrypted = async (flags: ConnectionFlags): Promise<boolean> => {
     const connection = await open(flags);
     try {
-      const answer = await connection.request("$SYS.REQ.USER.INFO");
+      const answer = await connection.request("$SYS.REQ.USER.INFO", "", { timeout: answerMs });
       assert.ok(answer.data.length > 0);
       return connection.info?.tls_required === true || connection.info?.tls_available === true;
     } finally {

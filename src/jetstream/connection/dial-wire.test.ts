@@ -6,6 +6,7 @@ import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { nkeys } from "@nats-io/nats-core";
 import { type ConfiguredServer, startConfiguredServer } from "../../../test/support/configured-server.ts";
+import { answerMs } from "../../../test/support/js-request.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { TcpProxy } from "../../../test/support/tcp-proxy.ts";
 import { testedVersions } from "../../../test/support/tested-versions.ts";
@@ -20,7 +21,7 @@ const certificate = (name: string): string =>
   fileURLToPath(new URL(`../../../testdata/tls/${name}.pem`, import.meta.url));
 
 async function dialled(flags: ConnectionFlags): Promise<WireConnection | undefined> {
-  const settings = resolveConnectionSettings({ timeout: "3s", context: false, ...flags }, {});
+  const settings = resolveConnectionSettings({ timeout: "20s", context: false, ...flags }, {});
   const [server] = settings.servers;
   assert.ok(server);
   return dialWire(server, await prepareDialling(settings, { environment: {} }));
@@ -35,7 +36,7 @@ async function open(flags: ConnectionFlags): Promise<WireConnection> {
 /** Returns the user as the server sees it. */
 async function whoAmI(flags: ConnectionFlags): Promise<string> {
   const wire = await open(flags);
-  const { data } = await wire.request("$SYS.REQ.USER.INFO", "", { timeout: 3_000 });
+  const { data } = await wire.request("$SYS.REQ.USER.INFO", "", { timeout: answerMs });
   await wire.close();
   return JSON.parse(Buffer.from(data).toString("utf8")).data.user;
 }
@@ -80,13 +81,13 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9")) {
 
     it("distinguishes an unanswered request from one without a listener", async () => {
       const wire = await open({ server: server.url });
-      const request = (subject: string): Promise<unknown> => wire.request(subject, "", { timeout: 200 });
+      const request = (subject: string, timeout = answerMs): Promise<unknown> => wire.request(subject, "", { timeout });
       await assert.rejects(request("nobody"), (error) => isRelightError(error, "JETSTREAM_UNAVAILABLE"));
       const quiet = wire.subscribe("quiet", { callback: () => {} });
-      await assert.rejects(request("quiet"), (error) => isRelightError(error, "TIMEOUT"));
+      await assert.rejects(request("quiet", 200), (error) => isRelightError(error, "TIMEOUT"));
       quiet.unsubscribe();
       await assert.rejects(request("quiet"), (error) => isRelightError(error, "JETSTREAM_UNAVAILABLE"));
-      assert.ok((await wire.rtt()) < 3_000);
+      assert.ok((await wire.rtt()) < answerMs);
       await wire.close();
     });
 
@@ -94,7 +95,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9")) {
       await using proxy = await TcpProxy.start({ targetPort: server.port });
       const wire = await open({ server: proxy.url });
       wire.subscribe("quiet", { callback: () => {} });
-      const request = wire.request("quiet", "", { timeout: 10_000 });
+      const request = wire.request("quiet", "", { timeout: answerMs });
       await wire.rtt();
       proxy.cut();
       await assert.rejects(request, (error) => isRelightError(error, "CONNECTION_LOST"));
@@ -154,13 +155,13 @@ describe("a connection without garbage", () => {
   it("tells a subject that the user may not use", async () => {
     const wire = await open({ server: users.address, user: "ivy", password: "s3cret", inboxPrefix: "_I.ivy" });
     const denied = (error: unknown): boolean => isRelightError(error, "PERMISSION_DENIED");
-    await assert.rejects(wire.request("secret", "", { timeout: 3_000 }), denied);
+    await assert.rejects(wire.request("secret", "", { timeout: answerMs }), denied);
     const refused = Promise.withResolvers<Error | null>();
     wire.subscribe("other", { callback: (error) => refused.resolve(error) });
     assert.match(String(await refused.promise), /Permissions Violation/);
     await wire.close();
     const elsewhere = await open({ server: users.address, user: "ivy", password: "s3cret" });
-    await assert.rejects(elsewhere.request("ok", "", { timeout: 3_000 }), denied);
+    await assert.rejects(elsewhere.request("ok", "", { timeout: answerMs }), denied);
     await elsewhere.close();
   });
 

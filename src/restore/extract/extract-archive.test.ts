@@ -7,6 +7,7 @@ import { assertSameStream, type Tolerances } from "../../../test/support/compare
 import { consumersWritten } from "../../../test/support/consumers-written.ts";
 import { fillStream } from "../../../test/support/fill.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
+import { publishOne } from "../../../test/support/publish.ts";
 import { answer, fetchMessages } from "../../../test/support/pull.ts";
 import { readStream, type StreamContents } from "../../../test/support/read-stream.ts";
 import { createConsumer, createStream, deleteMessage } from "../../../test/support/stream-setup.ts";
@@ -219,7 +220,8 @@ describe("a stream that is extracted into the store of a stopped server", () => 
       const nc = session.api.connection;
       await createStream(nc, { name: "KV_users", subjects: ["$KV.users.>"], max_msgs_per_subject: 2 });
       await createConsumer(nc, "KV_users", { durable_name: "reader", filter_subject: "$KV.users.a.>" });
-      for (let value = 0; value < 12; value++) await nc.request(`$KV.users.a.${value % 3}`, `${value}`);
+      for (let value = 0; value < 12; value++)
+        await publishOne(nc, { subject: `$KV.users.a.${value % 3}`, payload: `${value}` });
       await backupStream(session, { stream: "KV_users", directory: path, tool: "relight test" });
       await whileStopped(
         { version: "2.15" },

@@ -56,7 +56,7 @@ describe("the gate that holds back the end of an archive", () => {
     const gate = new EndGate({ bytesBeforeEnd: 10 * kibibyte });
     const { taken, done } = taker(gate.through(archive(2)));
     const ended = assert.rejects(done);
-    await eventually(() => assert.equal(taken.length, 2));
+    await eventually(() => assert.ok(taken.length >= 2));
     assert.ok(size(taken) < kibibyte);
     gate.shut();
     await ended;

@@ -7,6 +7,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { eventually } from "../../../test/support/eventually.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
+import { publishAll } from "../../../test/support/publish.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { readConfiguration } from "../../archive/read-configuration.ts";
 import { backupConfiguration } from "../../backup/account/backup-configuration.ts";
@@ -27,8 +28,10 @@ const stream = (name: string, origin?: string, filter?: string): StreamConfig =>
   }) as StreamConfig;
 
 async function publish(nc: NatsConnection, subject: string, count: number): Promise<void> {
-  for (let i = 0; i < count; i++) nc.publish(subject, `${i}`);
-  await nc.flush();
+  await publishAll(
+    nc,
+    Array.from({ length: count }, (_, i) => ({ subject, payload: `${i}` })),
+  );
 }
 
 /** Waits until a stream has this many messages. */
@@ -94,16 +97,19 @@ describe("a stream that is restored together with its origins, on nats-server 2.
     let going = true;
     const publisher = (async () => {
       while (going) {
-        await publish(nc, "origin.1", 1);
+        nc.publish("origin.1", "meanwhile");
+        await nc.flush();
         await turn();
       }
     })();
     await restore(session, ahead);
     going = false;
     await publisher;
+    // A server answers a flush before it stores. With this acknowledgement, all earlier messages are stored too.
+    await publish(nc, "origin.1", 1);
     await nc.close();
     const { state } = await session.api.streamInfo("ORIGIN");
-    assert.ok(state.messages > 20, "nothing was published meanwhile");
+    assert.ok(state.messages > 21, "nothing was published meanwhile");
     await reaches(session, "COPY", 30 + state.messages - 20);
   });
 

@@ -5,6 +5,7 @@ import type { Readable } from "node:stream";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import { gzipSync } from "node:zlib";
 import type { Browser, Locator, Page } from "playwright-core";
+import { eventually } from "../../../test/support/eventually.ts";
 import { openBrowser } from "../../../test/support/page/open-browser.ts";
 import { overviewDocument, streamRow } from "../../../test/support/page/page-documents.ts";
 import { empty, locked, many, shop, unreadable } from "../../../test/support/page/scenes.ts";
@@ -81,14 +82,16 @@ describe("the page in a browser", () => {
     await role("searchbox", "Find streams").fill("kv_");
     await page.getByText("3 of 21 streams").waitFor();
     await role("button", "Messages").click();
-    assert.deepEqual(await streams(), ["APP/KV_prices", "APP/KV_features", "APP/KV_sessions"]);
+    await eventually(async () =>
+      assert.deepEqual(await streams(), ["APP/KV_prices", "APP/KV_features", "APP/KV_sessions"]),
+    );
     assert.equal(await role("columnheader", "Messages").getAttribute("aria-sort"), "descending");
     await page.reload();
     await page.getByText("3 of 21 streams").waitFor();
     assert.deepEqual(await streams(), ["APP/KV_prices", "APP/KV_features", "APP/KV_sessions"]);
     await role("searchbox", "Find streams").fill("");
     await role("button", /^Wrong/).click();
-    assert.deepEqual(await streams(), ["APP/PAYMENTS", "APP/ORDERS"]);
+    await eventually(async () => assert.deepEqual(await streams(), ["APP/PAYMENTS", "APP/ORDERS"]));
   });
 
   it("restores a stream to a moment, with the keyboard alone", async () => {
@@ -123,6 +126,7 @@ describe("the page in a browser", () => {
     assert.equal(await page.locator(".confirmation").count(), 0, "the form is still armed");
 
     // The server tells how it goes on.
+    await eventually(() => assert.ok(server.events.isHeard));
     server.events.send("job", { ...shop["GET jobs/7"], state: "done", text: "48,211 messages are back" });
     await page.getByText("48,211 messages are back").waitFor();
   });
