@@ -76,7 +76,7 @@ export function withWhereabouts(text: string, whereabouts: Whereabouts): string 
       ...(ofCluster && !command.includes(" --all-accounts") ? ofCluster : []),
       ...(asOf && takesTime ? ["--as-of", asOf] : []),
       ...(takes("repository") && !/ (?:-r|--repository) /.test(command) ? repository : []),
-      ...(takes("connection") && !/ (?:-s|--server|--context|--creds) /.test(command) ? connection : []),
+      ...(takes("connection") && !/ (?:-s|--server|--context|--creds|--agent-config) /.test(command) ? connection : []),
       ...(isOneOf(withSite) && !/ --(?:system-|signing-keys )/.test(command) ? siteWordsFor(command, whereabouts) : []),
     ];
     if (typed.length === 0) return command;

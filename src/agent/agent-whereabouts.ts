@@ -1,10 +1,9 @@
+import type { ConnectionFlags } from "../jetstream/connection/resolve-connection-settings.ts";
 import type { RepositoryFacts } from "../maintenance/overview/facts.ts";
 import { storeFlagsOf } from "../repository/store/store-kinds.ts";
-
 import { connectionWords, optionWords, repositoryWords, type Whereabouts } from "../suggested-commands.ts";
 import type { AccountSettings } from "./configuration/accounts.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
-import type { Connections } from "./configuration/site.ts";
 
 /** The settings of the account that has this name in the repository. Pure. */
 export function accountSettings(
@@ -27,7 +26,7 @@ export function agentWhereabouts(settings: AgentSettings, facts: RepositoryFacts
     return { repository, connection: firstWords(settings), site: ["--all-accounts", ...furtherWords(settings)] };
   return {
     repository,
-    connection: connectionWords({ ...(accountSettings(settings, facts, account) ?? only)?.connection }),
+    connection: wordsFor(settings, (accountSettings(settings, facts, account) ?? only)?.connection),
   };
 }
 
@@ -43,20 +42,30 @@ export function clusterWords(settings: AgentSettings): readonly string[] {
 }
 
 /** The flags for all users that the file names, and for its ways into further accounts. Pure. */
-export const siteWords = (connections: Connections): readonly string[] => [
-  ...firstWords(connections),
-  ...furtherWords(connections),
+export const siteWords = (settings: AgentSettings): readonly string[] => [
+  ...firstWords(settings),
+  ...furtherWords(settings),
 ];
 
-const firstWords = ({ accounts, site }: Connections): readonly string[] =>
-  connectionWords({ ...(accounts[0]?.connection ?? site?.connection) });
+const firstWords = (settings: AgentSettings): readonly string[] =>
+  wordsFor(settings, settings.accounts[0]?.connection ?? settings.site?.connection);
 
-function furtherWords({ accounts, site }: Connections): readonly string[] {
+/** The arguments of a command may be secret. */
+const isPlain = (command: string): boolean => /^[\w./~-]+$/.test(command);
+
+/** Alarms go to others, so a command that needs a secret reads it from the agent's file. */
+function wordsFor({ file, site }: AgentSettings, connection: ConnectionFlags = {}): readonly string[] {
+  const { server = "", user, password, token, context, creds } = connection;
+  const hasSecret = server.includes("@") || user || password || token || !isPlain(site?.credentialsCommand ?? "none");
+  if (!hasSecret) return connectionWords({ ...connection });
+  return optionWords({ agentConfig: file, context: context || undefined, creds });
+}
+
+function furtherWords({ accounts, site }: AgentSettings): readonly string[] {
   const others = accounts.slice(1).map(({ connection }) => connection);
   const further = others.map(({ context, creds }) => ({ accountContext: context || undefined, accountCreds: creds }));
   const { systemContext, systemCreds, signingKeys, credentialsCommand: command } = site ?? {};
-  // The arguments of a command may be secret. It then has to come from RELIGHT_CONFIG.
-  const credentialsCommand = /^[\w./~-]+$/.test(command ?? "") ? command : undefined;
+  const credentialsCommand = isPlain(command ?? "") ? command : undefined;
   return [
     ...further.flatMap(optionWords),
     ...optionWords({ systemContext, systemCreds, signingKeys, credentialsCommand }),

@@ -71,6 +71,26 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
     assert.doesNotMatch(JSON.stringify(agent.lines) + checked.stdout, anyKey);
   });
 
+  it("sends one alarm for a wrong directory of keys, and keeps the arguments of a credentials command to itself", async () => {
+    const names = ["A", "B", "C"];
+    await using story = await startSite({ accounts: names.map((name) => ({ name, key: "none" as const })) });
+    const { site } = story;
+    for (const name of names) await addStream(site, `${name}/ORDERS`, 5);
+    const command = `credentials command: cat "${site.directory}/$1.creds"`;
+    const agent = story.start([...allAccounts, command, "lose at most: 1m"]);
+    await agent.says("alarm", /^3 accounts \(A, B and C\) cannot be read/);
+    for (const name of names) await site.credsFile(name);
+    await agent.says("alarm-ended", /cannot be read/);
+    await story.isSafe(...names.map((name) => `${name}/ORDERS 5`));
+    assert.equal(agent.lines.filter(({ type }) => type === "alarm").length, 1);
+    await jsRequest(await site.connect("B"), "STREAM.DELETE.ORDERS");
+    const [undo = ""] = commandsIn((await agent.says("alarm", /^B\/ORDERS/)).hint ?? "");
+    assert.doesNotMatch(undo, /cat /);
+    const { code, stderr } = await pasteIntoShell(site.directory, `${undo} --yes`, {});
+    assert.equal(code, 0, undo + stderr);
+    await awaitMessages(site, "B/ORDERS", 5);
+  });
+
   it("undoes losses by the command in an alarm, with RELIGHT_CONFIG, and on the page", async () => {
     await using story = await startSite({ accounts: ["SHOP", "BANK"] });
     const { site } = story;

@@ -6,7 +6,7 @@ import { AgentProcess } from "../../test/support/agent-process.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { startHooks } from "../../test/support/hook-server.ts";
 import { openTestSession } from "../../test/support/open-test-session.ts";
-import { runRelight } from "../../test/support/relight-process.ts";
+import { pasteIntoShell, runRelight } from "../../test/support/relight-process.ts";
 import { useS3Credentials } from "../../test/support/s3-credentials.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
@@ -16,6 +16,7 @@ import { LocalServer } from "../drill/servers/local-server.ts";
 import { listReports, readReport } from "../repository/reports.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk/disk-store.ts";
+import { commandsIn } from "../suggested-commands.ts";
 import { userLine } from "../web/server/access/passwords.ts";
 
 const mark = "tangerine";
@@ -109,6 +110,10 @@ describe("a marked secret in every place that takes one", () => {
         assert.equal(response.status, 200, path);
         shown.push(await response.text());
       }
+      const [undo] = commandsIn((await agent.says("alarm", /AUDIT/)).hint ?? "");
+      const pasted = await pasteIntoShell(home, `${undo} --yes`, {});
+      assert.equal(pasted.code, 0, `${undo}\n${pasted.stderr}`);
+      assert.ok(await session.api.findStream("AUDIT"));
       const { stdout, stderr } = await agent.stop();
       const reports = await Promise.all((await listReports(repository)).map((one) => readReport(repository, one)));
       const all = [stdout, stderr, ...shown, ...hooks.calls.map(({ body }) => body), JSON.stringify(reports)];

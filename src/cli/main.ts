@@ -52,11 +52,13 @@ export async function main(typed: readonly string[]): Promise<ExitCode> {
   }
 }
 
-/** Completes the command's flags from the file that $RELIGHT_CONFIG names, and says so. */
+/** Completes the command's flags from the agent's file, and says so. */
 async function useConfiguration(command: Command): Promise<void> {
-  const path = process.env.RELIGHT_CONFIG;
+  const { json, agentConfig: path = process.env.RELIGHT_CONFIG } = command.optsWithGlobals<{
+    json?: boolean;
+    agentConfig?: string;
+  }>();
   if (!path) return;
-  const { json } = command.optsWithGlobals<{ json?: boolean }>();
   const { takeFromConfiguration } = await import("./options/take-from-configuration.ts");
   try {
     const taken = await takeFromConfiguration(command, path);

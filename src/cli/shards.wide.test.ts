@@ -156,6 +156,9 @@ describe("commands beside shards", () => {
     await exits(story, 3, "verify");
     await exits(story, 0, "verify --shard 0/3");
     assert.match((await exits(story, 3, "restore latest --if-exists skip")).stderr, /shard 2\/3 .* may have none/);
+    assert.deepEqual(summaryOf(await exits(story, 15, "drill restore --json")).late_shards, late);
+    assert.match((await exits(story, 15, "drill restore --shard 2/3")).stdout, /- shard 2\/3 has made no backup yet/);
+    await exits(story, 0, "drill restore --shard 0/3");
     await exits(story, 0, "backup --shard 2/3 --dry-run");
     await exits(story, 0, "backup --shard 2/3");
     assert.equal((await exits(story, 0, "snapshots")).stderr, "");

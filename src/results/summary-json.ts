@@ -182,6 +182,7 @@ interface Summaries {
   };
   "drill cluster": Drill & Omit<DrillReport, "passed" | "version">;
   "drill restore": Drill &
+    LateShardsJson &
     Pick<RestoreDrillReport, "snapshot" | "site" | "seconds"> & {
       readonly streams: readonly (Omit<DrilledStream, "takenAt" | "restoreSeconds"> & Restored)[];
     };

@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import { ambiguousUnit, dayMs, durationWords } from "../../duration.ts";
 import type { ForgetPolicy } from "../../repository/forget.ts";
 import type { Shard } from "../../repository/shard.ts";
@@ -10,6 +11,8 @@ import { type Connections, connectionsOf } from "./site.ts";
 
 /** What the agent does: the configuration with all defaults. */
 export interface AgentSettings extends Connections {
+  /** The absolute path of the configuration. */
+  readonly file: string;
   /** Undefined: this agent has all streams. */
   readonly shard: Shard | undefined;
   readonly repository: RepositorySettings;
@@ -149,6 +152,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
   });
   return {
     ...connectionsOf(given, text),
+    file: resolve(text.path),
     shard: unlessAlone(given.shard),
     repository: repositoryOf(given),
     targets: {

@@ -19,6 +19,7 @@ import type { JobContext } from "../job-context.ts";
 import { RestoreNews } from "../restore-news.ts";
 import { AlarmService, resolvedMs } from "./alarm-service.ts";
 import { channelsOf, publishOnce } from "./channels.ts";
+import { foldChanges, markTogether } from "./fold-alarms.ts";
 import { publishAlarms } from "./request.ts";
 
 /** An alarm waits this long for the store to confirm it. */
@@ -76,11 +77,12 @@ export class AlarmRound {
       const { lasting = [], ended = [], unsent = {} } = content ?? {};
       this.#written = { lasting, unsent };
       this.#lasting = [...new Map([...lasting, ...(this.#lasting ?? [])].map((one) => [one.id, one])).values()];
-      this.#service.takeOver(unsent, ageOf(at, view.now) < resolvedMs ? ended : []);
+      const told = foldChanges({ lasting, began: [], ended });
+      this.#service.takeOver(unsent, ageOf(at, view.now) < resolvedMs ? told.ended : []);
     }
     this.#restores.tell(view.facts);
     const seen = this.#changes();
-    if (seen.began.length + seen.ended.length === 0) return this.#service.repeat(seen);
+    if (seen.began.length + seen.ended.length === 0) return this.#service.repeat(foldChanges(seen));
     try {
       // Somebody else may have backed up since the repository was read, or may have the lease.
       await view.tryRefresh(timeoutMs);
@@ -92,7 +94,7 @@ export class AlarmRound {
     const changes = this.#changes();
     this.#lasting = changes.lasting;
     this.#ended.push(...changes.ended);
-    this.#service.announce(changes);
+    this.#service.announce(foldChanges(changes));
   }
 
   /** Records open, ended and undelivered alarms in the repository. Throws what the repository throws. */
@@ -121,7 +123,7 @@ export class AlarmRound {
     const ofCluster = this.#watch?.alarms(before.filter(({ kind }) => kind === "cluster")) ?? [];
     const others = view.facts.newest.targets ? view.alarms.filter(({ kind }) => kind !== "cluster") : this.#unusable();
     const named = ofCluster.map((alarm) => namedAlarm(alarm, view.facts.site?.names));
-    return alarmChanges(before, [...others, ...named], view.now.toISOString());
+    return markTogether(alarmChanges(before, [...others, ...named], view.now.toISOString()));
   }
 
   /** Other alarms need the stored targets. This one is for an agent that can neither read nor store them. */

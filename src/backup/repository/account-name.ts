@@ -1,4 +1,4 @@
-import { connectedAs } from "../../jetstream/connected-as.ts";
+import { type ConnectedAs, connectedAs } from "../../jetstream/connected-as.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 
 /**
@@ -7,7 +7,11 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
  */
 export async function accountName(api: JetStreamApi): Promise<string> {
   // Without the answer, all streams would be stored again under another name.
-  const { account = "", server } = await connectedAs(api, { timeoutMs: api.timeoutMs });
+  return accountNameOf(await connectedAs(api, { timeoutMs: api.timeoutMs }));
+}
+
+/** Pure. */
+export function accountNameOf({ account = "", server }: ConnectedAs): string {
   if (server.api === "$JS.API") return account;
   // The prefix of an imported API counts as a domain.
   return `${account}@${/^\$JS\.([^.]+)\.API$/.exec(server.api)?.[1] ?? server.api}`;

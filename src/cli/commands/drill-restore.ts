@@ -2,12 +2,14 @@ import type { Command } from "commander";
 import { formatSeconds } from "../../duration.ts";
 import { ExitCode } from "../../errors.ts";
 import { drillHistoryJson, restoreDrillJson } from "../../results/drill-json.ts";
+import { lateShardsJson } from "../../results/repository-json.ts";
 import { countText, groupDigits } from "../../text.ts";
 import { snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { addSiteOptions } from "../options/site-options.ts";
 import { parseSize, streamInRepository } from "../options/values.ts";
+import { printLateShards } from "../output/late-shards.ts";
 import { printJson, printNotice, printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
 import { runCommand } from "../run-command.ts";
@@ -58,13 +60,14 @@ export function registerDrillRestore(parent: Command): void {
   addSiteOptions(command).action(
     async (snapshot: string, streams: readonly string[], { json, serverVersion, ...flags }: Flags) => {
       await runCommand(command, {}, async ({ signal }) => {
-        const { drillRestore } = await import("../../drill/restore/drill-restore.ts");
+        const { drillRestore, lateShardsOf } = await import("../../drill/restore/drill-restore.ts");
         const { RestoreDrillPrinter } = await import("../output/restore-drill-printer.ts");
         const printer = new RestoreDrillPrinter();
         const { drillSite } = await import("../../drill/site/drill-site.ts");
         const { givenKeys } = await import("../given-keys.ts");
         const keys = givenKeys(command);
-        const report = await (keys ? drillSite : drillRestore)(await openRepository(flags), {
+        const repository = await openRepository(flags);
+        const report = await (keys ? drillSite : drillRestore)(repository, {
           keys: keys ?? {},
           ...{ snapshot, streams, serverVersion, tool, signal, liftMaxAge: flags.liftMaxAge },
           maxBytes: flags.maxSpace,
@@ -77,8 +80,10 @@ export function registerDrillRestore(parent: Command): void {
             if (!json) printer.take(event);
           },
         });
-        if (json) printJson(restoreDrillJson(report));
+        const late = await lateShardsOf(repository, { snapshot, streams, shard: flags.shard });
+        if (json) printJson({ ...restoreDrillJson(report), ...lateShardsJson(late) });
         else printer.end(report);
+        printLateShards(late);
         return report.passed ? ExitCode.ok : ExitCode.drillFailed;
       });
     },

@@ -45,6 +45,7 @@ const connectionOptions: readonly ConnectionOption[] = [
   { flags: "--inbox-prefix <prefix>", help: "Custom prefix of inboxes" },
   { flags: "--context <name>", help: "Context of the nats CLI, by name or .json file", variable: "NATS_CONTEXT" },
   { flags: "--no-context", help: "Do not use the selected context" },
+  { flags: "--agent-config <file>", help: "Take what is not given from the agent's file ($RELIGHT_CONFIG)" },
 ];
 
 /** The flags that a variable can replace: `{ name: "--server", variable: "NATS_URL" }`. */

@@ -44,6 +44,19 @@ describe("the command that restores a safety backup", () => {
     );
   });
 
+  it("names the account and the store of a safety snapshot, if the system account opens it", () => {
+    const fromRepository = buildProgram().commands.find((one) => one.name() === "restore") ?? assert.fail();
+    fromRepository.setOptionValue("signingKeys", "/keys");
+    const words = "restore latest A/S -r s3://b --s3-endpoint http://store --signing-keys /keys --replicas 1".split(
+      " ",
+    );
+    assert.equal(
+      restoreCommand(fromRepository, words, home)({ snapshot: "5f1c", stream: "S", account: "A@hub" }, "skip", false),
+      "relight restore 5f1c A@hub/S --if-exists skip --repository s3://b --s3-endpoint http://store --signing-keys /keys " +
+        "--server nats://127.0.0.1:4222",
+    );
+  });
+
   it("takes the connection from the environment, and hides secrets", () => {
     const environment = { ...home, NATS_URL: "nats://h", NATS_USER: "app", NATS_PASSWORD: "hidden" };
     assert.equal(made("account restore all", environment), `${back} --server nats://h --user app`);

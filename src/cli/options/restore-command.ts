@@ -2,23 +2,26 @@ import { resolve } from "node:path";
 import type { Command, Option } from "commander";
 import { type Environment, expandPath } from "../../jetstream/connection/file-reference.ts";
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
+import { storeOptions } from "../../repository/store/store-kinds.ts";
 import { type RestoredFrom, restoreWords } from "../../restore/pending/pending-restore.ts";
 import { shellCommand } from "../../shell-command.ts";
 import { isConfigured } from "./configured-options.ts";
 import { connectionHeading, connectionVariables } from "./connection-options.ts";
 import { fixedTime } from "./moments.ts";
+import { usesSite } from "./site-options.ts";
 
 /** Options that must not be written down. The new command takes them from the environment again. */
 const secret = new Set(["password", "token", "seed", "jwt", "systemPassword"]);
 const files = new Set([
-  ...["creds", "nkey", "tlscert", "tlskey", "tlsca", "config"],
+  ...["creds", "nkey", "tlscert", "tlskey", "tlsca", "config", "agentConfig"],
   ...["repository", "passwordFile", "identity", "systemCreds", "systemNkey", "signingKeys"],
 ]);
 /** Options of the restore itself, which the new command does not repeat. */
 const notRepeated = new Set(["ifExists", "safetyDir", "updateStreams", "progress", "json", "dryRun"]);
 
 const opensRepository = ({ option }: Typed): boolean =>
-  /^(?:repository|passwordFile|identity|signingKeys|credentialsCommand|system[A-Z]\w+)$/.test(option.attributeName());
+  /^(?:repository|passwordFile|identity|signingKeys|credentialsCommand|system[A-Z]\w+)$/.test(option.attributeName()) ||
+  storeOptions.some(({ name }) => name === option.attributeName());
 
 interface Typed {
   readonly option: Option;
@@ -53,7 +56,7 @@ export function restoreCommand(
     const repeated = allFlags ? source : undefined;
     const repository = repeated || isSnapshot ? repositoryOf(command, typed, environment) : [];
     const flags = [...others, ...repository, ...connection].flatMap((one) => wordsOf(one, hidden, environment));
-    const words = repeated ? ["restore", ...repeated.map(fixedTime)] : restoreWords(from);
+    const words = repeated ? ["restore", ...repeated.map(fixedTime)] : restoreWords(from, usesSite(command));
     return shellCommand`relight ${words} --if-exists ${ifExists} ${{ typed: flags }}`;
   };
 }

@@ -11,9 +11,12 @@ import {
   restoreDrill,
   type StreamComparison,
 } from "../../maintenance/overview/restore-drill-report.ts";
+import { type LateShard, lateShards, lateShardText, shardsLateFor } from "../../repository/late-shards.ts";
 import { writeReport } from "../../repository/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isInShard, type Shard } from "../../repository/shard.ts";
+import { overlaps } from "../../repository/shard-cover.ts";
+import { timeIn } from "../../repository/times.ts";
 import { originNames } from "../../restore/plan/schedule.ts";
 import { findStreams, type StreamSelection } from "../../source/select-streams.ts";
 import { secondsSince } from "../cluster/prepare-drill.ts";
@@ -66,7 +69,7 @@ export async function reportDrill(
     });
   }
   try {
-    const report = await run();
+    const report = withLateShards(await run(), await lateShardsOf(repository, options));
     await writeReport(repository, restoreDrill, report).catch((error: unknown) => {
       if (!options.onUnreported || !isRelightError(error)) throw error;
       options.onUnreported(error);
@@ -77,6 +80,29 @@ export async function reportDrill(
     const message = "the drill was cancelled; its server was stopped, and its files were removed";
     throw new RelightError("CANCELLED", message, { cause: error });
   }
+}
+
+/** The shards that have not backed up their part of what is drilled. Throws the store's errors. */
+export async function lateShardsOf(
+  repository: Repository,
+  {
+    snapshot,
+    at = timeIn(snapshot),
+    streams,
+    shard,
+  }: Pick<RestoreDrillOptions, "snapshot" | "at" | "streams" | "shard">,
+): Promise<readonly LateShard[]> {
+  if (streams.length > 0 || (at === undefined && snapshot !== "latest")) return [];
+  const late = await (at ? shardsLateFor(repository, at) : lateShards(repository));
+  return late.filter((one) => overlaps(one.shard, shard));
+}
+
+/** Streams without any backup would not come back, however well the others do. Pure. */
+function withLateShards(report: RestoreDrillReport, late: readonly LateShard[]): RestoreDrillReport {
+  const lacking = late.filter(({ lacksBackup }) => lacksBackup).map(lateShardText);
+  if (lacking.length === 0) return report;
+  const { accounts = 0, differences = [], unproven = [] } = report.site ?? {};
+  return { ...report, passed: false, site: { accounts, differences: [...lacking, ...differences], unproven } };
 }
 
 /** Checks that a drill fits, and finds its nats-server. Throws FILE_SYSTEM, SERVER_NOT_FOUND, USAGE. */

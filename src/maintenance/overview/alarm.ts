@@ -98,6 +98,8 @@ export function overdueSince(last: string | undefined, withinMs: number | null |
 export interface RaisedAlarm extends Alarm {
   /** When it began, or else when it was first seen. */
   readonly since: string;
+  /** The id of the one alarm that receivers get for this one and others with its cause. */
+  readonly together?: string | undefined;
 }
 
 export interface AlarmChanges {

@@ -15,7 +15,7 @@ export interface RestoreDrillReport {
   readonly snapshot: string;
   readonly serverVersion: string;
   readonly streams: readonly DrilledStream[];
-  /** Only with `--all-accounts`. */
+  /** Only with `--all-accounts`, or if a shard has never made a backup. */
   readonly site?: DrilledSite | undefined;
   readonly seconds: {
     /** Until the server ran. */

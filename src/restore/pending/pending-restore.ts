@@ -114,8 +114,13 @@ export function unfinishedText(pending: Iterable<PendingRestore>): string {
 }
 
 /** A directory, or a stream in a snapshot of the run's repository. */
-export type RestoredFrom = string | { readonly snapshot: string; readonly stream: string };
+export type RestoredFrom =
+  | string
+  | { readonly snapshot: string; readonly stream: string; readonly account?: string | undefined };
 
-/** The words of the command that restores it. Pure. */
-export const restoreWords = (from: RestoredFrom): readonly string[] =>
-  typeof from === "string" ? ["stream", "restore", resolve(from)] : ["restore", from.snapshot, from.stream];
+/** The words of the command that restores it. `withAccount`: the connection does not say which account is meant. Pure. */
+export function restoreWords(from: RestoredFrom, withAccount = false): readonly string[] {
+  if (typeof from === "string") return ["stream", "restore", resolve(from)];
+  const { snapshot, account, stream } = from;
+  return ["restore", snapshot, withAccount && account ? `${account}/${stream}` : stream];
+}

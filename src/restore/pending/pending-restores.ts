@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { accountNameOf } from "../../backup/repository/account-name.ts";
 import { type ConnectedAs, connectedAs, isSameServer } from "../../jetstream/connected-as.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { shellCommand } from "../../shell-command.ts";
@@ -108,7 +109,13 @@ export class PendingRestores {
       merge,
       command:
         stood && !merge
-          ? command(stood.snapshot ? { snapshot: stood.snapshot, stream } : stood.backup, "skip", false)
+          ? command(
+              stood.snapshot
+                ? { snapshot: stood.snapshot, stream, account: accountNameOf({ server, account }) }
+                : stood.backup,
+              "skip",
+              false,
+            )
           : command(after.backup, merge ? "merge" : "replace", true),
       process: { host: await hostMark(), pid: process.pid },
     };

@@ -156,7 +156,7 @@ export class RestoreService implements AsyncDisposable {
     await using session = await this.#servers.openAccount(account, signal);
     const typed = [...this.#servers.repositoryOptions, ...this.#servers.connectionOptions({ account })];
     const command = (from: RestoredFrom, ifExists: string, anew: boolean): string =>
-      anew ? document.command : shellCommand`relight ${restoreWords(from)} --if-exists ${ifExists} ${{ typed }}`;
+      anew ? document.command : shellCommand`relight ${restoreWords(from, true)} --if-exists ${ifExists} ${{ typed }}`;
     const warnings: string[] = [];
     const isSeveral = namesOf(request).length > 1;
     const results = await restoreStreams(session, {
