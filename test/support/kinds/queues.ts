@@ -1,7 +1,14 @@
 import { LiveModel } from "../live-model.ts";
 import { answer, fetchMessages } from "../pull.ts";
 import { expectedOf, type StreamKind } from "../stream-kind.ts";
-import { awaitConsumers, createConsumer, createStream, publishNumbered, reachesModel } from "../stream-setup.ts";
+import {
+  awaitConsumers,
+  createConsumer,
+  createStream,
+  publishNumbered,
+  purgeStream,
+  reachesModel,
+} from "../stream-setup.ts";
 
 /** Longer than any test, so that nothing is redelivered automatically. */
 const ackWaitNs = 10 * 3600 * 1_000_000_000;
@@ -60,6 +67,8 @@ export const interestKind: StreamKind = {
     await publishNumbered(nc, model, 10, () => "interest.early");
     model.purge();
     await reachesModel(nc, name, model);
+    // A replica that lags can learn of the consumers first. It then keeps these messages, and may deliver them.
+    if ((options?.replicas ?? 1) > 1) await purgeStream(nc, name);
     await createConsumer(nc, name, { durable_name: "billing", ack_wait: ackWaitNs });
     await createConsumer(nc, name, { durable_name: "shipping", filter_subject: "interest.order", ack_wait: ackWaitNs });
     await awaitConsumers(nc, name, 2);
