@@ -39,6 +39,8 @@ interface Silent {
   readonly missing: string[];
   /** The reason by name, where a server gives one. */
   readonly offline: Readonly<Record<string, string>>;
+  /** Those of `missing` that were "not found" for seconds. Undefined: none. */
+  readonly notFound?: readonly string[];
 }
 
 export interface StreamList extends Silent {

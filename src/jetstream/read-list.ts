@@ -32,6 +32,8 @@ export interface List<Info> {
   readonly missing: string[];
   /** The reason by name, where a server gives one. */
   readonly offline: Readonly<Record<string, string>>;
+  /** Those of `missing` that were "not found" for seconds. Undefined: none. */
+  readonly notFound?: readonly string[];
 }
 
 /** How many pages are requested together. A server waits 4 s for a page if anything on it does not answer. */
@@ -95,10 +97,12 @@ export function listOf<Info>(
     const reason = offline[name] ?? (error.code === "TIMEOUT" ? undefined : error.message);
     return reason === undefined ? [] : [[name, reason]];
   });
+  const notFound = [...silent].flatMap(([name, error]) => (isNotFound(error) ? name : []));
   return {
     answering,
     missing: [...silent.keys()].sort(),
     offline: Object.fromEntries(reasons),
+    ...(notFound.length > 0 && { notFound }),
   };
 }
 

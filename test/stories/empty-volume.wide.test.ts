@@ -49,12 +49,14 @@ interface Disaster {
   readonly wiped: readonly string[];
   /** Nobody creates the streams again. */
   readonly staysEmpty?: true;
+  /** The streams of the wiped server have just been restored, so a server of 2.15 keeps only their names. */
+  readonly wereRestored?: true;
   /** Of the hint whose command is pasted. */
   readonly told: RegExp;
 }
 
 async function recoverAsTold(disaster: Disaster, home: string): Promise<void> {
-  const { version, hasSystemUser, wiped, staysEmpty, told } = disaster;
+  const { version, hasSystemUser, wiped, staysEmpty, wereRestored, told } = disaster;
   await using cluster = await LocalCluster.start({ version, node: (name) => ({ tags: [name] }) });
   const nc = await connect({ servers: [...cluster.urls], maxReconnectAttempts: -1, reconnectTimeWait: 200 });
   await using _ = { [Symbol.asyncDispose]: () => nc.close() };
@@ -71,6 +73,11 @@ async function recoverAsTold(disaster: Disaster, home: string): Promise<void> {
 
   const paste = (line: string) => pasteIntoShell(home, line, { RELIGHT_PASSWORD: "secret" });
   assert.equal((await paste("relight init backups")).code, 0);
+  if (wereRestored) {
+    assert.equal((await paste(`relight backup -r backups -s ${cluster.url}`)).code, 0);
+    for (const name of names) await jsRequest(nc, `STREAM.DELETE.${name}`);
+    assert.equal((await paste(`relight restore latest -r backups -s ${cluster.url}`)).code, 0);
+  }
   writeFileSync(join(home, "sys.json"), JSON.stringify({ url: cluster.url, user: "sys", password: "sys" }));
   writeFileSync(join(home, "password"), "secret");
   await using agent = new AgentProcess(home, join(home, "relight.yaml"), [
@@ -113,6 +120,16 @@ describe("after a server has returned under its old name with an empty volume", 
   const disasters: Readonly<Record<string, Disaster>> = {
     "without a system user": { version: "2.10", hasSystemUser: false, wiped: ["n2"], told: /^3 streams/ },
     "with a system user": { version: "2.15", hasSystemUser: true, wiped: ["n2"], told: /relight cluster apply/ },
+    "soon after a restore": {
+      ...{
+        version: "2.15",
+        hasSystemUser: true,
+        wiped: ["n2"],
+        wereRestored: true,
+        staysEmpty: true,
+        told: /^3 streams/,
+      },
+    },
     "if all servers did": {
       ...{ version: "2.12", hasSystemUser: false, wiped: ["n1", "n2", "n3"], staysEmpty: true, told: /^4 streams/ },
     },

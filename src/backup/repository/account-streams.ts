@@ -1,10 +1,13 @@
-import type { RelightError } from "../../errors.ts";
+import { ignoring, type RelightError } from "../../errors.ts";
+import { inParallel } from "../../in-parallel.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
 import type { StreamList } from "../../jetstream/jetstream-api.ts";
 import { isTemporary } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { isUnusedName } from "../../jetstream/unused-name.ts";
+import type { Repository } from "../../repository/repository.ts";
 import type { RestoreRecord } from "../../repository/restore-records.ts";
 import { inShard, isInShard, type Shard } from "../../repository/shard.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
@@ -67,18 +70,30 @@ export function selectedLosses(
   return unreleasedLosses(entries, restores).filter((one) => names.has(one.account) && isSelected(one, selection));
 }
 
+interface ListContext {
+  readonly session: Session;
+  readonly account: string;
+  readonly repository: Pick<Repository, "readRecord">;
+}
+
 /** Lists the streams. `known`: the last backups. Throws NO_STREAMS, and what listing the streams throws. */
 export async function accountStreams(
-  { session, account }: { readonly session: Session; readonly account: string },
+  context: ListContext,
   known: ReadonlyMap<string, StreamEntry>,
   { streams: wanted, exclude = [], allowEmpty = false, listed, shard }: BackupSelection,
 ): Promise<AccountStreams> {
   if (listed) return { streams: listed.toSorted(largestFirst), silent: [], present: [], vanished: [], blocked: [] };
+  const { session, account } = context;
   const before = [...known.values()].filter((entry) => entry.account === account);
   let list = await session.api.streams(inShard(account, shard));
   // Names come in pages, and a deletion between two of them hides another stream.
   if (list.others && lacksOneOf(before, list)) list = await session.api.streams();
-  const { streams, missing, offline, others = [] } = list;
+  const { streams, offline, others = [], notFound = [] } = list;
+  const bare = await bareNames(
+    context,
+    before.filter(({ stream }) => notFound.includes(stream)),
+  );
+  const missing = list.missing.filter((stream) => !bare.has(stream));
   // If the last backup had streams, the run reports them as lost.
   const areLost = before.some(({ vanishedAt }) => vanishedAt === null);
   // Of several shards, the first one speaks for an empty account.
@@ -97,6 +112,20 @@ export async function accountStreams(
       .flatMap(({ config }) => (asideStage(config) ? [{ account, stream: config.name }] : []))
       .filter((one) => isInShard(one, shard)),
   };
+}
+
+/**
+ * The streams of which the cluster has only the name, so they are lost. A server of 2.15 that returns with an empty disk
+ * leaves a stream like that if it was restored lately. With several replicas, the others may just be down.
+ */
+async function bareNames({ session, repository }: ListContext, entries: readonly StreamEntry[]): Promise<Set<string>> {
+  const bare = new Set<string>();
+  await inParallel(entries, 256, async ({ stream, record }) => {
+    const last = await repository.readRecord(record).catch(ignoring());
+    const isSingle = last !== undefined && (last.config.num_replicas ?? 1) <= 1;
+    if (isSingle && (await isUnusedName(session.api, stream).catch(ignoring()))) bare.add(stream);
+  });
+  return bare;
 }
 
 function lacksOneOf(entries: readonly StreamEntry[], { streams, missing }: StreamList): boolean {

@@ -72,7 +72,7 @@ export async function planBackup(
   const context = { repository, damaged, restores, now, expectPurges: options.expectPurges ?? [] };
   const unexpected: Unexpected[] = [];
   const visited = await ofRun.visit(known, options, async (one) => {
-    const { streams, silent, present, vanished } = await accountStreams(one, known, options);
+    const { streams, silent, present, vanished } = await accountStreams({ ...one, repository }, known, options);
     unexpected.push(...vanishedSince(await restores.reallyGone(vanished)));
     const planned: (PlannedStream | FailedStream)[] = [...silent];
     await inParallel(streams, atOnce, async (info) => {

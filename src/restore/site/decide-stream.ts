@@ -27,6 +27,12 @@ const exists: Refusal = {
   cure: "Pass --if-exists merge to bring the backup's messages into it, or --if-exists skip to leave it.",
 };
 
+const bareName: Refusal = {
+  code: "bare-name",
+  text: "the cluster has its name, but no server has the stream",
+  cure: "Unless somebody is restoring it now, pass --if-exists merge.",
+};
+
 const silent = (): RelightError =>
   new RelightError("STREAM_OFFLINE", "a stream of this name exists, but it does not answer", {
     hint: "Bring it online or delete it, and run this command again.",
@@ -53,9 +59,9 @@ export async function decideStream(
   const anew: Decision = { action, leftovers: [one.stream, ...leftovers] };
   if (!info && !target.missing.includes(one.stream)) return { action, leftovers };
   if (!info) {
-    const isLeft = continues !== undefined && (await isStub(session, one.stream).catch(() => false));
-    if (!isLeft) throw silent();
-    return anew;
+    if (!(await isStub(session, one.stream).catch(() => false))) throw silent();
+    if (continues !== undefined) return anew;
+    return ifExists === "merge" ? { action, leftovers } : { action: "refuse", refusal: bareName };
   }
   const halfMade = restoreLeftover(info.config);
   if (halfMade) {

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { rm } from "node:fs/promises";
 import { describe, it } from "node:test";
+import { eventually } from "../../../test/support/eventually.ts";
 import { jsRequest } from "../../../test/support/js-request.ts";
 import { pasteIntoShell } from "../../../test/support/relight-process.ts";
 import { addStream, awaitMessages } from "../../../test/support/site/fill-site.ts";
@@ -95,4 +97,28 @@ describe("restore latest --all-accounts, after a backup has seen a part of the n
     await pasteHint(story, (await story.restore(3, "--yes")).stdout);
     await awaitMessages(site, "SHOP/CARTS", 3);
   });
+});
+
+it("merges streams of which a server with an empty volume has kept only the names", async () => {
+  const accounts = ["SHOP", "AUDIT"];
+  await using story = await SiteStory.start({
+    version: "2.15",
+    size: 3,
+    accounts,
+    server: (name) => ({ tags: [name] }),
+  });
+  const { site } = story;
+  for (const path of paths) await addStream(site, path, 3, { placement: { tags: ["n2"] } });
+  await addStream(site, "SHOP/SAFE", 3, { placement: { tags: ["n1"] } });
+  await story.backUp();
+  await site.wipe();
+  await story.restore(0, "--yes");
+  const server = site.servers.find(({ name }) => name === "n2") ?? assert.fail();
+  await server.kill();
+  await rm(server.storeDirectory, { recursive: true });
+  await server.launch();
+  await eventually(() => story.run(16, "backup", ...story.repository, ...site.flags), 1_000);
+  await story.restore(0, ...paths, "--yes", "--if-exists", "merge");
+  for (const path of paths) await awaitMessages(site, path, 3);
+  await story.backUp();
 });
