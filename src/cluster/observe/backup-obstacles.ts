@@ -7,7 +7,11 @@ import { describeStream } from "./describe-stream.ts";
  * Lists reasons to delay a backup. A stream without a leader cannot be read, and reading slows down a replica that is
  * catching up. An offline replica is not a reason, because it may stay offline indefinitely. Pure.
  */
-export function backupObstacles({ streams, missing }: Pick<StreamList, "streams" | "missing">): readonly string[] {
+export function backupObstacles({
+  streams,
+  missing,
+  notFound = [],
+}: Pick<StreamList, "streams" | "missing" | "notFound">): readonly string[] {
   const unknown = { unseen: "no-system-credential" } as const;
   const behind = streams
     // Nearly all streams end here.
@@ -19,5 +23,7 @@ export function backupObstacles({ streams, missing }: Pick<StreamList, "streams"
       const late = laggards(observed).map((peer) => peer.name ?? peer.peer);
       return late.length > 0 ? [`${nameList(late)} ${late.length === 1 ? "catches" : "catch"} up with ${name}`] : [];
     });
-  return [...missing.map((name) => `${name} has no leader`), ...behind];
+  // No election brings back a stream that its servers do not have.
+  const leaderless = missing.filter((name) => !notFound.includes(name));
+  return [...leaderless.map((name) => `${name} has no leader`), ...behind];
 }

@@ -14,8 +14,8 @@ export interface ServerChoices {
   readonly size?: 1 | 3;
   /** Adds the server "leaf" with the JetStream domain "leaf" and a resolver of its own. The hub's domain is then "hub". */
   readonly leaf?: boolean;
-  /** Default: "full". A memory resolver starts with all accounts that the site has then. */
-  readonly resolver?: "full" | "memory";
+  /** Default: "full". A memory resolver starts with all accounts that the site has then. With "cache", only n1 is full. */
+  readonly resolver?: "full" | "memory" | "cache";
   /** Further options of a server, by its name. */
   readonly server?: (
     name: string,
@@ -65,11 +65,13 @@ async function startOnce(
   const ports = await freePorts(2 * size);
   const [routes, leafPorts] = [ports.slice(0, size), ports.slice(size)];
   const start = (name: string, own: LocalServerOptions, more: string): Promise<LocalServer> => {
-    const full = `{ type: full, dir: ${JSON.stringify(resolverDirectory(directory, name))}, timeout: "1.9s", allow_delete: true }`;
+    const place = `dir: ${JSON.stringify(resolverDirectory(directory, name))}, timeout: "1.9s"`;
+    const isCache = resolver === "cache" && name !== "n1";
+    const stored = isCache ? `{ type: cache, ${place} }` : `{ type: full, ${place}, allow_delete: true }`;
     const config = [
       `operator: ${trust.operatorJwt}`,
       `system_account: ${trust.systemAccount}`,
-      `resolver: ${resolver === "full" ? full : "MEMORY"}`,
+      `resolver: ${resolver === "memory" ? "MEMORY" : stored}`,
       `resolver_preload: ${JSON.stringify(Object.fromEntries(trust.preload))}`,
       // By default a client has 2 s to say who it is, which is too short on a busy machine.
       "authorization { timeout: 60 }",
