@@ -105,7 +105,7 @@ async function compareJwts(
   accounts: readonly PlannedAccount[],
 ): Promise<SiteComparison["differences"][number][]> {
   if (!run.hasResolvers) return [];
-  const resolvers = await Resolvers.ask(run.link, run.servers);
+  const resolvers = await Resolvers.ask(run.link, run);
   const jwts = await resolvers.newest(accounts.map(({ target }) => target));
   return accounts.flatMap(({ target, name: about }) => {
     const [lacking, there] = [resolvers.lacking(target), jwts.get(target)];

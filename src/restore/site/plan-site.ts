@@ -34,6 +34,7 @@ export async function planSite(run: SiteRun): Promise<PlannedSite> {
   const [survey] = await Promise.all([run.access.survey(signal), run.readRecords()]);
   const map = new AccountMap(accountMap, backup.accounts, survey);
   run.servers = survey.servers.length;
+  run.systemAccount = survey.systemAccount;
   run.hosts = await readHosts(run.link, run.servers);
   const reading = {
     placeOf: (id: string) => map.placeOf(id),
@@ -95,7 +96,7 @@ async function accountsOf(
   const { backup } = run.options;
   const targets = backup.accounts.map(({ id }) => map.targetOf(id));
   run.hasResolvers = site.operators.length > 0 && site.listsAll;
-  const resolvers = run.hasResolvers ? await Resolvers.ask(run.link, run.servers) : undefined;
+  const resolvers = run.hasResolvers ? await Resolvers.ask(run.link, run) : undefined;
   for (const id of targets) if (resolvers?.lacking(id).length) run.lacking.add(id);
   const jwts = new Map([
     ...site.accounts.flatMap(({ id, jwt }) => (jwt === null ? [] : [[id, jwt] as const])),

@@ -95,7 +95,7 @@ async function pushAccounts(
   run: SiteRun,
   plan: SitePlan,
 ): Promise<{ pushed: string[]; failures: Map<string, RelightError> }> {
-  const resolvers = run.hasResolvers ? await Resolvers.ask(run.link, run.servers) : undefined;
+  const resolvers = run.hasResolvers ? await Resolvers.ask(run.link, run) : undefined;
   const pushed: string[] = [];
   const failures = new Map<string, RelightError>();
   for (const { target, name, action, refusal } of plan.accounts) {

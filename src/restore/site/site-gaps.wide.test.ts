@@ -3,6 +3,7 @@ import { it } from "node:test";
 import { connect } from "@nats-io/transport-node";
 import { jsRequest } from "../../../test/support/js-request.ts";
 import { addMirror, addStream, awaitMessages } from "../../../test/support/site/fill-site.ts";
+import { readSite } from "../../../test/support/site/read-site.ts";
 import { commandsIn } from "../../../test/support/site/site-commands.ts";
 import { SiteStory } from "../../../test/support/site/site-story.ts";
 import { LocalServer } from "../../drill/servers/local-server.ts";
@@ -57,6 +58,24 @@ it("keeps a copy back while another stream has its origin's name, so that a merg
   await story.restore(0, "--yes", "--if-exists", "merge");
   await awaitMessages(site, "AUDIT/COPY", 13);
 });
+
+for (const version of ["2.10", "2.15"]) {
+  it(`restores a hub whose leaf has a cache of the accounts, and keeps a newer JWT from there, on ${version}`, async () => {
+    const accounts = [{ name: "SHOP", leaf: true }, "IDLE"];
+    await using story = await SiteStory.start({ version, leaf: true, resolver: "cache", accounts });
+    const { site } = story;
+    for (const path of ["SHOP/ORDERS", "SHOP/leaf/TILL"] as const) await addStream(site, path, 3);
+    await story.backUp();
+    await site.updateAccount("SHOP", { issued: new Date(Date.now() + 2_000) });
+    await site.wipeHub();
+    await story.restore(0, "--yes");
+    assert.equal((await readSite(site)).jwts.get("n1/SHOP"), site.account("SHOP").jwt);
+    await site.wipe();
+    assert.deepEqual((await story.restoreJson(0, "--yes")).remains, []);
+    for (const path of ["SHOP/ORDERS", "SHOP/leaf/TILL"] as const) await awaitMessages(site, path, 3);
+    assert.deepEqual((await story.restoreJson(0, "--yes")).pushed, []);
+  });
+}
 
 it("names an account whose name reads as one with a domain", async () => {
   const users = ["A", "a@b"].map(

@@ -108,6 +108,7 @@ export class SiteRun {
   hosts: readonly Host[] = [];
   /** How many servers answer the system account. */
   servers = 1;
+  systemAccount: string | null = null;
   /** Whether any of them has a full resolver. */
   hasResolvers = false;
   readonly #began = Date.now();
