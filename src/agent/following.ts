@@ -63,7 +63,8 @@ export class Following {
 
   /** Ends with the signal. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
-    await this.#follower?.run(signal);
+    const unstored = await this.#follower?.run(signal);
+    if (unstored) this.#context.report("trouble", `following: ${unstored.message}`, unstored.hint);
   }
 
   /** For backups; undefined if no stream is followed. */
@@ -106,10 +107,7 @@ export class Following {
     const leastMs = confirmedAfter * strictestLossMs(settings.targets);
     if (!streams.some(({ key, at }) => Date.parse(at) - Date.parse(shown.get(key) ?? "") >= leastMs)) return;
     try {
-      await this.#confirmations.write(
-        streams.map(({ key, through, at }) => ({ key, through, at })),
-        view.now,
-      );
+      await this.#confirmations.write({ streams, last: this.#follower?.lastStored }, view.now);
       for (const { key, at } of streams) shown.set(key, newestTime([at, shown.get(key) ?? ""]));
       view.confirm(shown);
       this.#isUnconfirmed = false;

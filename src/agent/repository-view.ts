@@ -9,7 +9,7 @@ import type { Repository } from "../repository/repository.ts";
 import type { Snapshot } from "../repository/snapshot.ts";
 import { strictestLossMs } from "../repository/targets.ts";
 import { nowhere, type Whereabouts } from "../suggested-commands.ts";
-import { endsWithin } from "./ends-within.ts";
+import { endsWithin } from "../system/ends-within.ts";
 import { silentStore } from "./store-faults.ts";
 
 /** The repository is read again after this time, because other processes may write to it. */

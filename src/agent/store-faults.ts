@@ -6,8 +6,8 @@ import { asRelightError, type ErrorCode, RelightError } from "../errors.ts";
 import { lostRepository, Repository } from "../repository/repository.ts";
 import type { Store } from "../repository/store/store.ts";
 import { systemClock } from "../system/clock.ts";
+import { endsWithin } from "../system/ends-within.ts";
 import { stateDirectory } from "../system/state-directory.ts";
-import { endsWithin } from "./ends-within.ts";
 
 const answerMs = 10_000;
 const againMs = 5_000;

@@ -7,7 +7,9 @@ import { eventually } from "../../test/support/eventually.ts";
 import { stateOf } from "../../test/support/following.ts";
 import { runRelight, startRelight, summaryOf } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { StoryServer } from "../../test/support/story-server.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
+import { UnrulyS3 } from "../../test/support/unruly-s3.ts";
 import { freePorts } from "../drill/servers/local-cluster.ts";
 import { FactReader } from "../maintenance/overview/facts.ts";
 
@@ -73,6 +75,37 @@ describe("relight backup --follow", () => {
     assert.equal((await session.api.streamInfo("S")).state.messages, 110);
     await relight("verify", "--read-data");
   });
+
+  for (const isFirst of [false, true]) {
+    it(`ends soon when it is stopped, although ${isFirst ? "its first" : "a"} snapshot waits for the store`, async (t) => {
+      await using story = await StoryServer.start("2.15");
+      await using s3 = await UnrulyS3.start();
+      const where = ["-r", `s3://${s3.bucket}/nats`, "--s3-endpoint", s3.endpoint, "--password-command", "echo x"];
+      assert.equal((await runRelight(story.directory, ["init", ...where])).code, 0);
+      await createStream(story.nc, { name: "S", subjects: ["S"] });
+      const refused: string[] = [];
+      let isDown = isFirst;
+      s3.fault = ({ method, key }) => (isDown && method === "PUT" && refused.push(key) ? "busy" : undefined);
+      const words = ["backup", "--follow", "--snapshot-every", "1s", ...where, "-s", story.server.url];
+      const { child, ended } = startRelight(story.directory, words);
+      t.after(() => child.kill("SIGKILL"));
+      let said = "";
+      for (const output of [child.stdout, child.stderr]) output?.on("data", (text) => (said += text));
+      if (!isFirst) {
+        await eventually(() => assert.match(said, /S is polled/));
+        isDown = true;
+        await story.nc.request("S", "one", { timeout: 60_000 });
+        await eventually(() => assert.match(said, /trouble with the store: .* has taken nothing since/));
+      }
+      await eventually(() => assert.ok(refused.some((key) => !key.includes("logs/"))));
+      const began = performance.now();
+      child.kill("SIGTERM");
+      const { code, stderr } = await ended;
+      assert.ok(performance.now() - began < 60_000, "it has waited for the store");
+      assert.equal(code, isFirst ? 130 : 14);
+      assert.match(stderr, isFirst ? /cancelled/ : /relight: .* lacks the last changes of \$G\/S\n/);
+    });
+  }
 
   it("is done by the agent for the streams that may lose less than a minute", async () => {
     await using story = await RepositoryStory.start("2.15", { encrypted: false });

@@ -29,6 +29,8 @@ export interface CommandSettings {
   readonly printsMoments?: boolean;
   /** The message at the first Ctrl-C. */
   readonly stopping?: string;
+  /** When it is stopped, it still writes to a store, but not for long. The process then waits for no further request. */
+  readonly storesAtStop?: boolean;
 }
 
 /** SIGHUP comes when the terminal is closed. */
@@ -51,6 +53,7 @@ export async function runCommand(
 ): Promise<void> {
   const { json = command.optsWithGlobals<{ json?: boolean }>().json ?? false, stopping = "stopping and cleaning up" } =
     settings;
+  const { storesAtStop } = settings;
   const name = commandPath(command);
   lastCommand.endsWithReader = settings.endsWithReader ?? false;
   noteWhereabouts(whereaboutsOf(command));
@@ -83,7 +86,8 @@ export async function runCommand(
   } catch (thrown) {
     const known = asRelightError(thrown);
     // Cancelling closes connections, so a request that still waits may fail first, with an error of its own.
-    const followsCancel = !(thrown instanceof RelightError) || known.exitCode === ExitCode.unreachable;
+    const isUnreachable = known.exitCode === ExitCode.unreachable && !(storesAtStop && known.code === "STORE_FAILED");
+    const followsCancel = !(thrown instanceof RelightError) || isUnreachable;
     const error =
       controller.signal.aborted && followsCancel
         ? new RelightError("CANCELLED", "cancelled", { cause: thrown })
@@ -95,7 +99,13 @@ export async function runCommand(
     lastCommand.exitCode = reportError(error);
   } finally {
     for (const [signal, action] of actions) process.off(signal, action);
+    if (storesAtStop && controller.signal.aborted) setTimeout(leave, 500).unref();
   }
+}
+
+/** Ends the process when its output has left. */
+function leave(): void {
+  process.stdout.write("", () => process.stderr.write("", () => process.exit(lastCommand.exitCode)));
 }
 
 /** The flags of a command that shows its progress. */

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { type Connected, type FollowOptions, followStreams } from "../backup/follow/follow-streams.ts";
 import { followText } from "../backup/follow/follow-text.ts";
 import type { RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
-import { ExitCode, RelightError } from "../errors.ts";
+import { ExitCode } from "../errors.ts";
 import { KeptSessions } from "../jetstream/accounts/kept-sessions.ts";
 import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
@@ -24,13 +24,13 @@ interface FollowFlags extends Pick<FollowOptions, "exclude" | "shard" | "expectP
   readonly json?: boolean;
 }
 
-/** `relight backup --follow`. It ends with 0 when it is stopped. Throws what the first backup throws. */
+/** `relight backup --follow`. It ends with 0 when it is stopped. Throws what `followStreams` throws. */
 export async function runFollow(command: Command, repository: Repository, flags: FollowFlags): Promise<ExitCode> {
   const { streams, exclude, shard, expectPurges, allowEmpty, signal, json } = flags;
   await using connections = new Connections(command);
   await using access = usesSite(command) ? await openSite(command, signal) : undefined;
   await using site = access && new KeptSessions(access);
-  const { last, isStored } = await followStreams(repository, {
+  const last = await followStreams(repository, {
     ...{ tool, signal, exclude, shard, expectPurges, allowEmpty, streams: streams.length > 0 ? streams : undefined },
     ...{ compareWithinMs: flags.compareWithin, snapshotEveryMs: flags.snapshotEvery },
     connect: async () => site ?? (await connections.connect(signal)),
@@ -40,7 +40,6 @@ export async function runFollow(command: Command, repository: Repository, flags:
     },
     onSnapshot: (backup) => (json ? printJson(followedSnapshotJson(backup)) : printSnapshot(backup)),
   });
-  if (!isStored) throw new RelightError("STORE_FAILED", `${repository.store.address} did not take the last changes`);
   if (!json) return ExitCode.ok;
   const { id, addedBytes, unexpected } = last.snapshot;
   return printSummary("backup", ExitCode.ok, {

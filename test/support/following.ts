@@ -17,7 +17,7 @@ export class Following implements AsyncDisposable {
   readonly #repository: Repository;
   readonly #session: Session;
   readonly #stop = new AbortController();
-  #running: Promise<boolean> | undefined;
+  #running: Promise<unknown> | undefined;
 
   private constructor(repository: Repository, session: Session) {
     this.#repository = repository;

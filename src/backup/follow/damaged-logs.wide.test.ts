@@ -56,6 +56,29 @@ describe("a log that lacks something", () => {
     assert.deepEqual(await momentOf(await story.open(), "S"), whole);
   });
 
+  it("FO-7: verify misses the newest objects of a follower that was stopped, until a backup has their messages", async () => {
+    await using story = await RepositoryStory.start("2.15");
+    await createStream(story.server.nc, { name: "S", subjects: ["S.>"] });
+    await using following = await Following.start(story.repository, story.server.session);
+    for (let round = 0; round < 2; round++) {
+      await story.publish("S", 10);
+      await following.caughtUp("S");
+    }
+    await following.stop();
+    const found = async (): Promise<string> =>
+      (await verifyRepository(await story.open())).damages.map(({ text }) => text).join("\n");
+    assert.equal(await found(), "");
+    for (const { name } of (await story.store.list("logs/")).toReversed()) {
+      await story.store.delete(name);
+      assert.match(
+        await found(),
+        /^\$G\/S: it was followed up to sequence 20, but the log lacks what came after 1?\d$/,
+      );
+    }
+    await story.backUp();
+    assert.equal(await found(), "");
+  });
+
   it("FO-7: a restore into a time at which the follower could not reach the server says so", async () => {
     await using story = await RepositoryStory.start("2.15");
     const { repository, server } = story;

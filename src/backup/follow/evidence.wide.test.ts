@@ -82,6 +82,21 @@ describe("the server's word for a chain", () => {
     assert.match(await following.interrupted("S"), /it has message 3/);
   });
 
+  it("FO-16: waits neither for a list that does not come, nor for a request that an election has lost", async (t) => {
+    await using story = await StoryCluster.start("2.15");
+    const { session } = story;
+    const repository = await Repository.init(new DiskStore(join(story.directory, "repository")), undefined);
+    await createStream(session.api.connection, { name: "S", subjects: ["S"], num_replicas: 3, retention: "workqueue" });
+    await using following = await Following.start(repository, session);
+    await eventually(() => assert.ok(following.events.some(({ kind }) => kind === "following")));
+    const never = (): Promise<never> => new Promise(() => {});
+    const lists = t.mock.method(session.api, "streams", never);
+    await eventually(() => assert.equal(lists.mock.callCount(), 1));
+    t.mock.method(session.api, "streamInfo", never, { times: 1 });
+    await publish(session, "a", 3);
+    await eventually(async () => assert.deepEqual(await payloads(repository), { a: 3 }), 200);
+  });
+
   it("FO-4: goes on after changes of leader, with a replica that is down, and after the leader is killed", async () => {
     await using story = await StoryCluster.start("2.15");
     const { session, cluster } = story;

@@ -4,6 +4,7 @@ import type { Session } from "../../jetstream/session.ts";
 import { mergeLog } from "../../repository/log/merge-log.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { systemClock } from "../../system/clock.ts";
+import { endsWithin } from "../../system/ends-within.ts";
 import { isSelected } from "../repository/account-streams.ts";
 import { withKeys } from "../repository/accounts-of-run.ts";
 import {
@@ -39,23 +40,20 @@ export interface FollowOptions
   readonly onSnapshot: (backup: RepositoryBackup) => void;
 }
 
-export interface Followed {
-  readonly last: RepositoryBackup;
-  /** False if the store did not take the last changes. */
-  readonly isStored: boolean;
-}
-
 const lookMs = 500;
+/** How long a snapshot may take to end. One that waits for the store is left behind, as if it were killed. */
+const cleanUpMs = 5_000;
 
 /** After a failure, or while a stream cannot be backed up, the pause between snapshots grows up to this. */
 const longestPauseMs = 16_000;
 
 /**
  * Makes a snapshot, and then follows its streams until the signal is aborted. Further snapshots come regularly, and at
- * once for a stream that is new or has lost data. Throws what the first backup throws, and WRONG_KEY after
- * a rotation of keys. Other failures are events.
+ * once for a stream that is new or has lost data. Returns the last one, within seconds of the signal. Throws what the
+ * first backup throws, WRONG_KEY after a rotation of keys, and STORE_FAILED if the last changes are not stored. Other
+ * failures are events.
  */
-export async function followStreams(repository: Repository, options: FollowOptions): Promise<Followed> {
+export async function followStreams(repository: Repository, options: FollowOptions): Promise<RepositoryBackup> {
   const failed = new AbortController();
   const signal = AbortSignal.any([options.signal, failed.signal]);
   const { connect, snapshotEveryMs, onEvent, onSnapshot } = options;
@@ -112,8 +110,11 @@ export async function followStreams(repository: Repository, options: FollowOptio
       retry = { tried: new Set(reasons), pauseMs, at: performance.now() + pauseMs };
     }
   };
-  const first = await snapshot({ refuseUnknown: true });
-  last = first;
+  const first = snapshot({ refuseUnknown: true });
+  const stopped = new Promise((resolve) => (signal.aborted ? resolve(0) : signal.addEventListener("abort", resolve)));
+  await Promise.race([first, stopped]);
+  if (!(await endsWithin(first, cleanUpMs))) signal.throwIfAborted();
+  last = await first;
   let dueAt = performance.now() + snapshotEveryMs;
   const regular = repeat(
     "the snapshot",
@@ -136,12 +137,12 @@ export async function followStreams(repository: Repository, options: FollowOptio
     // Any run notices the streams that are gone.
     () => snapshot({ allowEmpty: true, streams: waiting().flatMap(({ key, isGone }) => (isGone ? [] : key)) }),
   );
-  const [isStored] = await Promise.all([
+  const snapshots = Promise.all([regular, urgent, site && watch.run(site, () => followed, signal)]);
+  const [unstored] = await Promise.all([
     follower.run(signal),
-    regular,
-    urgent,
-    site && watch.run(site, () => followed, signal),
+    Promise.race([snapshots, stopped]).then(() => endsWithin(snapshots, cleanUpMs)),
   ]);
   failed.signal.throwIfAborted();
-  return { last, isStored };
+  if (unstored) throw unstored;
+  return last;
 }

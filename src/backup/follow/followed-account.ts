@@ -3,6 +3,7 @@ import { inParallel } from "../../in-parallel.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { systemClock } from "../../system/clock.ts";
+import { endsWithin } from "../../system/ends-within.ts";
 import { hasGaps } from "../repository/live-messages.ts";
 import { AccountSize, type Size, sizeOf } from "./account-size.ts";
 import { hearAdvisories } from "./advisories.ts";
@@ -15,6 +16,8 @@ import { mostTails, placeTails } from "./place-tails.ts";
 
 /** The account's size is compared after this time at the latest, even if streams have not answered. */
 const answersMs = 100;
+/** A list waits for seconds if any stream has lost its server. A small account is then asked stream by stream. */
+const listMs = 400;
 const atOnce = 32;
 
 /** How a stream is followed. */
@@ -139,14 +142,26 @@ export class FollowedAccount {
       if (!isLast) this.#placeTails();
       await this.#stepAll(stepped);
     };
-    await Promise.all([steps, polled()]);
+    const listed = polled();
+    await Promise.all([steps, listed, isListedRarely || this.#stepWithoutList(listed, stepped)]);
+  }
+
+  async #stepWithoutList(listed: Promise<void>, stepped: Set<FollowedStream>): Promise<void> {
+    await endsWithin(listed, listMs);
+    if (!this.#isListing) return;
+    for (const stream of this.streams.values()) if (!stepped.has(stream)) stream.wake();
+    await this.#stepAll(stepped);
   }
 
   /** Between two ticks: a stream that has become busy gets its consumer, so that the next tick has less to read. */
   glance(): void {
     if (this.#state === "new" || !this.isConnected || this.#isListing || this.#options.writer.isFull) return;
     this.#noteConnection();
-    this.#glance = this.#list(undefined).then(() => this.#placeTails());
+    this.#glance = this.#list(undefined).then(() => {
+      this.#placeTails();
+      // Its last messages may soon be overwritten, and then prove nothing.
+      for (const stream of this.#tailed) if (stream.feed.needsProof) void this.#step(stream);
+    });
   }
 
   #placeTails(): void {
@@ -202,18 +217,23 @@ export class FollowedAccount {
   async #stepAll(stepped: Set<FollowedStream>): Promise<void> {
     const due = [...this.streams.values()].filter((stream) => stream.isDue && !stepped.has(stream));
     for (const stream of due) stepped.add(stream);
-    await inParallel(due.sort(newestFirst), atOnce, async (stream) => {
-      const { name } = stream.info.config;
-      while (stream.isDue && !this.#options.writer.isFull) {
-        const ticks = this.#ticks;
-        const error = await stream.step(this.session);
-        this.#options.onTrouble(name, error);
-        if (!error) this.#sizes.set(name, sizeOf(stream.info));
-        // A step that has missed its next second does not wait for the one after.
-        if (error || ticks === this.#ticks) return;
-        this.#placeTails();
-      }
-    });
+    await inParallel(due.sort(newestFirst), atOnce, (stream) => this.#step(stream));
+  }
+
+  async #step(stream: FollowedStream): Promise<void> {
+    const { name } = stream.info.config;
+    while (stream.isDue && !this.#options.writer.isFull) {
+      const [ticks, isTailed] = [this.#ticks, this.#tailed.has(stream)];
+      const error = await stream.step(this.session, isTailed || this.#pace.quietTicks === 1);
+      this.#options.onTrouble(name, error);
+      if (error) return;
+      this.#sizes.set(name, sizeOf(stream.info));
+      // A step that has missed its next second does not wait for the one after.
+      const isLate = ticks !== this.#ticks;
+      // A consumer is closed when the leader changes, and values are missed until the next one is open.
+      if (isLate || (isTailed && !stream.feed.tail)) this.#placeTails();
+      if (!isLate) return;
+    }
   }
 
   async #list(size: Size | undefined): Promise<void> {

@@ -1,6 +1,5 @@
 import { randomBytes } from "node:crypto";
 import { asRelightError, isRelightError, type RelightError } from "../../errors.ts";
-import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -10,6 +9,7 @@ import type { SeenState } from "../../repository/log/change.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
 import { hasGaps } from "../repository/live-messages.ts";
+import { askLeader } from "./ask-leader.ts";
 import { ConsumerPositions } from "./consumer-positions.ts";
 import { ended, LiveSet, type Look, stateOf } from "./live-set.ts";
 import type { LogWriter } from "./log-writer.ts";
@@ -139,12 +139,15 @@ export class FollowedStream {
     }
   }
 
-  /** Asks the leader, reads up to its state, and adds that to the log. Returns why it could not; never rejects. */
-  async step(session: Session): Promise<RelightError | undefined> {
+  /**
+   * Asks the leader, reads up to its state, and adds that to the log. Returns why it could not; never rejects.
+   * `isUrgent`: it looks out for a new leader, which costs requests.
+   */
+  async step(session: Session, isUrgent: boolean): Promise<RelightError | undefined> {
     [this.isStepping, this.#hasChanged] = [true, false];
     try {
       const began = performance.now();
-      await this.#step(session);
+      await this.#step(session, isUrgent);
       this.hasCaughtUp ||= performance.now() - began < promptMs || ++this.#slowSteps >= mostSlowSteps;
       // Nothing else may wake it for another try.
       this.#hasChanged ||= !this.hasCaughtUp;
@@ -161,13 +164,13 @@ export class FollowedStream {
     }
   }
 
-  async #step(session: Session): Promise<void> {
+  async #step(session: Session, isUrgent: boolean): Promise<void> {
     const { now } = this.#context;
     // The consumers were asked before the stream, so none of them is ahead of it.
     const { news } = this.consumers;
     const [read, askedMs, takenAt] = [this.#buffer.last, Date.now(), now()];
-    const asked = await session.api.streamInfo(this.info.config.name);
-    if (!isLed(asked)) throw silentStream(asked.config.name, "it has no leader");
+    const { name, num_replicas = 1 } = this.info.config;
+    const asked = await askLeader(session, name, isUrgent && num_replicas > 1);
     this.#check(session, asked, read);
     if (this.feed.needsProof) this.#live.doubt();
     const look: Look = await this.#live.list(session, { info: asked, takenAt }, now);

@@ -2,11 +2,12 @@ import { isDeepStrictEqual } from "node:util";
 import type { RelightError } from "../../errors.ts";
 import { inParallel } from "../../in-parallel.ts";
 import { isDamage, keyOf } from "../../repository/latest-entries.ts";
-import type { Confirmation } from "../../repository/log/confirmations.ts";
+import { type Confirmation, ConfirmationWriter } from "../../repository/log/confirmations.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { inShard, isInShard, type Shard } from "../../repository/shard.ts";
 import type { StreamEntry } from "../../repository/snapshot.ts";
 import { systemClock } from "../../system/clock.ts";
+import { endsWithin } from "../../system/ends-within.ts";
 import type { RepositoryBackup } from "../repository/backup-to-repository.ts";
 import type { NamedSession } from "../repository/named-accounts.ts";
 import { earlyBytes } from "./early-tails.ts";
@@ -107,6 +108,11 @@ export class Follower {
     return this.#context.writer.heldBytes;
   }
 
+  /** The name of its last object in the log. */
+  get lastStored(): string | undefined {
+    return this.#context.writer.lastStored;
+  }
+
   /** For a backup that runs beside the follower: it reads only while the log has nothing to store. */
   readonly giveWay = (): Promise<unknown> => this.#second;
 
@@ -152,15 +158,12 @@ export class Follower {
     for (const { account } of sessions) this.#accounts.get(account)?.start();
   }
 
-  /** Follows until the signal is aborted, and then stores the last changes. Resolves whether that succeeded. */
-  async run(signal: AbortSignal): Promise<boolean> {
-    const { writer } = this.#context;
-    const tick = (isLast: boolean): Promise<unknown> =>
-      Promise.all([...this.#accounts.values()].map((account) => account.tick({ isLast })));
+  /** Follows until the signal is aborted, and then stores the last changes. Resolves with what the store lacks. */
+  async run(signal: AbortSignal): Promise<RelightError | undefined> {
     while (!signal.aborted) {
       const next = systemClock.sleep(tickMs, signal);
       const half = systemClock.sleep(tickMs / 2, signal);
-      const stepped = tick(false);
+      const stepped = this.#tick({ isLast: false });
       this.#second = Promise.race([this.#store(stepped, signal), systemClock.sleep(precedenceMs, signal)]);
       await Promise.race([stepped, systemClock.sleep(patienceMs, signal)]);
       this.#noteEnds();
@@ -171,25 +174,40 @@ export class Follower {
       if (cost <= mostGlanced && !signal.aborted) for (const account of accounts) account.glance();
       await next;
     }
-    const timer = setTimeout(() => this.#stop.abort(), endMs);
-    const late = new AbortController();
-    await Promise.race([tick(true), systemClock.sleep(endMs / 2, late.signal)]);
-    await Promise.race([writer.flush(), systemClock.sleep(endMs, this.#stop.signal)]);
-    const isStored = !this.#stop.signal.aborted;
-    clearTimeout(timer);
-    late.abort();
-    this.#stop.abort();
+    return await this.#end();
+  }
+
+  #tick(options: { readonly isLast: boolean }): Promise<unknown> {
+    return Promise.all([...this.#accounts.values()].map((account) => account.tick(options)));
+  }
+
+  async #end(): Promise<RelightError | undefined> {
+    const { writer, now } = this.#context;
+    const endsAt = performance.now() + endMs;
+    const inTime = (work: Promise<unknown>): Promise<boolean> => endsWithin(work, endsAt - performance.now());
+    await endsWithin(this.#tick({ isLast: true }), endMs / 2);
+    const confirmed = this.#confirmed();
     for (const account of this.#accounts.values()) account.close("stopped");
-    return isStored;
+    const unstored = (await inTime(writer.flush())) ? undefined : writer.unstored;
+    this.#stop.abort();
+    if (unstored || writer.lastStored === undefined) return unstored;
+    // Nothing else shows where the log ends. No restore needs it, so it may fail.
+    const note = { streams: confirmed, last: writer.lastStored };
+    await inTime(new ConfirmationWriter(this.#repository).write(note, new Date(now())).catch(() => {}));
+    return undefined;
+  }
+
+  #confirmed(): readonly ConfirmedStream[] {
+    return [...this.#accounts].flatMap(([account, { streams }]) =>
+      [...streams].flatMap(([stream, one]) => (one.end ? [] : { key: keyOf({ account, stream }), ...one.confirmed })),
+    );
   }
 
   async #confirm(): Promise<void> {
     const { onConfirmed } = this.#options;
     if (!onConfirmed || this.#isConfirming) return;
     this.#isConfirming = true;
-    const confirmed = [...this.#accounts].flatMap(([account, { streams }]) =>
-      [...streams].flatMap(([stream, one]) => (one.end ? [] : { key: keyOf({ account, stream }), ...one.confirmed })),
-    );
+    const confirmed = this.#confirmed();
     await this.#context.writer.flush();
     if (!this.#stop.signal.aborted) await onConfirmed(confirmed);
     this.#isConfirming = false;

@@ -1,5 +1,6 @@
-import { asRelightError, type RelightError } from "../../errors.ts";
+import { asRelightError, RelightError } from "../../errors.ts";
 import { compressNow } from "../../repository/compress-now.ts";
+import { keyOf } from "../../repository/latest-entries.ts";
 import type { Change } from "../../repository/log/change.ts";
 import { logName } from "../../repository/log/log-names.ts";
 import { type LogSegment, putLog, sealLog } from "../../repository/log/log-object.ts";
@@ -8,6 +9,7 @@ import { randomPart, type Shard } from "../../repository/shard.ts";
 import { systemClock } from "../../system/clock.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { freeMemory } from "../../system/free-memory.ts";
+import { shortNameList, timeText } from "../../text.ts";
 
 /** Above this, nothing more is asked of the servers. */
 const fullBytes = 32 * 1024 * 1024;
@@ -16,6 +18,8 @@ const readersBytes = 24 * 1024 * 1024;
 /** About what a change and a consumer cost in memory. */
 const entryBytes = 1024;
 const longestPauseMs = 5_000;
+/** A store's client repeats a request for minutes before it fails, which is too late to tell. */
+const silentMs = 5_000;
 
 export interface LogWriterOptions {
   /** All changes are of streams of this shard. */
@@ -41,6 +45,10 @@ export class LogWriter {
   #room = Promise.withResolvers<void>();
   /** The size of all that was read and is not stored yet. */
   heldBytes = 0;
+  /** The name of the last object that the store has taken. */
+  lastStored: string | undefined;
+  /** The first object that it has not taken. */
+  #owed: { readonly time: number; readonly changes: readonly Change<LogSegment>[] } | undefined;
 
   constructor(repository: Repository, options: LogWriterOptions) {
     this.#repository = repository;
@@ -55,6 +63,18 @@ export class LogWriter {
   /** Servers send more before they notice a pause. Above this, that is dropped and read again later. */
   get isOverfull(): boolean {
     return this.heldBytes >= 1.5 * fullBytes;
+  }
+
+  /** Says which changes are not durable; undefined: all are. */
+  get unstored(): RelightError | undefined {
+    const { time = this.#options.now(), changes = [] } = this.#owed ?? {};
+    const streams = [...new Set([...changes, ...this.#waiting].map(keyOf))].sort();
+    if (streams.length === 0) return undefined;
+    const silent = `${this.#repository.store.address} has taken nothing since ${timeText(new Date(time).toISOString())}`;
+    return new RelightError("STORE_FAILED", `${silent}, so it lacks the last changes of ${shortNameList(streams)}`, {
+      hint: "Check the store. The next backup stores what the streams still have then.",
+      context: { streams },
+    });
   }
 
   /** Counts messages that a later change will have. A negative size gives them up. */
@@ -89,7 +109,8 @@ export class LogWriter {
   async #write(changes: readonly Change<LogSegment>[]): Promise<void> {
     const { now, onTrouble, signal } = this.#options;
     if (changes.length === 0) return;
-    const name = logName(now(), this.#id, this.#number++);
+    this.#owed = { time: now(), changes };
+    const name = logName(this.#owed.time, this.#id, this.#number++);
     const contents = changes.flatMap(({ segments }) => segments.map(({ content }) => content));
     const held = sum(changes.map((one) => overheadOf(one) + sum(one.segments.map(({ bytes }) => bytes))));
     let bytes: Uint8Array | undefined;
@@ -99,7 +120,9 @@ export class LogWriter {
         for (const content of contents.splice(0)) freeMemory(content);
         // The mount point of a lost volume would accept objects that nobody can read.
         if (!this.#repository.store.address.includes("://")) await this.#repository.checkPlace();
-        await putLog(this.#repository.store, name, bytes);
+        const timer = setTimeout(() => onTrouble(this.unstored), silentMs).unref();
+        await putLog(this.#repository.store, name, bytes).finally(() => clearTimeout(timer));
+        [this.lastStored, this.#owed] = [name, undefined];
         onTrouble(undefined);
         this.#garbage.used(bytes.length);
         this.heldBytes -= held;

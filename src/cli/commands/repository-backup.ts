@@ -86,8 +86,8 @@ export function registerRepositoryBackup(parent: Command): void {
       if (!flags.follow) throw new RelightError("USAGE", "--snapshot-every needs --follow");
       if (flags.snapshotEvery < 1_000) throw new RelightError("USAGE", "--snapshot-every cannot be less than 1s");
     };
-    const stopping = flags.follow ? "storing the last changes" : undefined;
-    await runCommand(command, { validate, ...(stopping && { stopping }) }, async ({ signal }) => {
+    const following = flags.follow && { stopping: "storing the last changes", storesAtStop: true };
+    await runCommand(command, { validate, ...following }, async ({ signal }) => {
       if (flags.follow) {
         const [{ runFollow }, repository] = await Promise.all([import("../run-follow.ts"), openRepository(flags)]);
         return await runFollow(command, repository, { ...flags, streams, signal });

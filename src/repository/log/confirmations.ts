@@ -15,14 +15,21 @@ export interface Confirmation {
   readonly at: string;
 }
 
+/** What a follower has stored. */
+export interface ConfirmationNote {
+  readonly streams: readonly Confirmation[];
+  /** The name of its last object in the log. */
+  readonly last?: string | undefined;
+}
+
 const prefix = "confirmations/";
 /** A reader may have just listed an object, and a locked bucket keeps a brief one for 20 s. */
 const keptMs = 25_000;
-/** Older objects are left by a writer that has ended. They are not read, and the next writer deletes them. */
+/** Older objects are left by a writer that has ended. Only `verify` reads them, and the next writer deletes them. */
 const readMs = 3_600_000;
 const deletedAtOnce = 4;
 
-/** Tells other processes that quiet streams are still followed, which the log does not show. */
+/** Tells other processes that quiet streams are still followed, and where the log ends. The log shows neither. */
 export class ConfirmationWriter {
   readonly #repository: Repository;
   readonly #id = randomBytes(4).toString("hex");
@@ -34,7 +41,7 @@ export class ConfirmationWriter {
   }
 
   /** `now`: by the store's clock. Throws the store's errors. */
-  async write(streams: readonly Confirmation[], now: Date): Promise<void> {
+  async write({ streams, last }: ConfirmationNote, now: Date): Promise<void> {
     const repository = this.#repository;
     const { store } = repository;
     const isOlder = (name: string, ms: number): boolean => name < prefix + stamp(now.getTime() - ms);
@@ -43,11 +50,22 @@ export class ConfirmationWriter {
     this.#written ??= (await listOwn(store, prefix)).map(({ name }) => name).filter((name) => isOlder(name, readMs));
     const name = `${prefix}${stamp(now.getTime())}-${this.#id}`;
     this.#written.push(name);
-    await putBrief(store, name, await repository.sealNote(name, { streams }));
+    const note = { streams: streams.map(({ key, through, at }) => ({ key, through, at })), last };
+    await putBrief(store, name, await repository.sealNote(name, note));
     const spent = this.#written.slice(0, deletedAtOnce).filter((one) => isOlder(one, keptMs));
     this.#written.splice(0, spent.length);
     await Promise.allSettled(spent.map((one) => store.delete(one)));
   }
+}
+
+/** The last note of each writer. `after`: in ms. Throws the store's errors. */
+export async function lastConfirmations(repository: Repository, after = 0): Promise<readonly ConfirmationNote[]> {
+  const first = prefix + stamp(after);
+  const listed = (await listOwn(repository.store, prefix, first).catch(unlessUnreadable)) ?? [];
+  const names = listed.map(({ name }) => name).filter((name) => name > first);
+  const lastOfWriters = [...new Map(names.map((name) => [name.slice(-8), name])).values()];
+  const notes = await Promise.all(lastOfWriters.map((name) => repository.readNote(name).catch(unlessUnreadable)));
+  return notes.filter((note) => note !== undefined) as ConfirmationNote[];
 }
 
 /**
@@ -59,14 +77,9 @@ export async function readConfirmations(
   newest: ReadonlyMap<string, StreamEntry>,
   now: Date,
 ): Promise<ReadonlyMap<string, string>> {
-  const after = prefix + stamp(now.getTime() - readMs);
-  const listed = (await listOwn(repository.store, prefix, after).catch(unlessUnreadable)) ?? [];
-  const names = listed.map(({ name }) => name).filter((name) => name > after);
-  const lastOfWriters = [...new Map(names.map((name) => [name.slice(-8), name])).values()];
-  const notes = await Promise.all(lastOfWriters.map((name) => repository.readNote(name).catch(unlessUnreadable)));
   const times = new Map<string, string>();
-  for (const note of notes as readonly ({ readonly streams: readonly Confirmation[] } | undefined)[]) {
-    for (const { key, through, at } of note?.streams ?? []) {
+  for (const { streams } of await lastConfirmations(repository, now.getTime() - readMs)) {
+    for (const { key, through, at } of streams) {
       const entry = newest.get(key);
       if (entry && entry.lastSequence >= through && at > (times.get(key) ?? entry.takenAt)) times.set(key, at);
     }

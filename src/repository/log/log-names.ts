@@ -39,6 +39,10 @@ export const logName = (time: number, writer: string, number: number): string =>
 export const mergedName = (first: LogName, last: LogName, until: number): string =>
   `${first.name}-${count(last.last)}-${stamp(until)}-${randomBytes(4).toString("hex")}`;
 
+/** The writer and the number of an object that is not merged. Pure. */
+export const placeOf = (name: string): Pick<LogName, "writer" | "last"> =>
+  parse({ name, bytes: 0, modified: new Date(0) });
+
 function parse(object: StoredObject): LogName {
   const [time = "", writer = "", first, last = first, until] = object.name.slice(logPrefix.length).split("-");
   return {

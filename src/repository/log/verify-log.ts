@@ -3,8 +3,9 @@ import { latestEntries } from "../latest-entries.ts";
 import type { Repository } from "../repository.ts";
 import { isInShard, type Shard } from "../shard.ts";
 import { overlaps } from "../shard-cover.ts";
+import { type ConfirmationNote, lastConfirmations } from "./confirmations.ts";
 import { latestStates } from "./latest-followed.ts";
-import { type LogName, listLog, logPrefix } from "./log-names.ts";
+import { type LogName, listLog, logPrefix, placeOf } from "./log-names.ts";
 import { loadChanges, readLog } from "./log-object.ts";
 
 /** A copy that is made rarely lacks what had expired in between, which is no damage. */
@@ -20,6 +21,8 @@ export interface LogCheck {
 
 /** The checks of the log's objects. `share`: of how many the messages are read too. Throws the store's errors. */
 export async function logChecks(repository: Repository, share: number, shard?: Shard): Promise<readonly LogCheck[]> {
+  // Read first, so that the listing has each object that they name.
+  const notes = await lastConfirmations(repository);
   const objects = (await listLog(repository.store)).objects.filter((one) => overlaps(one.shard, shard));
   const check = async (object: LogName): Promise<number> => {
     const changes = await readLog(repository, object);
@@ -28,20 +31,42 @@ export async function logChecks(repository: Repository, share: number, shard?: S
     return changes.flatMap(({ segments }) => segments).reduce((sum, { messages }) => sum + messages, 0);
   };
   const checks = objects.map((object) => ({ object: object.name, check: () => check(object) }));
-  if (objects.length === 0) return checks;
+  const cut = notes.filter(({ last }) => last !== undefined && !reaches(objects, placeOf(last)));
+  if (objects.length === 0 && cut.length === 0) return checks;
   if (holesIn(objects).length === 0)
-    return [...checks, { object: logPrefix, check: () => checkLatest(repository, shard) }];
+    return [...checks, { object: logPrefix, check: () => checkLatest(repository, cut, shard) }];
   // A listing that overlaps a merge may miss objects, but not twice the same.
   const again = new Set(holesIn((await listLog(repository.store)).objects).map(({ object }) => object));
   return [...checks, ...holesIn(objects).filter(({ object }) => again.has(object))];
 }
 
-/** The numbers do not show that the first objects of a writer are missing, but the last backups do not reach the others. */
-async function checkLatest(repository: Repository, shard: Shard | undefined): Promise<number> {
+const reaches = (objects: readonly LogName[], { writer, last }: ReturnType<typeof placeOf>): boolean =>
+  objects.some((one) => one.writer === writer && one.last >= last);
+
+/**
+ * The numbers do not show that the first or the last objects of a writer are missing. But the last backups then do not
+ * reach its other objects, or what it has confirmed. `cut`: the notes whose last object is gone, maybe by retention.
+ */
+async function checkLatest(
+  repository: Repository,
+  cut: readonly ConfirmationNote[],
+  shard: Shard | undefined,
+): Promise<number> {
   const holes = async (): Promise<ReadonlyMap<string, string>> => {
     const own = [...(await latestEntries(repository))].filter(([, entry]) => isInShard(entry, shard));
     const states = await latestStates(repository, new Map(own), { shard });
-    return new Map([...states].flatMap(([key, { hole }]) => (hole ? [[key, hole]] : [])));
+    const found = new Map([...states].flatMap(([key, { hole }]) => (hole ? [[key, hole]] : [])));
+    for (const { key, through, at } of cut.flatMap(({ streams }) => streams)) {
+      const { entry, warnings } = states.get(key) ?? {};
+      // Damage is reported anyway, and retention may take the last state of a stream that is gone.
+      if (entry?.vanishedAt !== null || warnings?.length) continue;
+      if (entry.lastSequence >= through || entry.takenAt >= at) continue;
+      found.set(
+        key,
+        `it was followed up to sequence ${through}, but the log lacks what came after ${entry.lastSequence}`,
+      );
+    }
+    return found;
   };
   const first = await holes();
   // A chain may have begun at a snapshot that is newer than those which were read.
