@@ -97,6 +97,27 @@ describe("the server's word for a chain", () => {
     await eventually(async () => assert.deepEqual(await payloads(repository), { a: 3 }), 200);
   });
 
+  it("FO-16: replaces a consumer that the server has removed, before its heartbeats are missed", async (t) => {
+    await using story = await RepositoryStory.start("2.15");
+    const { nc, session } = story.server;
+    await createStream(nc, { name: "S", subjects: ["S"], max_msgs_per_subject: 1 });
+    const requests = t.mock.method(session.api, "request");
+    const tails = (): readonly Promise<unknown>[] =>
+      requests.mock.calls.flatMap(({ arguments: [, body], result }) =>
+        JSON.stringify(body)?.includes('"idle_heartbeat":5000000000') && result ? result : [],
+      );
+    await using following = await Following.start(story.repository, session);
+    await publish(session, "a", 1);
+    await following.caughtUp("S");
+    const before = tails().length;
+    await session.api.request(`CONSUMER.DELETE.S.${((await tails().at(-1)) as { name: string }).name}`);
+    for (let step = 0; tails().length === before; step++) {
+      assert.ok(step < 6, "the consumer is not replaced");
+      await publish(session, "b", 1);
+      await following.caughtUp("S");
+    }
+  });
+
   it("FO-4: goes on after changes of leader, with a replica that is down, and after the leader is killed", async () => {
     await using story = await StoryCluster.start("2.15");
     const { session, cluster } = story;

@@ -230,7 +230,7 @@ export class FollowedAccount {
       this.#sizes.set(name, sizeOf(stream.info));
       // A step that has missed its next second does not wait for the one after.
       const isLate = ticks !== this.#ticks;
-      // A consumer is closed when the leader changes, and values are missed until the next one is open.
+      // The step may have closed its consumer, and values are missed until the next one is open.
       if (isLate || (isTailed && !stream.feed.tail)) this.#placeTails();
       if (!isLate) return;
     }

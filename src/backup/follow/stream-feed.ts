@@ -109,8 +109,9 @@ export class StreamFeed {
     // Nothing that was read is left in the stream, so nothing can be mistaken.
     if (info.state.messages === 0 || info.state.first_seq > buffer.last) this.needsProof = false;
     if (buffer.last >= last && !this.needsProof) return;
-    // A tail that has nothing to say stays open, as the next value may come at any moment.
     await readFromSequence(session, info, this.#start(), { sink: this.#sink, signal });
+    // A cluster on 2.10 removes such consumers without a word, and only heartbeats would show that.
+    if (this.tail && performance.now() - this.tail.heardAt > 2 * stallMs) this.closeTail();
     this.#checkProof();
   }
 

@@ -17,6 +17,8 @@ let shared: { readonly batcher: EntryBatcher; sink: MessageSink } | undefined;
 
 /** Three heartbeats. */
 const silenceMs = 15_000;
+/** Its connection and its consumer may take this long. */
+const openingMs = 3_000;
 
 export const allowsTail = ({ api }: Session, info: Pick<StreamInfo, "config" | "state" | "created">): boolean =>
   chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true })[0] === "consumer";
@@ -35,6 +37,8 @@ export interface TailOptions {
 export class Tail {
   readonly #stop = new AbortController();
   readonly lane: Lane;
+  /** When it delivered last, or should have begun to; by `performance.now()`. */
+  heardAt = performance.now() + openingMs;
   /** Set once nothing more will arrive: how the reading ended, or its error. */
   end: { readonly outcome?: CaptureEnd["outcome"]; readonly error?: unknown } | undefined;
 
@@ -45,6 +49,7 @@ export class Tail {
     let bytes = 0;
     const take: EntryBatcher["take"] = (...message) => {
       shared ??= { batcher: new EntryBatcher(Kernels.create(), (batch) => shared?.sink.messages(batch)), sink };
+      this.heardAt = performance.now();
       shared.sink = sink;
       shared.batcher.take(...message);
       shared.batcher.flush();
@@ -52,6 +57,7 @@ export class Tail {
     const batch = (messages: EntryBatch): void => {
       const { offset, payloadLength } = messages.rows;
       const last = messages.count - 1;
+      this.heardAt = performance.now();
       bytes = (offset[last] as number) + (payloadLength[last] as number) - (offset[0] as number);
       sink.messages(messages);
     };
