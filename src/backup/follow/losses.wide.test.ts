@@ -56,7 +56,8 @@ describe("a loss of messages that only the log has", () => {
         await following.stop();
 
         // The state before the loss no longer needs the log.
-        for (const { name } of await story.store.list("logs/")) await story.store.delete(name);
+        for (const folder of ["logs/", "confirmations/"])
+          for (const { name } of await story.store.list(folder)) await story.store.delete(name);
         await story.forgetAll();
         const [accident] = await (await Accidents.open(repository, server.session)).all();
         assert.deepEqual(
