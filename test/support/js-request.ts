@@ -3,6 +3,9 @@ import { type NatsConnection, RequestError } from "@nats-io/nats-core";
 /** How long a server may take to answer, in ms. In a cluster, a request may get lost and is then repeated. */
 export const answerMs = 20_000;
 
+/** A single server loses no request, but on a busy machine one can wait long behind megabytes of others. */
+export const answerMsOn = (nc: NatsConnection): number => (nc.info?.cluster ? answerMs : 3 * answerMs);
+
 /** An error answer of the JetStream API, for tests. */
 export class JsApiError extends Error {
   static override readonly name = "JsApiError";
@@ -27,7 +30,7 @@ export class JsApiError extends Error {
 }
 
 export interface JsRequestOptions {
-  /** How long to wait for the answer, in ms. Default: `answerMs`. */
+  /** How long to wait for the answer, in ms. Default: `answerMsOn`. */
   readonly timeout?: number;
   /** The prefix of the API's subjects. Default: "$JS.API". */
   readonly prefix?: string;
@@ -50,7 +53,7 @@ export async function jsRequest<T = Record<string, unknown>>(
   const payload = body === undefined ? "" : JSON.stringify(body);
   let text: string;
   try {
-    text = (await nc.request(full, payload, { timeout: options.timeout ?? answerMs })).string();
+    text = (await nc.request(full, payload, { timeout: options.timeout ?? answerMsOn(nc) })).string();
   } catch (error) {
     const why = error instanceof RequestError && error.isNoResponders() ? "nobody answers" : String(error);
     throw new Error(`${full}: ${why}`, { cause: error });

@@ -1,5 +1,5 @@
 import type { MsgHdrs, NatsConnection } from "@nats-io/nats-core";
-import { answerMs } from "./js-request.ts";
+import { answerMsOn } from "./js-request.ts";
 
 /** Header fields in order. A name may occur more than once. */
 export type HeaderFields = readonly (readonly [name: string, value: string])[];
@@ -37,7 +37,7 @@ export async function publishAll(nc: NatsConnection, messages: readonly Outgoing
 export async function publishOne(nc: NatsConnection, message: Outgoing): Promise<PublishAck> {
   const payload = message.payload ?? new Uint8Array(0);
   const headers = message.headers === undefined ? {} : { headers: headerBlock(message.headers) };
-  const reply = await nc.request(message.subject, payload, { timeout: answerMs, ...headers });
+  const reply = await nc.request(message.subject, payload, { timeout: answerMsOn(nc), ...headers });
   const ack = reply.json<PublishAck & { readonly error?: { readonly description?: string } }>();
   if (ack.error) throw new Error(`publish to ${message.subject}: ${ack.error.description}`);
   return ack;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Msg, NatsConnection } from "@nats-io/nats-core";
 import { createInbox } from "@nats-io/nats-core";
 import { eventually } from "./eventually.ts";
-import { answerMs } from "./js-request.ts";
+import { answerMsOn } from "./js-request.ts";
 
 /** A delivered message that is not acknowledged yet. */
 export interface Delivery {
@@ -44,7 +44,7 @@ export async function fetchAvailable(
   const inbox = createInbox();
   const deliveries: Delivery[] = [];
   const done = Promise.withResolvers<void>();
-  const timer = setTimeout(() => done.reject(new Error(`${consumer} on ${stream} sends nothing`)), answerMs);
+  const timer = setTimeout(() => done.reject(new Error(`${consumer} on ${stream} sends nothing`)), answerMsOn(nc));
   const subscription = nc.subscribe(inbox, {
     callback: (error, message) => {
       if (error) return done.reject(error);
@@ -90,5 +90,5 @@ export async function answer(
   deliveries: readonly Delivery[],
   word: "+ACK" | "-NAK" | "+TERM" | "+WPI" = "+ACK",
 ): Promise<void> {
-  for (const one of deliveries) await nc.request(one.reply, word, { timeout: answerMs });
+  for (const one of deliveries) await nc.request(one.reply, word, { timeout: answerMsOn(nc) });
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { eventually } from "../eventually.ts";
-import { answerMs, jsRequest } from "../js-request.ts";
+import { answerMsOn, jsRequest } from "../js-request.ts";
 import { LiveModel } from "../live-model.ts";
 import { headerBlock, type Outgoing, publishAll } from "../publish.ts";
 import type { StreamFacts } from "../stream-info.ts";
@@ -94,7 +94,7 @@ export const atomicKind: StreamKind = {
         const fields = [["Nats-Batch-Id", `batch-${batch}`] as const, ["Nats-Batch-Sequence", `${i}`] as const];
         const commit = i === size ? [["Nats-Batch-Commit", "1"] as const] : [];
         const headers = headerBlock([...fields, ...commit]);
-        const reply = await nc.request(`atomic.${i % 3}`, `${batch}/${i}`, { timeout: answerMs, headers });
+        const reply = await nc.request(`atomic.${i % 3}`, `${batch}/${i}`, { timeout: answerMsOn(nc), headers });
         if (reply.string().includes('"error"')) throw new Error(`batch refused: ${reply.string()}`);
       }
     }

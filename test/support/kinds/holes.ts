@@ -1,4 +1,4 @@
-import { answerMs } from "../js-request.ts";
+import { answerMsOn } from "../js-request.ts";
 import { LiveModel } from "../live-model.ts";
 import { type Outgoing, publishAll } from "../publish.ts";
 import { expectedOf, type StreamKind } from "../stream-kind.ts";
@@ -194,7 +194,7 @@ export const discardNewKind: StreamKind = {
     const perSubject = new LiveModel();
     await publishNumbered(nc, perSubject, 40, (i) => `discardsubject.${i % 20}`);
     for (const subject of ["discardnew", "discardsubject.7"]) {
-      const reply = await nc.request(subject, "one too many", { timeout: answerMs });
+      const reply = await nc.request(subject, "one too many", { timeout: answerMsOn(nc) });
       if (!reply.string().includes('"error"')) throw new Error(`${subject} took a message beyond its limit`);
     }
     return { streams: [expectedOf("DISCARDNEW", model), expectedOf("DISCARDNEW_SUBJECT", perSubject)] };
