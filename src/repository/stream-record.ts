@@ -40,6 +40,8 @@ export interface StreamRecord {
   /** When the server says that the stream was created. */
   readonly created: string;
   readonly serverVersion: string;
+  /** The cluster that had it. Undefined for a single server, and in records of earlier releases. */
+  readonly cluster?: string | undefined;
   readonly config: StreamConfig;
   readonly state: StreamState;
   readonly consumers: readonly StoredConsumer[];

@@ -89,7 +89,7 @@ export async function storeStream(
   const record: StreamRecord = {
     ...{ account, stream: name, created: info.created, serverVersion: session.api.serverVersion.text },
     ...{ config: withoutAside(info.config), state: withoutDeleted(info.state), consumers: exactConsumers ?? consumers },
-    ...{ takenAt, live, through, exactThrough, marks },
+    ...{ cluster: info.cluster?.name, takenAt, live, through, exactThrough, marks },
     ...{ segments: merged.segments, pages: known?.pages, before: earlier },
   };
   const addedBytes = storedBytesOf(stored.segments.filter(({ pack }) => !context.run.isUsable(pack)));

@@ -61,6 +61,10 @@ async function diagnose(
     }
     return { code: "AUTH_FAILED", reason: text, hint: operatorHint(settings, credentials) };
   }
+  if (/maximum (account active )?connections exceeded/i.test(text)) {
+    const hint = "Raise the limit of connections, or close some. Relight needs two or more in an account.";
+    return { code: "CONNECT_FAILED", reason: text, hint };
+  }
   // A failed WebSocket gives no reason, but a plain connection to the same address does.
   if (isWebSocket(server) && root.name !== "TimeoutError" && root.code === undefined) {
     const cause = await dialFailure(server, settings.timeoutMs);

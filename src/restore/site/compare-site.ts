@@ -136,7 +136,8 @@ async function compareStream(
   if (keepsAll && info.state.first_seq <= facts.firstSequence && info.state.messages < facts.messages) {
     texts.push(`it has ${countText(info.state.messages, "message")}, and its backup has ${facts.messages}`);
   }
-  const fields = differingFields(comparable(plan.config), comparable(info.config));
+  const expected = stream.home === undefined ? plan.config : { ...plan.config, placement: null };
+  const fields = differingFields(comparable(expected), comparable(info.config));
   if (fields.length > 0) texts.push(`its configuration differs in ${nameList(fields)}`);
   const lasting = facts.consumers.filter(
     ({ name, config }) => config.durable_name && !config.inactive_threshold && plan.expected.consumers.includes(name),

@@ -6,6 +6,7 @@ import type { StreamState } from "../../source/choose-state.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { continueAfterCopies, startAfterCopied } from "./continue-after-copies.ts";
+import { pinToHomeClusters } from "./home-clusters.ts";
 import { type Finding, findLeftOut } from "./left-out.ts";
 import { AccountMap } from "./map-accounts.ts";
 import { withOtherOrigins } from "./other-origins.ts";
@@ -56,6 +57,7 @@ export async function planSite(run: SiteRun): Promise<PlannedSite> {
   );
   const byTarget = new Map(accounts.map((account) => [account.target, account]));
   run.live = streamsOfSite(survey);
+  await pinToHomeClusters(run, own);
   const garbage = new GarbageNudge({ everyBytes: 50 });
   const planAccount = async ([identity, streams]: [string, SiteStream[]]): Promise<PlannedWithDemand[]> => {
     const account = byTarget.get(splitIdentity(identity).account) as PlannedAccount;

@@ -11,6 +11,7 @@ import { known } from "../restore-run.ts";
 import { restoreStreams, type StreamRestoreResult } from "../restore-streams.ts";
 import { settleConfig } from "../send/read-back.ts";
 import { type Decision, decideStream, mayPass } from "./decide-stream.ts";
+import { unpin } from "./home-clusters.ts";
 import { OtherAccounts } from "./other-accounts.ts";
 import { afterOrigin } from "./other-origins.ts";
 import { warningsOf } from "./plan-streams.ts";
@@ -55,6 +56,10 @@ export async function runStep(run: SiteRun, { streams, parallel }: StepWork, con
       isOpen = true;
       if (attempt > 1) await run.readRecords();
       await restoreOnce(run, session, { streams: waiting, parallel }, { ...context, settle });
+      for (const one of waiting) {
+        const { status } = context.outcomeOf(one) ?? {};
+        if (status === "restored" || (status === "back" && continues)) await unpin(session, one);
+      }
     } catch (error) {
       const open = waiting.filter((one) => !again.has(one) && !context.outcomeOf(one));
       // Opening has waited already.

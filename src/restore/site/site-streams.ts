@@ -29,6 +29,8 @@ export interface SiteStream {
   unreadable?: RelightError;
   readonly origins: Link[];
   readonly copies: Link[];
+  /** The cluster that it is restored into, although its configuration names none. */
+  home?: string;
   /** The copy whose backup has seen more of it than its own has. */
   ahead?: { readonly copy: string; readonly seen: number };
 }
