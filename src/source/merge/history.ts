@@ -21,6 +21,8 @@ export interface History {
   readonly consumers: readonly ArchivedConsumer[];
   /** A merged history: its consumers that were lost with an earlier stream. */
   readonly comingBack?: ReadonlySet<string>;
+  /** A merged history: how many messages each consumer may get twice from its position. */
+  readonly outcomes?: readonly { readonly name: string; readonly twice: number }[];
 }
 
 /** What tells a message from others. */

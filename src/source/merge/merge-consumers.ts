@@ -21,7 +21,7 @@ export interface MergedConsumer {
 /** The merged stream, for its consumers. Sets hold merged sequences. */
 export interface ConsumersCase {
   readonly alignment: Alignment;
-  readonly older: Pick<History, "consumers">;
+  readonly older: Pick<History, "consumers" | "outcomes">;
   readonly newer: Pick<History, "consumers" | "sequences" | "lastSequence">;
   /** The names of the consumers that only the older history has, and that come back. */
   readonly comingBack: ReadonlySet<string>;
@@ -89,8 +89,13 @@ function mergeOne(
   const staysAhead =
     wanted.upTo(position).count === 0 ||
     (repeated > mostRepeated && open.count <= mostPending && isSafe && mayWait(config));
-  const merged = staysAhead ? stateAt(state, position, open) : stateAt(state, back, new SequenceRanges());
-  const twice = acknowledgedSince(wanted.count, state, before, alignment) + (staysAhead ? 0 : repeated);
+  // The next merge must know of the deliveries from the lost stream too.
+  const counted = alignment.relation === "created-anew" ? withMore(state, before?.state?.delivered.consumer) : state;
+  const merged = staysAhead ? stateAt(counted, position, open) : stateAt(counted, back, new SequenceRanges());
+  // The merge of earlier backups may have set the consumer back already.
+  const earlier = stream.older.outcomes?.find((one) => one.name === name)?.twice ?? 0;
+  const had = Math.min(wanted.count, earlier + acknowledgedSince(wanted.count, state, before, alignment));
+  const twice = had + (staysAhead ? 0 : repeated);
   return [
     { ...consumer, state: withPosition(merged, config) },
     { ...outcome, twice },
@@ -120,6 +125,12 @@ const fresh: ConsumerState = {
   pending: pendingAcks([]),
   redelivered: redelivered([]),
 };
+
+const withMore = ({ delivered, ackFloor, ...state }: ConsumerState, deliveries = 0): ConsumerState => ({
+  ...state,
+  delivered: { ...delivered, consumer: delivered.consumer + deliveries },
+  ackFloor: { ...ackFloor, consumer: ackFloor.consumer + deliveries },
+});
 
 const pendingOf = ({ pending }: ConsumerState): SequenceRanges =>
   SequenceRanges.from(Array.from(pending.stream, (sequence) => [sequence, sequence] as const));

@@ -3,7 +3,8 @@ import { describe, it } from "node:test";
 import fc from "fast-check";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { factsOfSequences } from "../../formats/directory/archive-facts.ts";
-import { pendingAcks, redelivered } from "../../formats/filestore/consumer-state.ts";
+import { redelivered } from "../../formats/filestore/consumer-state.ts";
+import { PendingColumns } from "../../formats/filestore/pending-columns.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
 import { MessageBatches, messagesOf } from "../../formats/message-batches.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
@@ -24,11 +25,16 @@ interface Moment {
   readonly last: number;
   /** The consumer has acknowledged up to this sequence. */
   readonly floor: number;
+  /** But not this one. */
+  readonly pending?: number;
 }
 
-function historyOf({ created, messages, last, floor }: Moment): History {
+function historyOf({ created, messages, last, floor, pending }: Moment): History {
   const at = { consumer: floor, stream: floor };
-  const state = { delivered: at, ackFloor: at, pending: pendingAcks([]), redelivered: redelivered([]) };
+  const ackFloor = pending ? { consumer: pending - 1, stream: pending - 1 } : at;
+  const waiting = new PendingColumns(pending ? 1 : 0);
+  if (pending) waiting.add(pending, pending, 0n);
+  const state = { delivered: at, ackFloor, pending: waiting.build(), redelivered: redelivered([]) };
   const consumers = [
     { name: "C", config: { durable_name: "C", ack_policy: "explicit", filter_subject: "s.0" }, state },
   ];
@@ -138,6 +144,8 @@ describe("merged histories", () => {
         skipped.filter((one) => one.id % 2 === 0 && !acknowledged.has(one.id)),
         [],
       );
+      const repeated = messages.filter((one) => one.id % 2 === 0 && acknowledged.has(one.id) && !skipped.includes(one));
+      assert.ok(repeated.length <= (merged.outcomes?.[0]?.twice ?? 0), `${repeated.length} arrive twice`);
       assert.ok(messages.every((one) => one.id % 2 === 0 || !pending.stream.includes(one.sequence)));
       // A second undo may know only some of the backups that the first one has merged.
       const some = await Array.fromAsync(later, (one) => mergeHistories([first, one]));
@@ -145,6 +153,25 @@ describe("merged histories", () => {
         assert.equal((await findMerge(older, merged)).returning.count, 0);
     });
     await fc.assert(property, { seed: 25, numRuns: process.env.RELIGHT_LONG ? 1_500 : 60 });
+  });
+
+  it("MG-04: count the repeats that the merge of earlier backups has caused", async () => {
+    const messages = Array.from({ length: 20 }, (_, at) => ({ sequence: at + 1, id: at + 1 }));
+    const before = historyOf({ created: 1, messages, last: 20, floor: 20, pending: 2 });
+    const after = historyOf({ created: 2, messages: [{ sequence: 1, id: 21 }], last: 1, floor: 1 });
+    const { outcomes, consumers } = await mergeHistories([before, after, after]);
+    assert.equal(consumers[0]?.state?.delivered.stream, 1);
+    assert.ok((outcomes?.[0]?.twice ?? 0) >= 9, "it has had 4, 6 and so on up to 20");
+  });
+
+  it("MG-04: remember the deliveries from a lost stream, so that a later merge repeats none", async () => {
+    const messages = Array.from({ length: 3_000 }, (_, at) => ({ sequence: at + 1, id: at + 1 }));
+    const first = historyOf({ created: 1, messages, last: 3_000, floor: 3_000, pending: 2 });
+    const anew = (created: number): History =>
+      historyOf({ created, messages: [{ sequence: 1, id: 3_000 + created }], last: 1, floor: 1 });
+    const { consumers } = await mergeHistories([first, anew(2), anew(3)]);
+    const { delivered, pending } = consumers[0]?.state ?? assert.fail();
+    assert.deepEqual([delivered.stream, [...pending.stream]], [3_002, [2]]);
   });
 
   it("MG-03: see the same stream in a queue whose messages are taken while it is read", async () => {
