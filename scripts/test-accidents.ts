@@ -1,7 +1,7 @@
 // npm run test:accidents -- [--count 60] [--seed 1] [--only 13,17] [--server-version 2.15,2.10] [--servers 1|3]
-// [--parallel 3] [--verbose]: plays random accidents while publishers and consumers run, and undoes them. In half of
-// them the command is killed and run again. A failed round prints what happened and the command that repeats it. The
-// last line is "N of N accidents were undone".
+// [--controller MS] [--parallel 3] [--verbose]: plays random accidents while publishers and consumers run, and undoes
+// them. In half of them the command is killed and run again. A failed round prints what happened and the command that
+// repeats it. The last line is "N of N accidents were undone".
 import { parseArgs } from "node:util";
 import { planRound } from "../test/support/accidents/plan-round.ts";
 import type { PlayedRound } from "../test/support/accidents/play-round.ts";
@@ -17,6 +17,7 @@ const { values } = parseArgs({
     only: { type: "string" },
     "server-version": { type: "string" },
     servers: { type: "string" },
+    controller: { type: "string" },
     parallel: { type: "string", default: "3" },
     verbose: { type: "boolean", default: false },
   },
@@ -25,12 +26,14 @@ const [seed, count, parallel] = [Number(values.seed), Number(values.count), Numb
 const numbers = values.only?.split(",").map(Number) ?? Array.from({ length: count }, (_, index) => index + 1);
 const servers = ([1, 3] as const).find((size) => String(size) === values.servers);
 const isCount = (value: number): boolean => Number.isSafeInteger(value) && value > 0;
-if (!Number.isSafeInteger(seed) || ![count, parallel, ...numbers].every(isCount) || (values.servers && !servers)) {
-  console.error("--seed, --count, --only and --parallel take whole numbers, and --servers takes 1 or 3");
+const controllerMs = values.controller === undefined ? undefined : Number(values.controller);
+const counts = [count, parallel, controllerMs ?? 1, ...numbers];
+if (!Number.isSafeInteger(seed) || !counts.every(isCount) || (values.servers && !servers)) {
+  console.error("--seed, --count, --only, --controller and --parallel take whole numbers, and --servers takes 1 or 3");
   process.exit(2);
 }
 const versions = values["server-version"]?.split(",");
-const rounds = [...new Set(numbers)].map((number) => planRound(seed, number, { versions, servers }));
+const rounds = [...new Set(numbers)].map((number) => planRound(seed, number, { versions, servers, controllerMs }));
 const missing = await prepareServers([...new Set(rounds.map(({ setting }) => setting.version))], console.error);
 if (missing.length > 0) {
   console.error(missing.join("\n"));
@@ -45,7 +48,8 @@ function report(played: PlayedRound): void {
   const what = `${accident} on ${nameSetting(setting)}${played.wasKilled ? ", killed" : ""}`;
   console.log(`${failed ? "FAILED" : "ok    "} round ${number} of seed ${seed}: ${what}`);
   if (failed || values.verbose) for (const line of tellRound(played)) console.log(`         ${line}`);
-  const where = `${versions ? ` --server-version ${versions}` : ""}${servers ? ` --servers ${servers}` : ""}`;
+  const flags = ["server-version", "servers", "controller"] as const;
+  const where = flags.map((flag) => (values[flag] ? ` --${flag} ${values[flag]}` : "")).join("");
   if (failed) console.log(`         repeat it with: npm run test:accidents -- --seed ${seed} --only ${number}${where}`);
 }
 

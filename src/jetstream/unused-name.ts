@@ -1,12 +1,9 @@
-import { setTimeout as sleep } from "node:timers/promises";
-import { createInbox } from "@nats-io/nats-core";
-import { jsonIn } from "../formats/json/server-json.ts";
+import { allAnswers, type Refusal } from "./all-answers.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
-import type { ApiErrorBody, StreamInfo } from "./api-types.ts";
+import type { StreamInfo } from "./api-types.ts";
 import type { JetStreamApi } from "./jetstream-api.ts";
 import type { Wire } from "./wire/wire.ts";
 
-type Refusal = { readonly error: ApiErrorBody };
 export type Answer = StreamInfo | Refusal;
 
 export const isRefusal = (answer: Answer): answer is Refusal => "error" in answer;
@@ -17,21 +14,8 @@ export const isMissing = (answer: Answer): boolean =>
 const answerMs = 1_500;
 
 /** All answers to one request for a stream's state. Without a leader, every replica answers with what it has. */
-export async function askReplicas(api: JetStreamApi<Wire>, stream: string): Promise<readonly Answer[]> {
-  const { connection, prefix } = api;
-  const answers: Answer[] = [];
-  const reply = createInbox(api.inboxPrefix);
-  const subscription = connection.subscribe(reply, {
-    callback: (error, message) => {
-      const answer = error ? undefined : jsonIn<Answer>(Buffer.from(message.data).toString());
-      if (answer) answers.push(answer);
-    },
-  });
-  connection.publish(`${prefix}.STREAM.INFO.${stream}`, new Uint8Array(), { reply });
-  await sleep(answerMs);
-  if (!connection.isClosed()) subscription.unsubscribe();
-  return answers;
-}
+export const askReplicas = (api: JetStreamApi<Wire>, stream: string): Promise<readonly Answer[]> =>
+  allAnswers<StreamInfo>(api, `STREAM.INFO.${stream}`, answerMs);
 
 /**
  * Whether no server of a cluster has a stream of this name. A restore that is cut off can leave such a name assigned.

@@ -15,9 +15,11 @@ import { recreateConsumers } from "./publish/recreate-consumers.ts";
 import { type ReplacedStream, replaceStream, restoredInstead } from "./replace/replace-stream.ts";
 import { placeFields, type SafetyBackupOptions } from "./replace/safety-backup.ts";
 import type { SafetyPlace } from "./replace/safety-place.ts";
+import { proveWorkQueue } from "./send/overtaken-consumers.ts";
 import { onceKnown, proveAfterLostAnswer, proveRestored, type ReadBack, settleConfig } from "./send/read-back.ts";
 import { removeHalfMade, sendDespiteDeletion, withMixedVersionsHint } from "./send/remove-half-made.ts";
 import { RestoredOrigins } from "./send/restored-origins.ts";
+import { scaleUp, withOneReplica } from "./send/scale-up.ts";
 import { PlanChanged, type SendBackupOptions, sendBackup } from "./send/send-backup.ts";
 import type { RestoreOutcome } from "./send/verify-restored.ts";
 import { wakeConsumers } from "./send/wake-consumers.ts";
@@ -34,6 +36,8 @@ export interface ExecuteOptions extends SendBackupOptions, Pick<SafetyBackupOpti
   readonly replaced?: ReplacedStream | undefined;
   /** How long to wait for replicas, for all streams of a run together. */
   readonly wait: WaitBudget;
+  /** A replicated stream with consumers gets its replicas after the archive. Only for a stream that takes no messages yet. */
+  readonly scalesUp?: boolean;
 }
 
 export interface ExecutedRestore {
@@ -141,6 +145,7 @@ async function transfer(
   options: ExecuteOptions & { readonly onVerified: (verified: PreparedRestore) => void },
 ): Promise<ReadBack> {
   const config = configToSend(session, given);
+  const sent = options.scalesUp ? withOneReplica(given, config) : config;
   let prepared = given;
   const onVerified = (verified: PreparedRestore): void => {
     prepared = verified;
@@ -148,16 +153,19 @@ async function transfer(
   };
   let late: ReadBack | undefined;
   try {
-    await sendDespiteDeletion(session, given, () => sendBackup(session, given, config, { ...options, onVerified }));
+    await sendDespiteDeletion(session, given, () => sendBackup(session, given, sent, { ...options, onVerified }));
   } catch (error) {
     if (prepared.content.basis === "verified") late = await proveAfterLostAnswer(session, prepared, error);
     if (!late) throw error;
   }
   const { plan } = prepared;
   const answered = Date.now();
+  if (sent !== config) await scaleUp(session, prepared, config);
   if (plan.settleConfig) await onceKnown(session, () => settleConfig(session, config));
   await recreateConsumers(session.api, config, { ...prepared.facts, consumers: lateConsumers(prepared) });
-  const proven = late ?? (await proveRestored(session, prepared));
+  const isContested = plan.action === "merge" && config.retention === "workqueue" && (config.num_replicas ?? 1) > 1;
+  const prove = isContested ? proveWorkQueue : proveRestored;
+  const proven = (sent === config && !isContested && late) || (await prove(session, prepared));
   if (config === given.plan.config) return withDeletions(proven, prepared, answered);
   await onceKnown(session, () => setInterestRetention(session, prepared, options));
   return withDeletions(await proveRestored(session, prepared), prepared, answered);

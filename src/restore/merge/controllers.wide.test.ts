@@ -1,17 +1,35 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { startController } from "../../../test/support/accidents/controller.ts";
+import { eventually } from "../../../test/support/eventually.ts";
+import { jsRequest } from "../../../test/support/js-request.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { StoryCluster } from "../../../test/support/story-cluster.ts";
 import { createConsumer, purgeStream } from "../../../test/support/stream-setup.ts";
 import { mergeOf, UndoScene } from "../../../test/support/undo-scene.ts";
+import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 import { placeholderOf } from "./name-keeper.ts";
+
+/** The stream and this consumer have three current replicas, and the consumer has its configuration. */
+function isReplicated({ nc, name }: UndoScene, config: { readonly durable_name: string }): Promise<void> {
+  return eventually(async () => {
+    const consumer = await jsRequest<ConsumerInfo>(nc, `CONSUMER.INFO.${name}.${config.durable_name}`);
+    assert.deepEqual({ ...consumer.config, ...config }, consumer.config);
+    for (const { cluster } of [consumer, await jsRequest<StreamInfo>(nc, `STREAM.INFO.${name}`)])
+      assert.deepEqual(
+        cluster?.replicas?.map(({ current }) => current),
+        [true, true],
+      );
+  });
+}
 
 describe("a merge beside a controller", () => {
   for (const [version, everyMs] of [
     ["2.10", 20],
-    ["2.15", 300],
+    ["2.12", 20],
+    ["2.14", 20],
+    ["2.15", 20],
   ] as const) {
     it(`MG-16: keeps messages and positions in a cluster of ${version}, if it looks every ${everyMs} ms`, async () => {
       await using story = await RepositoryStory.start(version);
@@ -23,6 +41,7 @@ describe("a merge beside a controller", () => {
           durable_name: one,
           deliver_policy: one,
           ack_policy: "explicit",
+          num_replicas: name === "C" ? 3 : 0,
         }));
         for (const config of consumers) await createConsumer(scene.nc, name, config);
         const texts = await scene.publish(50);
@@ -35,10 +54,38 @@ describe("a merge beside a controller", () => {
         const stop = startController(scene.nc, { stream, consumers }, everyMs);
         mergeOf(await scene.undo().finally(stop));
         assert.deepEqual(await scene.texts(), texts);
-        for (const { durable_name } of consumers)
-          assert.deepEqual(await scene.consumeAll(durable_name, 35), texts.slice(20));
+        for (const config of consumers) {
+          await isReplicated(scene, config);
+          assert.deepEqual(await scene.consumeAll(config.durable_name, 35), texts.slice(20));
+        }
       }
       assert.deepEqual((await cluster.session.api.streamNames()).sort(), ["A", "B", "C"]);
+    });
+  }
+
+  for (const version of ["2.14", "2.15"]) {
+    it(`MG-21: gives the stream its replicas although a server of ${version} is down`, async () => {
+      await using story = await RepositoryStory.start(version);
+      await using cluster = await StoryCluster.start(version);
+      const repository = await story.init(new DiskStore(story.server.path("A")));
+      const scene = await new UndoScene("A", cluster.session, repository).create();
+      const config = { durable_name: "all", ack_policy: "explicit" };
+      await createConsumer(scene.nc, "A", config);
+      const texts = await scene.publish(50);
+      await scene.consume("all", 20);
+      await scene.backUp();
+      await purgeStream(scene.nc, "A");
+      const other = cluster.cluster.servers.find(({ name }) => name !== scene.nc.info?.server_name) ?? assert.fail();
+      await other.terminate("SIGKILL");
+      await cluster.cluster.ready(undefined, [other.name]);
+      await eventually(() => jsRequest(scene.nc, "CONSUMER.INFO.A.all"));
+      texts.push(...(await scene.publish(5)));
+
+      mergeOf(await scene.undo());
+      texts.push(...(await scene.publish(5)));
+      await other.launch();
+      await isReplicated(scene, config);
+      assert.deepEqual([await scene.texts(), await scene.consumeAll("all", 40)], [texts, texts.slice(20)]);
     });
   }
 

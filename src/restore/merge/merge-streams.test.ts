@@ -18,8 +18,10 @@ import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 import { repositorySources } from "../../source/repository-source.ts";
 import { selectStreams } from "../../source/select-streams.ts";
 import { restoreStreams } from "../restore-streams.ts";
+import { blockPublishers } from "./block-publishers.ts";
 import { claimStreams } from "./claim-streams.ts";
 import { placeholderOf } from "./name-keeper.ts";
+import { SnapshotSafety } from "./snapshot-safety.ts";
 
 for (const [version, isCluster] of [
   ["2.10", false],
@@ -150,6 +152,24 @@ for (const [version, isCluster] of [
       assert.equal((await scene.mergeLatest({ dryRun: true })).plan?.merge?.returning.messages, 15);
       mergeOf(await scene.undo());
       assert.deepEqual(await scene.consumeAll("worker", 19), [...old.slice(5), ...newer]);
+    });
+
+    once("MG-07: finishes a killed merge of a queue, although later deliveries could explain the loss", async () => {
+      const scene = await sceneOf("BUSY", { retention: "workqueue" });
+      await createConsumer(scene.nc, "BUSY", { durable_name: "worker" });
+      const old = await scene.publish(2);
+      await scene.backUp();
+      await purgeStream(scene.nc, "BUSY");
+      const newer = await scene.publish(1);
+      // A killed merge leaves its note and the blocked stream.
+      const info = await session.api.streamInfo("BUSY");
+      const safety = await SnapshotSafety.open(scene.repository, session, { tool: "test" });
+      await safety.begin([{ config: info.config, backups: [] }], []);
+      await blockPublishers(session, info);
+      for (let turn = 0; turn < 5; turn++)
+        await answer(scene.nc, await fetchMessages(scene.nc, "BUSY", "worker", 1), "-NAK");
+      mergeOf(await scene.mergeLatest());
+      assert.deepEqual(await scene.texts(), [...old, ...newer]);
     });
 
     once("MG-07: does not take the work of a new queue for that of the lost one", async () => {

@@ -127,9 +127,10 @@ async function planOnce(
   const older = isClosed ? { ...whole, comingBack: new Set(whole.consumers.map(({ name }) => name)) } : whole;
   const select = saved ? undefined : options.cut?.select;
 
-  const own = withoutAside(
-    (live && !isClosed ? live.info.config : unfinished?.config) ?? (live ?? older).description.config,
-  );
+  // A closed stream may still lack its replicas.
+  const { num_replicas } = older.description.config;
+  const unnoted = { ...(live ?? older).description.config, ...(num_replicas && { num_replicas }) };
+  const own = withoutAside((live && !isClosed ? live.info.config : unfinished?.config) ?? unnoted);
   const newer = live ? await steps.following(live) : noHistory(own);
   const wanted = options.config ?? own;
   const config = options.liftMaxAge ? { ...wanted, max_age: 0 } : wanted;
@@ -142,10 +143,15 @@ async function planOnce(
   const isNoted = Date.parse(unfinished?.complete ?? "") === Date.parse(info?.created ?? "");
   const isMerged = isNoted || (isClosed && found.comingBack.size === 0);
   const isComplete = isMerged && live !== undefined && live.lastSequence >= older.lastSequence;
-  // A restore message by message has created the consumers again, and they count their deliveries from 0.
-  const before = mayHaveNewTimes && isRestored ? [] : older.consumers.map(consumerFacts);
-  // No consumer of the live stream can have had what was gone before a later backup.
-  const isKnownLoss = options.evenIfConsumed || (steps.spansLoss && !isRestored && !unfinished);
+  // A restore may have created consumers again, and those count their deliveries from 0.
+  const takenAt = Date.parse(last instanceof RepositorySource ? last.state.entry.takenAt : "");
+  const isMadeAgain = ({ name }: ConsumerFacts): boolean =>
+    mayHaveNewTimes || Date.parse(live?.reported.find((one) => one.name === name)?.created ?? "") > takenAt;
+  const before = older.consumers.map(consumerFacts).filter((one) => !isRestored || !isMadeAgain(one));
+  // No consumer of the live stream can have had what was gone before a later backup. A killed merge that has blocked
+  // the stream has found the loss already, which the deliveries since may hide.
+  const wasFound = unfinished ? live && asideStage(live.info.config) === "blocked" : steps.spansLoss && !isRestored;
+  const isKnownLoss = options.evenIfConsumed || wasFound;
   const isConsumed = live !== undefined && !saved && !isKnownLoss && (await onlyConsumed(session, found, live, before));
   const merge = isComplete || isConsumed ? nothingOf(found) : found;
   const merged = applyMerge(merge, newer);

@@ -1,7 +1,8 @@
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Merged } from "../../source/merge/merge-histories.ts";
-import { countText, nameList } from "../../text.ts";
+import { countText } from "../../text.ts";
 import type { MergePlan } from "../plan/restore-plan.ts";
+import { overtakenNotes } from "../publish/recreate-consumers.ts";
 import type { SavedStream } from "./merge-safety.ts";
 import { summaryOf, withLateRepeats } from "./merge-summary.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
@@ -35,12 +36,9 @@ export function swapSummary(
   }));
   const late = others.reduce((sum, one) => sum + (one?.saved.history.sequences.count ?? 0), 0);
   const notes = others.length > 0 ? [latecomerNote(late)] : [];
-  if (overtaken.length > 0) notes.push(overtakenNote(overtaken));
+  notes.push(...overtakenNotes(overtaken));
   return { merge: withLateRepeats(summary, repeats), notes };
 }
-
-const overtakenNote = (consumers: readonly string[]): string =>
-  `the stream was restored again, because somebody was quicker to create ${nameList(consumers)}; more messages than counted may arrive twice`;
 
 const latecomerNote = (messages: number): string =>
   `somebody created the stream again during the merge${messages > 0 ? `; the ${countText(messages, "message")} that it got follow the others` : ""}`;

@@ -56,6 +56,8 @@ export class Swap {
   readonly #deleted: Deleted[] = [];
   #blockedAt: number | undefined;
   #hasFailed = false;
+  /** False once a cluster has failed to add the replicas afterwards. */
+  #scalesUp = true;
   readonly #overtaken = new Set<string>();
   readonly #copies: MergedCopies;
   readonly #keeper: NameKeeper;
@@ -107,7 +109,9 @@ export class Swap {
       } catch (error) {
         const collision = this.#keeper.collision(error);
         if (collision) throw collision;
-        const isPassing = passing.some((code) => isRelightError(error, code));
+        const failsToScale = isRelightError(error) && error.context.isScaleUp === true;
+        if (failsToScale) this.#scalesUp = false;
+        const isPassing = failsToScale || passing.some((code) => isRelightError(error, code));
         // A cluster has many ways to fail a restore that meets a creation, so a new rival starts the count again.
         if (this.#deleted.length > deleted) failed = 0;
         // A cluster needs a while to clear away the restore of a killed merge.
@@ -154,6 +158,7 @@ export class Swap {
     return await executeRestore(session, prepared, {
       ...{ ...this.#options, signal: mayCancel ? this.#options.signal : undefined, safety: undefined },
       ...{ pending: undefined, wait: replicaWait(), beforeRequest: isStreamed ? free : undefined },
+      scalesUp: this.#scalesUp,
     });
   }
 

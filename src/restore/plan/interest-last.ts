@@ -5,16 +5,11 @@ import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { PreparedRestore } from "./prepare-restore.ts";
-import { replicasBehind } from "./replicas-behind.ts";
+import { mergeWait, replicasBehind } from "./replicas-behind.ts";
 import type { StreamRestoreEvent } from "./restore-plan.ts";
 
 /** How long to wait for replicas before the retention changes. Offline servers are not waited for. */
 const timeoutMs = 10 * 60_000;
-/**
- * Publishers wait for a merge, so it allows only what the size explains, at 5 MB a second. One replica of a consumer
- * never catches up if a controller has created that consumer during the restore.
- */
-const mergeTimeoutMs = (bytes: number): number => Math.min(timeoutMs, 15_000 + bytes / 5_000);
 
 /**
  * Consumers that are created by request once the stream is there. They have no position, and a server refuses a v2
@@ -60,7 +55,7 @@ export async function setInterestRetention(
   await replicasBehind(
     api,
     plan.stream,
-    { leftMs: plan.action === "merge" ? mergeTimeoutMs(facts.decodedBytes) : timeoutMs },
+    plan.action === "merge" ? mergeWait(facts.decodedBytes) : { leftMs: timeoutMs },
     {
       signal: options.signal,
       onWait: () => options.onEvent?.({ kind: "replicating", stream: plan.stream }),

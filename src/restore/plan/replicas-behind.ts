@@ -15,6 +15,9 @@ export interface WaitBudget {
 /** Enough to copy a few GB from one server to another. */
 export const replicaWait = (): WaitBudget => ({ leftMs: 15_000 });
 
+/** Publishers wait for a merge, so it allows only what the size explains, at 5 MB a second. */
+export const mergeWait = (bytes: number): WaitBudget => ({ leftMs: Math.min(600_000, 15_000 + bytes / 5_000) });
+
 const pauseMs = 250;
 
 /**
@@ -55,9 +58,9 @@ export async function replicasBehind(
  */
 export async function awaitQuorum(api: JetStreamApi, stream: string, { leftMs }: WaitBudget): Promise<void> {
   for (let [until, pause] = [Date.now() + leftMs, 10]; Date.now() < until; pause = Math.min(pauseMs, pause * 1.3)) {
-    const { cluster } = await api.streamInfo(stream);
-    const followers = cluster?.replicas?.length ?? 0;
-    if (followersBehind(cluster).length <= followers / 2) return;
+    const { cluster, config } = await api.streamInfo(stream);
+    const current = (cluster?.replicas?.length ?? 0) - followersBehind(cluster).length;
+    if (cluster?.leader && current >= Math.floor((config.num_replicas ?? 1) / 2)) return;
     await sleep(pause);
   }
 }

@@ -53,10 +53,10 @@ export async function publishRestore(
     await fill(session, prepared, options, { interim, removed, mirror });
     options.onEvent?.({ kind: "finishing", stream: config.name });
     const consumers = facts.consumers.filter(({ name }) => plan.expected.consumers.includes(name));
-    await settle(session, config, () => recreateConsumers(api, config, { ...facts, consumers }));
+    const notes = await settle(session, config, () => recreateConsumers(api, config, { ...facts, consumers }));
     if (mirror) await api.deleteStream(interimNames.origin(config.name, id));
     const published = `the messages were published again, and have the time of the restore: ${refused}`;
-    return [...(refused === undefined ? [] : [published]), ...removed.notes()];
+    return [...(refused === undefined ? [] : [published]), ...removed.notes(), ...notes];
   } catch (error) {
     await removeInterim(session, config.name, id);
     throw failed(config.name, error);
@@ -186,13 +186,14 @@ async function fill(
  * Sets the final configuration and creates the consumers. Retention `interest` comes last: without consumers the server
  * would delete the messages.
  */
-async function settle({ api }: Session, config: StreamConfig, consumers: () => Promise<void>): Promise<void> {
+async function settle<Made>({ api }: Session, config: StreamConfig, consumers: () => Promise<Made>): Promise<Made> {
   const interest = config.retention === "interest";
   const { sealed, ...open } = config;
   const first = interest ? { ...open, retention: "limits" as const } : open;
   await api.updateStream(first);
-  await consumers();
+  const made = await consumers();
   if (interest || sealed) await api.updateStream(config);
+  return made;
 }
 
 function sending({ plan, backup, facts }: PreparedRestore, messages: number): StreamRestoreEvent {

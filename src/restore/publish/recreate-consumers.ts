@@ -4,6 +4,7 @@ import { adaptConsumer, withFields } from "../../jetstream/adapt-consumer.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
+import { nameList } from "../../text.ts";
 import { startWithin } from "./start-within.ts";
 
 /**
@@ -33,27 +34,37 @@ export function recreatedConsumer(
   return adapted;
 }
 
-/** Creates the consumers of an archive. Throws what the API throws. */
+/** Creates the consumers of an archive. Returns a sentence if somebody else was quicker. Throws what the API throws. */
 export async function recreateConsumers(
   api: JetStreamApi,
   stream: StreamConfig,
   { consumers, streamLastSequence }: Pick<ArchiveFacts, "consumers" | "streamLastSequence">,
-): Promise<void> {
+): Promise<string[]> {
+  const taken: string[] = [];
   for (const consumer of consumers) {
     const config = startWithin(recreatedConsumer(consumer, stream, api.serverVersion), streamLastSequence);
-    await createConsumer(api, stream.name, consumer.name, config);
+    if ((await createConsumer(api, stream.name, consumer.name, config)) > 1) taken.push(consumer.name);
   }
+  return overtakenNotes(taken);
 }
+
+export const overtakenNotes = (consumers: readonly string[]): string[] =>
+  consumers.length === 0
+    ? []
+    : [`somebody was quicker to create ${nameList(consumers)}; more messages than counted may arrive twice`];
 
 /** A controller may be quicker each time. */
 const attempts = 5;
 
-/** A controller may have created the consumer already, at the start of the stream. No update can change that. */
-async function createConsumer(api: JetStreamApi, stream: string, name: string, config: object): Promise<void> {
+/**
+ * A controller may have created the consumer already, at the start of the stream. No update can change that. Returns the
+ * number of attempts.
+ */
+async function createConsumer(api: JetStreamApi, stream: string, name: string, config: object): Promise<number> {
   for (let attempt = 1; ; attempt++) {
     try {
       await api.request(`CONSUMER.CREATE.${stream}.${name}`, { stream_name: stream, config });
-      return;
+      return attempt;
     } catch (error) {
       if (attempt === attempts || !isRelightError(error) || error.context.errCode === undefined) throw error;
       await api.request(`CONSUMER.DELETE.${stream}.${name}`).catch(() => Promise.reject(error));

@@ -12,6 +12,7 @@ import { continuesAfter, type PreparedRestore, withContent } from "../plan/prepa
 import { ContentSurvey, verifyRestore } from "../plan/read-content.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { EndGate, type RunningProof } from "./end-gate.ts";
+import { consumerChanges } from "./scale-up.ts";
 import { type Link, type SendOptions, sendArchive } from "./send-archive.ts";
 
 export interface SendBackupOptions extends SendOptions {
@@ -94,7 +95,7 @@ export async function sendBackup(
   const encoded = ({ isNear, inUse, beforeEnd }: Link): AsyncIterable<Uint8Array> => {
     const survey = archive || isVerified ? undefined : new ContentSurvey(prepared);
     return encodeArchive(source, {
-      ...encodingOf(session, prepared, options.restored),
+      ...encodingOf(session, prepared, config, options.restored),
       // A million small messages take 2.4 s less CPU time without compression.
       compress: isNear ? false : "as-needed",
       ...{ inUse, signal: options.signal, onRead: report, watch: survey?.begin },
@@ -135,6 +136,7 @@ function isSentUnchanged(prepared: PreparedRestore): boolean {
 function encodingOf(
   { api }: Session,
   prepared: PreparedRestore,
+  sent: StreamConfig,
   restored: SendBackupOptions["restored"],
 ): Omit<EncodeOptions, "compress"> {
   const { plan, backup, edit, content } = prepared;
@@ -154,7 +156,7 @@ function encodingOf(
     continuesAfter: continuesAfter(prepared),
     consumerEdit: {
       leaveOutConsumers: [...plan.consumerEdit.leaveOut, ...late],
-      changeConsumers: plan.consumerEdit.change,
+      changeConsumers: consumerChanges(prepared, sent),
     },
     emptyAsIn29: !readsDeletes,
     index: readsDeletes,

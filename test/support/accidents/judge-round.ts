@@ -34,7 +34,7 @@ const wants = ({ plan: { filter } }: Worker, subject: string): boolean => !filte
 const wasPassed = ({ floors }: Evidence, { plan }: Worker, { seq, subject }: Sent): boolean =>
   plan.filter === "b" && subject.endsWith(".b") && seq <= (floors?.get(plan.name) ?? 0);
 
-/** Such a stream gets new times, and a controller can create a consumer while it is filled. */
+/** Such a stream gets new times. */
 const isPublishedAgain = ({ config, setting }: Round): boolean =>
   config.storage === "memory" && !versionAtLeast(`${setting.version}.0`, "2.12.0");
 
@@ -120,8 +120,7 @@ export function judgeWorker(evidence: Evidence, worker: Worker, { messages }: Le
     ({ text, subject }) => wants(worker, subject) && !worker.answered.has(text) && !passed.has(text),
   );
   const foreign = evidence.sent.filter(({ text, subject }) => !wants(worker, subject) && worker.got.has(text));
-  const mayRepeatAll = isPublishedAgain(evidence.round) && evidence.round.controllerMs !== undefined;
-  const repeats = (mayRepeatAll ? [] : worker.repeats)
+  const repeats = worker.repeats
     .filter(({ confirmed }) => !evidence.uncounted.some(([from, to]) => from <= confirmed && confirmed <= to))
     .map(({ text }) => text);
   return [

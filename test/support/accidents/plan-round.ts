@@ -46,6 +46,8 @@ export interface RoundOptions {
   /** Default: 2.15, 2.14 and 2.10. */
   readonly versions?: readonly string[] | undefined;
   readonly servers?: 1 | 3 | undefined;
+  /** Gives every round but a deletion a controller that looks this often, in ms. */
+  readonly controllerMs?: number | undefined;
 }
 
 /** What a stream counts for one message of a publisher, roughly. */
@@ -70,7 +72,7 @@ export function planRound(seed: number, number: number, options: RoundOptions = 
     { max_msgs_per_subject: messages / 2 },
   ]);
   const own = { plain: {}, limited: limit, workqueue: { retention: kind }, interest: { retention: kind } }[kind];
-  return {
+  const round: Round = {
     ...{ seed, number, setting: settings[place] as Setting, accident, messages },
     config: {
       ...(isKeys ? { max_msgs_per_subject: 10, allow_rollup_hdrs: true, discard: "new" } : own),
@@ -85,6 +87,7 @@ export function planRound(seed: number, number: number, options: RoundOptions = 
     kill: (turn + place) % 2 === 1 ? planKill(dice, accident) : undefined,
     isRepeated: dice.chance(40),
   };
+  return options.controllerMs && accident !== "deletion" ? { ...round, controllerMs: options.controllerMs } : round;
 }
 
 function planWorkers(dice: Dice, kind: string): WorkerPlan[] {

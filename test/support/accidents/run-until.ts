@@ -18,6 +18,7 @@ const steps = {
   block: /^\$JS\.API\.STREAM\.UPDATE\..*_RELIGHT\.BLOCKED/s,
   delete: /^\$JS\.API\.STREAM\.DELETE\.(?!\S*_relight_)/,
   restore: /^\$JS\.API\.STREAM\.(?:RESTORE|CREATE)\..*_RELIGHT\.(?:RESTORED|ORIGIN|\w{22})/s,
+  scale: /^\$JS\.API\.STREAM\.UPDATE\..*_RELIGHT\.RESTORED/s,
   open: /^\$JS\.API\.STREAM\.UPDATE\.(?!.*_RELIGHT\.)/s,
   write: /^\$KV\./,
 } as const;

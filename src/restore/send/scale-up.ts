@@ -1,0 +1,101 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { nuid } from "@nats-io/nats-core";
+import { asRelightError, ignoring, isRelightError, RelightError } from "../../errors.ts";
+import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
+import { inParallel } from "../../in-parallel.ts";
+import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
+import { asideStage } from "../../jetstream/aside.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { interimNames } from "../../jetstream/restore-leftovers.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { limitRefusals } from "../plan/account-limits.ts";
+import { lateConsumers } from "../plan/interest-last.ts";
+import type { PreparedRestore } from "../plan/prepare-restore.ts";
+import { awaitQuorum, mergeWait } from "../plan/replicas-behind.ts";
+import { onceKnown } from "./read-back.ts";
+
+/** How long a busy cluster may take for one assignment. */
+const assignMs = 10_000;
+const atOnce = 16;
+
+/**
+ * The configuration that restores a replicated stream on one server, or `config` if that gains nothing or is not allowed.
+ *
+ * Followers have the empty stream while the archive arrives, so applications can create their consumers there. Such a
+ * consumer repeats or skips messages: 2.15 drops its restored position, and older servers leave it two leaders.
+ * A single replica has no stream until it has the archive. Source: nats-server `server/jetstream_cluster.go`.
+ */
+export function withOneReplica({ facts, target: { account } }: PreparedRestore, config: StreamConfig): StreamConfig {
+  if ((config.num_replicas ?? 1) === 1 || facts.consumers.length === 0) return config;
+  // The new replicas of a queue wait 10 s for its consumers on 2.15. Older servers stop answering updates.
+  if ((config.retention ?? "limits") !== "limits") return config;
+  const single = { ...config, num_replicas: 1 };
+  if (account.tiers && limitRefusals(single, facts, account, undefined).length > 0) return config;
+  // After a kill, something must tell that the stream is incomplete.
+  return asideStage(config) ? single : { ...single, description: interimNames.description(nuid.next()) };
+}
+
+/** The plan's changes of consumers. One that asks for more replicas than the stream is sent with follows the stream. Pure. */
+export function consumerChanges({ plan, facts }: PreparedRestore, sent: StreamConfig): readonly ConsumerChange[] {
+  const fields = new Map(plan.consumerEdit.change.map((one) => [one.name, one.fields]));
+  for (const { name, config } of facts.consumers) {
+    if (Number(config.num_replicas) > (sent.num_replicas ?? 1))
+      fields.set(name, { ...fields.get(name), num_replicas: 0 });
+  }
+  return [...fields].map(([name, fields]) => ({ name, fields }));
+}
+
+/**
+ * Gives a stream of {@link withOneReplica} and its consumers their replicas. Throws what the API throws, with `isScaleUp`
+ * in the context if the stream did not get them.
+ */
+export async function scaleUp(session: Session, prepared: PreparedRestore, config: StreamConfig): Promise<void> {
+  const { api } = session;
+  const { plan, facts } = prepared;
+  const late = lateConsumers(prepared);
+  const durables = facts.consumers.filter(
+    (one) => one.config.durable_name && plan.expected.consumers.includes(one.name) && !late.includes(one),
+  );
+  const wait = { until: Date.now() + assignMs };
+  await inParallel(durables, atOnce, ({ name }) => awaitRunning(api, config.name, name, wait));
+  await addReplicas(session, config, facts.decodedBytes).catch((thrown: unknown) => {
+    const { code, message, context, hint } = asRelightError(thrown);
+    throw new RelightError(code, message, { cause: thrown, context: { ...context, isScaleUp: true }, hint });
+  });
+  const explicit = durables.filter((one) => Number(one.config.num_replicas) > 1);
+  await inParallel(explicit, atOnce, (one) =>
+    updateConsumer(api, config.name, one.name, one.config).catch(ignoring("PERMISSION_DENIED")),
+  );
+}
+
+/** Updates a stream of so many bytes to more replicas, and waits for a quorum. Throws what the API throws. */
+export async function addReplicas(session: Session, config: StreamConfig, bytes: number): Promise<void> {
+  const { api } = session;
+  await onceKnown(session, () => api.updateStream(config)).catch(async (error: unknown) => {
+    const info = isRelightError(error, "TIMEOUT") ? await api.findStream(config.name) : undefined;
+    if (info?.config.num_replicas !== config.num_replicas) throw error;
+  });
+  await awaitQuorum(api, config.name, mergeWait(bytes));
+}
+
+/** Only consumers that the cluster has assigned are scaled with their stream. One that stays away fails the verification. */
+async function awaitRunning(api: JetStreamApi, stream: string, name: string, wait: { until: number }): Promise<void> {
+  for (let pauseMs = 5; Date.now() < wait.until; await sleep(pauseMs), pauseMs *= 1.5) {
+    const info = await api
+      .request<ConsumerInfo>(`CONSUMER.INFO.${stream}.${name}`, undefined, { timeoutMs: 100 + 4 * pauseMs })
+      .catch((error: unknown) => error);
+    if (isRelightError(info, "PERMISSION_DENIED")) return;
+    if (info instanceof Error) continue;
+    const { cluster, config } = info as ConsumerInfo;
+    if (cluster?.leader) {
+      wait.until = Date.now() + assignMs;
+      return;
+    }
+    // An application has created it before the stream was there. An update starts it, at the restored position.
+    if (pauseMs > 20) await updateConsumer(api, stream, name, config).catch(() => {});
+  }
+}
+
+async function updateConsumer(api: JetStreamApi, stream: string, name: string, config: object): Promise<void> {
+  await api.request(`CONSUMER.CREATE.${stream}.${name}`, { stream_name: stream, config });
+}

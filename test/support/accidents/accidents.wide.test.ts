@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import type { Round } from "./plan-round.ts";
+import { playRounds, tellRound } from "./play-rounds.ts";
+
+const purge: Omit<Round, "number" | "setting"> = {
+  ...{ seed: 0, accident: "purge", messages: 300, config: { storage: "file" }, retries: true },
+  ...{ controllerMs: 20, witness: "none", command: "undo", kill: undefined, isRepeated: true },
+  workers: [{ name: "worker", filter: undefined, isPush: false, progress: 30, holdsEvery: 37, resumes: "undo" }],
+};
+const queue = { ...purge, accident: "re-creation", config: { storage: "file", retention: "workqueue" } } as const;
+
+async function areUndone(version: string, some: readonly Omit<Round, "number" | "setting">[]): Promise<void> {
+  const rounds = some.map((round, at): Round => ({ ...round, number: at + 1, setting: { version, servers: 3 } }));
+  for (const played of await playRounds(rounds)) {
+    const story = tellRound(played).join("\n");
+    assert.deepEqual([played.faults, played.wasKilled], [[], played.round.kill !== undefined], story);
+  }
+}
+
+describe("accidents in a cluster with a controller", () => {
+  for (const version of ["2.10", "2.15"]) {
+    it(`MG-21: are undone on ${version} after a kill while the stream has one replica`, () =>
+      areUndone(
+        version,
+        [false, true].flatMap((isSent) => {
+          const kill = { after: "scale", requests: 0, isSent } as const;
+          return [
+            { ...purge, kill },
+            { ...purge, kill, accident: "deletion", controllerMs: undefined },
+          ];
+        }),
+      ));
+  }
+
+  it("MG-22: leave a work queue on 2.15 with consumers that deliver everything", () =>
+    areUndone("2.15", [queue, queue, queue]));
+});
