@@ -49,7 +49,8 @@ export class Following {
       // A quiet stream counts as safe only up to its last poll.
       pollWithinMs: strictestLossMs(settings.targets) / 2 - 500,
       ...{ shard: settings.shard, isWanted: (stream) => this.#isWanted(stream), expectPurges: this.#expectPurges },
-      onEvent: (event) => report("following", followText(event)),
+      onEvent: (event) =>
+        report("following", followText(event), undefined, event.kind === "trouble" ? { failed: true } : undefined),
       onConfirmed: (streams) => this.#confirm(streams),
     });
   }

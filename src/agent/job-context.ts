@@ -39,7 +39,7 @@ export interface AgentEvent {
   /** A sentence for a person. */
   readonly text: string;
   readonly hint?: string | undefined;
-  /** The drill, verification or copy has ended, but found something wrong. */
+  /** The drill, verification or copy has ended, but found something wrong. Or following is in trouble. */
   readonly failed?: boolean | undefined;
 }
 

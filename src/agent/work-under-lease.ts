@@ -27,6 +27,9 @@ export async function workUnderLease(
   let tenure: Tenure | undefined;
   let isWaiting = false;
   let lastFault: string | undefined;
+  // The loop may be waiting for a store that does not answer.
+  const stop = (): void => void tenure?.end();
+  signal.addEventListener("abort", stop);
   try {
     while (!signal.aborted) {
       const answer = await lease.ask().catch(asRelightError);
@@ -44,6 +47,7 @@ export async function workUnderLease(
       await (tenure ? tenure.unlessFailed(pause) : pause);
     }
   } finally {
+    signal.removeEventListener("abort", stop);
     await tenure?.end();
     await lease.release().catch((error: unknown) => onTrouble?.(asRelightError(error)));
   }

@@ -12,6 +12,8 @@ import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { UnrulyS3 } from "../../test/support/unruly-s3.ts";
 import { freePorts } from "../drill/servers/local-cluster.ts";
 import { FactReader } from "../maintenance/overview/facts.ts";
+import { Repository } from "../repository/repository.ts";
+import { openStore } from "../repository/store/store-kinds.ts";
 
 describe("relight backup --follow", () => {
   it("follows new streams, reports losses at once, goes on after an undo, and ends with its last changes", async (t) => {
@@ -106,6 +108,27 @@ describe("relight backup --follow", () => {
       assert.match(stderr, isFirst ? /cancelled/ : /relight: .* lacks the last changes of \$G\/S\n/);
     });
   }
+
+  it("names the streams that are not stored when the agent is stopped while its store hangs", async () => {
+    await using story = await StoryServer.start("2.15");
+    await using s3 = await UnrulyS3.start();
+    const address = `s3://${s3.bucket}/nats`;
+    await Repository.init(await openStore(address, { s3Endpoint: s3.endpoint }), undefined);
+    await createStream(story.nc, { name: "S", subjects: ["S"] });
+    await using agent = new AgentProcess(story.directory, story.path("relight.yaml"), [
+      ...[`server: ${story.server.url}`, `repository: ${address}`, `s3 endpoint: ${s3.endpoint}`],
+      ...["listen: 0", "drill: {every: never}", "lose at most: 5s"],
+    ]);
+    await agent.says("following", /S is polled/);
+    const before = s3.requests.length;
+    s3.fault = () => new Promise(() => {});
+    await story.nc.request("S", "one", { timeout: 60_000 });
+    await agent.says("following", /has taken nothing/);
+    await eventually(() =>
+      assert.ok(s3.requests.slice(before).some(({ key, query }) => (query.get("prefix") ?? key).includes("leases/"))),
+    );
+    assert.match((await agent.stop()).stdout, /"following: .* lacks the last changes of \$G\/S"/);
+  });
 
   it("is done by the agent for the streams that may lose less than a minute", async () => {
     await using story = await RepositoryStory.start("2.15", { encrypted: false });

@@ -147,6 +147,8 @@ describe("which backup counts", () => {
   it("says that messages come back that were acknowledged or purged since the backup", () => {
     const taken = gone({ counters: { ...counters(500), messages: 10 } }, backup("ONE", 500));
     assert.match(stepOf(taken, "restore:APP/ONE").risk, /500 messages and the stream had 10 left: .* come back/);
-    assert.doesNotMatch(stepOf(gone({}, backup("ONE", 500)), "restore:APP/ONE").risk, /comes back/);
+    assert.doesNotMatch(stepOf(gone({}, backup("ONE", 500)), "restore:APP/ONE").risk, /come back/);
+    const newer = gone({ counters: counters(20) }, backup("ONE", 500));
+    assert.doesNotMatch(stepOf(newer, "restore:APP/ONE").risk, /come back/);
   });
 });

@@ -241,6 +241,8 @@ function flowStep(view: View, { key, account, name, settings }: StreamHealth, or
 /** Acknowledgements in a work queue, purges and limits remove messages but do not change the last sequence. */
 function comesBack({ backup, baseline }: Coverage): string {
   if (backup === null || baseline === null || backup.messages <= baseline.messages) return "";
+  // A followed state is mostly newer than the last look at the cluster.
+  if (backup.lastSeq > baseline.lastSeq) return "";
   return `; the backup has ${backup.messages} messages and the stream had ${baseline.messages} left: messages that were acknowledged, purged or deleted since come back`;
 }
 
