@@ -57,14 +57,17 @@ export async function selectSite(repository: Repository, selection: SiteSelectio
   const isWhole = streams.length === 0;
   const states = isWhole ? all.filter(isThere) : await findNamed(repository, selection, lost);
   const ids = new Set(states.map(idOf));
-  for (const { id, vanishedAt } of isWhole ? known.values() : []) if (vanishedAt === undefined) ids.add(id);
+  // An earlier JWT would let users in that were revoked since.
+  const jwts = new Map(newest?.accounts.map((account) => [account.id, account]));
+  // Alarms name the streams that were lost, and no name leads to a lost account without streams.
+  const withStreams = new Set(all.map(idOf));
+  const isLostAndEmpty = (id: string): boolean => isLatest && !withStreams.has(id) && !!jwts.get(id)?.vanishedAt;
+  for (const { id, vanishedAt } of known.values()) if (!vanishedAt && (isWhole || isLostAndEmpty(id))) ids.add(id);
   if (ids.size === 0) {
     throw new RelightError("NO_STREAMS", "the site had no accounts and no streams at that time", {
       hint: "Name an earlier snapshot or time. See them with: relight snapshots",
     });
   }
-  // An earlier JWT would let users in that were revoked since.
-  const jwts = new Map(newest?.accounts.map((account) => [account.id, account]));
   const chosen = new Set(states.map(({ entry }) => keyOf(entry)));
   const others = all.filter(({ entry }) => !chosen.has(keyOf(entry)));
   return {

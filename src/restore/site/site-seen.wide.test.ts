@@ -42,6 +42,7 @@ describe("restore latest --all-accounts, after a backup has seen a part of the n
         part.streams.map(({ name }) => name),
         ["AUDIT/LOG"],
       );
+      assert.deepEqual(part.pushed.toSorted(), ["AUDIT", "IDLE"]);
       await story.backUp();
       await site.wipe();
       for (let round = 0; round < 2; round++) {
