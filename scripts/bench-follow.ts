@@ -6,6 +6,7 @@ import { parseArgs } from "node:util";
 import { busy, idle, publishers, requests } from "./bench-follow/costs.ts";
 import { kills } from "./bench-follow/kills.ts";
 import { moments } from "./bench-follow/moments.ts";
+import { quiet } from "./bench-follow/quiet.ts";
 import { buildIfStale } from "./build-if-stale.ts";
 
 const { values, positionals } = parseArgs({
@@ -30,6 +31,7 @@ const cases: Readonly<Record<string, () => Promise<boolean>>> = {
   "busy-disk": () => busy("disk", traffic, seconds),
   "busy-s3": () => busy("s3", traffic, seconds),
   idle: () => idle(idleStreams, seconds),
+  quiet: () => quiet(idleStreams),
   publishers: () => publishers(traffic, seconds),
   requests,
 };

@@ -40,6 +40,8 @@ export class Site implements AsyncDisposable {
   #load: Load | undefined;
   /** How many snapshots the follower has finished. */
   snapshots = 0;
+  /** What it has promised for each stream. */
+  readonly promises = new Map<string, Record<"within_ms" | "size_within_ms", number>>();
 
   private constructor(server: StoryServer, s3: UnrulyS3 | undefined, repository: Repository) {
     this.server = server;
@@ -100,9 +102,11 @@ export class Site implements AsyncDisposable {
     child.once("exit", () => followers.delete(child));
     await new Promise<void>((resolve, reject) => {
       createInterface(child.stdout).on("line", (line) => {
-        const type = /"type": ?"(\w+)"/.exec(line)?.[1];
-        if (type === "following") resolve();
-        else if (type === "snapshot") this.snapshots++;
+        const event = JSON.parse(line);
+        if (event.type === "following") {
+          this.promises.set(event.stream, event);
+          resolve();
+        } else if (event.type === "snapshot") this.snapshots++;
         else console.log(`  the follower says: ${line}`);
       });
       child.once("exit", (code) => reject(new Error(`relight has ended with ${code}`)));
