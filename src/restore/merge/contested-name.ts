@@ -40,6 +40,17 @@ export async function findOrFree(api: JetStreamApi, config: StreamConfig): Promi
   throw silentStream(name, "it has no leader");
 }
 
+/**
+ * Frees the name after a restore request without an answer, if no server answers for the stream. The cluster has then
+ * placed its only replica on a server that has just died. Throws what the API throws.
+ */
+export async function freeIfSilent(api: JetStreamApi, name: string): Promise<boolean> {
+  if (!(await api.streamNames()).includes(name) || (await askReplicas(api, name)).length > 0) return false;
+  // Only the dead server would confirm it.
+  await api.request(`STREAM.DELETE.${name}`, undefined, { timeoutMs: 500 }).catch(ignoring("TIMEOUT"));
+  return true;
+}
+
 /** Whether the answers show that no publisher got an acknowledgement from a stream without a leader. Pure. */
 export function holdsNothing(answers: readonly Answer[], replicas: number): boolean {
   const isEmpty = (one: Answer): boolean => !isRefusal(one) && (one.state.last_seq === 0 || isUnopened(one.config));

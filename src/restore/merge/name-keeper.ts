@@ -5,6 +5,7 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import { isUnanswered } from "./swap-checks.ts";
 
 /** A controller that is quick enough to meet the restore shows itself in this time. */
 const headStartMs = 400;
@@ -55,8 +56,7 @@ export class NameKeeper {
   /** The error to end with, if the restore may have met a creation and deleting the result could hang the cluster. */
   collision(error: unknown): RelightError | undefined {
     const { name } = this.#config;
-    const isUnanswered = isRelightError(error, "TIMEOUT") && String(error.context.subject).endsWith(`.RESTORE.${name}`);
-    if (!isUnanswered || !this.#mayCollide || !versionRules(this.#api.serverVersion).hangsAfterCollision)
+    if (!isUnanswered(error, name) || !this.#mayCollide || !versionRules(this.#api.serverVersion).hangsAfterCollision)
       return undefined;
     const cause = "Another program may have created it at the same moment";
     return new RelightError("TIMEOUT", `the restore of "${name}" was not answered. ${cause}. No message is lost`, {

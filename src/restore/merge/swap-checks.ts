@@ -1,4 +1,4 @@
-import { asRelightError, RelightError } from "../../errors.ts";
+import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage, withoutAside } from "../../jetstream/aside.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
@@ -26,6 +26,10 @@ export const isAsPlanned = (now: StreamInfo, then: StreamInfo | undefined): bool
   now.created === then?.created &&
   now.state.last_seq >= then.state.last_seq &&
   differingFields(comparedStream(withoutAside(now.config)), comparedStream(withoutAside(then.config))).length === 0;
+
+/** Whether the request to restore this stream got no answer. */
+export const isUnanswered = (error: unknown, stream: string): boolean =>
+  isRelightError(error, "TIMEOUT") && String(error.context.subject).endsWith(`.RESTORE.${stream}`);
 
 export const planOutdated = (stream: string): RelightError =>
   new RelightError("PLAN_OUTDATED", `"${stream}" was deleted or changed since the plan was made`, {

@@ -11,11 +11,11 @@ import type { ExecutedRestore, ExecuteOptions } from "../execute-restore.ts";
 import { executeRestore, replicaNotes } from "../execute-restore.ts";
 import { prepareRestore, refusal } from "../plan/prepare-restore.ts";
 import { verifyRestore } from "../plan/read-content.ts";
-import { awaitQuorum, replicaWait } from "../plan/replicas-behind.ts";
+import { awaitQuorum, replicaLag, replicaWait } from "../plan/replicas-behind.ts";
 import { placeFields } from "../replace/safety-backup.ts";
 import { verifiesWhileSending } from "../send/send-backup.ts";
 import { blockPublishers, openStream, requireSaved } from "./block-publishers.ts";
-import { findOrFree } from "./contested-name.ts";
+import { findOrFree, freeIfSilent } from "./contested-name.ts";
 import type { Latecomer } from "./latecomers.ts";
 import { withLatecomers } from "./latecomers.ts";
 import { findLed, noHistory, reportedConsumers } from "./live-history.ts";
@@ -23,7 +23,7 @@ import type { MergeSafety } from "./merge-safety.ts";
 import { MergedCopies } from "./merged-copies.ts";
 import { NameKeeper } from "./name-keeper.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
-import { againHint, isAsPlanned, isUnopened, planOutdated, told } from "./swap-checks.ts";
+import { againHint, isAsPlanned, isUnanswered, isUnopened, planOutdated, told } from "./swap-checks.ts";
 import { closedConfig, withConsumers, withoutLimits } from "./swap-inputs.ts";
 import type { Deleted, Taken } from "./swap-summary.ts";
 import { swapSummary } from "./swap-summary.ts";
@@ -56,8 +56,8 @@ export class Swap {
   readonly #deleted: Deleted[] = [];
   #blockedAt: number | undefined;
   #hasFailed = false;
-  /** False once a cluster has failed to add the replicas afterwards. */
-  #scalesUp = true;
+  /** False if a single replica may land on a dead server, or the cluster has failed to add the others. */
+  #scalesUp: boolean;
   readonly #overtaken = new Set<string>();
   readonly #copies: MergedCopies;
   readonly #keeper: NameKeeper;
@@ -69,6 +69,7 @@ export class Swap {
     this.#stream = planned.config.name;
     this.#merged = planned.live ? undefined : planned.merged;
     this.#first = planned.merged;
+    this.#scalesUp = !planned.live || replicaLag(planned.live.info, []).text === undefined;
     this.#blockedAt = options.blockedAt;
     this.#copies = new MergedCopies(session.api, planned);
     this.#keeper = new NameKeeper(session.api, planned.config);
@@ -109,19 +110,27 @@ export class Swap {
       } catch (error) {
         const collision = this.#keeper.collision(error);
         if (collision) throw collision;
-        const failsToScale = isRelightError(error) && error.context.isScaleUp === true;
+        const failsToScale = this.#scalesUp && (await this.#cannotScale(error));
         if (failsToScale) this.#scalesUp = false;
         const isPassing = failsToScale || passing.some((code) => isRelightError(error, code));
         // A cluster has many ways to fail a restore that meets a creation, so a new rival starts the count again.
         if (this.#deleted.length > deleted) failed = 0;
         // A cluster needs a while to clear away the restore of a killed merge.
         const isGone = this.#deleted.length > 0 || (this.#planned.unfinished && isRelightError(error, "TIMEOUT"));
-        const mayFail = !isPassing && (!isGone || ++failed === failures);
+        // It may also have chosen a dead server to take the archive.
+        const mayRetry = isGone || (isRelightError(error) && error.context.noReceiver === true);
+        const mayFail = !isPassing && (!mayRetry || ++failed === failures);
         if (mayFail || attempt === attempts) throw error;
         this.#hasFailed = true;
         await sleep(isPassing ? pauseMs * (attempt - 1) : 1_000);
       }
     }
+  }
+
+  async #cannotScale(error: unknown): Promise<boolean> {
+    if (isRelightError(error) && error.context.isScaleUp === true) return true;
+    const isReplicated = (this.#planned.config.num_replicas ?? 1) > 1;
+    return isReplicated && isUnanswered(error, this.#stream) && (await freeIfSilent(this.#session.api, this.#stream));
   }
 
   async #attempt(): Promise<ExecutedRestore> {

@@ -1,11 +1,11 @@
-import { ignoring } from "../../errors.ts";
-import { allAnswers } from "../../jetstream/all-answers.ts";
-import type { ConsumerInfo } from "../../jetstream/api-types.ts";
-import type { Session } from "../../jetstream/session.ts";
-import { versionRules } from "../../jetstream/version-rules.ts";
-import type { PreparedRestore } from "../plan/prepare-restore.ts";
-import { overtakenNotes, recreateConsumers } from "../publish/recreate-consumers.ts";
-import { awaitLeaders, proveRestored, type ReadBack } from "./read-back.ts";
+import { ignoring } from "../errors.ts";
+import { allAnswers } from "../jetstream/all-answers.ts";
+import type { ConsumerInfo } from "../jetstream/api-types.ts";
+import type { Session } from "../jetstream/session.ts";
+import { versionRules } from "../jetstream/version-rules.ts";
+import type { PreparedRestore } from "./plan/prepare-restore.ts";
+import { overtakenNotes, recreateConsumers } from "./publish/recreate-consumers.ts";
+import { awaitLeaders, proveRestored, type ReadBack } from "./send/read-back.ts";
 
 /** How long the replicas of a consumer get to answer. */
 const answerMs = 150;
