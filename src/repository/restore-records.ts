@@ -31,6 +31,8 @@ export interface RestoredStream {
   readonly action: "create" | "replace" | "merge" | "keys";
   /** The `takenAt` of each backup of this stream that it brought back whole: that of its entry, or of its record. */
   readonly backups: readonly string[];
+  /** Set if its backups were those of another account, as with `--map-account`. */
+  readonly fromAccount?: string | undefined;
   /** Where the messages came from, for people. */
   readonly source?: string | undefined;
   /** How many messages, keys or objects came back. */

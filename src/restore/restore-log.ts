@@ -80,6 +80,7 @@ export class RestoreLog implements AsyncDisposable {
             ...one,
             ...place,
             backups: [...(backupsOf === place.account ? one.backups : []), ...saved],
+            fromAccount: backupsOf === place.account ? undefined : backupsOf,
           })),
         ),
       );

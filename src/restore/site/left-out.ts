@@ -5,6 +5,7 @@ import { keyOf } from "../../repository/latest-entries.ts";
 import { unreleasedLosses } from "../../repository/unreleased-losses.ts";
 import { shellCommand } from "../../shell-command.ts";
 import type { StreamState } from "../../source/choose-state.ts";
+import { movedStreams } from "./lost-with-site.ts";
 import type { AccountMap } from "./map-accounts.ts";
 import type { Remainder, SitePlan } from "./site-plan.ts";
 import type { SiteRun } from "./site-run.ts";
@@ -70,7 +71,14 @@ function lostKeys(run: SiteRun, { plan, streams }: Planned): string[] {
   const lostDomains = new Set([...withSite].map(domainOf));
   // A stream that is there shows that backups were made of these servers, since it was last restored.
   const backedUpSince = new Map<string | null, string>();
-  const losses = (backup.gone ?? []).map((entry) => ({ key: keyOf(entry), at: entry.vanishedAt ?? entry.takenAt }));
+  const meant = plan.streams.map(({ key }) => streams.get(key) as SiteStream);
+  const moved = movedStreams(
+    [...(backup.gone ?? []), ...meant.map(({ states }) => (states[0] as StreamState).entry)],
+    meant.flatMap((one) => run.restoresOf(one)),
+  );
+  const losses = (backup.gone ?? [])
+    .filter((entry) => !moved.has(keyOf(entry)))
+    .map((entry) => ({ key: keyOf(entry), at: entry.vanishedAt ?? entry.takenAt }));
   for (const { key, action } of plan.streams) {
     const stream = streams.get(key) as SiteStream;
     const [{ entry }, restores] = [stream.states[0] as StreamState, run.restoresOf(stream)];

@@ -32,14 +32,28 @@ export async function lostWithSite(repository: Repository, entries: readonly Str
   });
 }
 
+type Restore = Pick<RestoreRecord, "account" | "stream" | "at" | "backups" | "fromAccount">;
+
+/** The keys of vanished streams that live on in another account, which is backed up. Pure. */
+export function movedStreams(entries: readonly Entry[], restores: readonly Restore[]): ReadonlySet<string> {
+  const seen = new Map(entries.map((entry) => [keyOf(entry), entry.takenAt]));
+  return new Set(
+    restores.flatMap(({ fromAccount, ...one }) => {
+      const old = keyOf({ account: fromAccount ?? "", stream: one.stream });
+      return fromAccount && (seen.get(old) ?? "") < one.at && one.at <= (seen.get(keyOf(one)) ?? "") ? old : [];
+    }),
+  );
+}
+
 /** `createdOf` gives undefined if the stream's record cannot be read. */
 export async function lossesWithoutSurvivor<Given extends Entry>(
   entries: readonly Given[],
-  restores: readonly Pick<RestoreRecord, "account" | "stream" | "at" | "backups">[],
+  restores: readonly Restore[],
   createdOf: (entry: Given) => Promise<string | undefined>,
 ): Promise<readonly Loss[]> {
   const found: Loss[] = [];
   const restoresOf = Map.groupBy(restores, keyOf);
+  const moved = movedStreams(entries, restores);
   const withBirth = async (entry: Given): Promise<{ entry: Given; born: string | undefined }> => {
     const created = await createdOf(entry);
     // A restored stream may keep its creation time.
@@ -48,7 +62,9 @@ export async function lossesWithoutSurvivor<Given extends Entry>(
   };
   for (const own of Map.groupBy(entries, ({ account }) => splitIdentity(account).domain).values()) {
     let losses: Loss[] = own.flatMap((entry) =>
-      entry.vanishedAt === null ? [] : { entry, after: entry.takenAt, before: entry.vanishedAt },
+      entry.vanishedAt === null || moved.has(keyOf(entry))
+        ? []
+        : { entry, after: entry.takenAt, before: entry.vanishedAt },
     );
     const changed = own.filter(({ vanishedAt, beforeLosses }) => vanishedAt === null && beforeLosses);
     for await (const { entry, born = "" } of readAhead(changed, 16, withBirth)) {

@@ -107,6 +107,12 @@ describe("the restore of a site", () => {
     await awaitMessages(other, "AUDIT/COPY", 5);
     await awaitMessages(other, "NEW/NOTES", 1);
     assert.match((await restore(0, ...mapping)).stdout, /Back already: 3 streams/);
+    // The old accounts are gone for good, also after the next disaster.
+    await story.run(16, "backup", ...story.repository, ...other.flags);
+    await restore(0);
+    await other.wipe();
+    await restore(0);
+    await awaitMessages(other, "AUDIT/COPY", 5);
   });
 
   it("uses the accounts of a memory resolver, and names one that it lacks", async () => {
