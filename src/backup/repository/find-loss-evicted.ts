@@ -43,12 +43,14 @@ function serverTime({ info, live }: StreamChange, { now, started = now() }: RunC
 }
 
 function overCount(change: StreamChange): number {
-  const { known, info, added } = change;
+  const { known, info, live, gone, added } = change;
   const most = strictest(change, "max_msgs");
   const refusesNew = [known, info].every(({ config }) => config.discard === "new");
   // Such a stream makes no room for new messages. It only follows a lower limit.
   if (refusesNew && most === limitOf(known.config.max_msgs)) return 0;
-  return known.live.count + added - most;
+  // Messages that a merge has brought back take room too.
+  const returned = live.countUpTo(known.through) - (known.live.count - gone.count);
+  return known.live.count + added + returned - most;
 }
 
 /**

@@ -3,6 +3,7 @@ import { archivedConsumers } from "../../archive/captured-state.ts";
 import type { ReadOptions } from "../../archive/read/message-source.ts";
 import { listedState, seeStream } from "../../backup/repository/live-messages.ts";
 import { endingAt, readFromSequence } from "../../backup/repository/read-messages.ts";
+import { isRelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { consumerFacts, factsOfState } from "../../formats/directory/archive-facts.ts";
 import { MessageFilter } from "../../formats/edit/message-filter.ts";
@@ -33,8 +34,13 @@ const electionMs = 15_000;
 /** The stream as its leader has it, or undefined if there is none. Throws STREAM_OFFLINE, and what the API throws. */
 export async function findLed({ api }: Session, stream: string): Promise<StreamInfo | undefined> {
   for (const until = Date.now() + electionMs; ; await sleep(100)) {
-    const info = await api.findStream(stream);
-    if (!info?.cluster || info.cluster.leader) return info;
+    try {
+      const info = await api.findStream(stream);
+      if (!info?.cluster || info.cluster.leader) return info;
+    } catch (error) {
+      // Replicas that have just lost their leader do not answer.
+      if (!isRelightError(error, "TIMEOUT") || api.topology === "standalone" || Date.now() > until) throw error;
+    }
     if (Date.now() > until) throw silentStream(stream, "it has no leader");
   }
 }

@@ -249,6 +249,16 @@ for (const [version, isCluster] of [
       assert.deepEqual(await scene.texts(), [...old.slice(6), ...newer]);
     });
 
+    once("MG-06: finds no new loss when a stream that the merge has filled makes room", async () => {
+      const scene = await sceneOf("REFILLED", { max_msgs: 10 });
+      await scene.publish(10);
+      await scene.backUp();
+      await purgeStream(scene.nc, "REFILLED", { filter: "REFILLED.a" });
+      mergeOf(await scene.undo());
+      await scene.publish(4);
+      assert.deepEqual(await scene.accidents(), []);
+    });
+
     once("MG-10: puts the live stream back if the backup cannot be read after the deletion", async () => {
       const scene = await sceneOf("ROTS");
       const payload = randomBytes(512 * 1024);

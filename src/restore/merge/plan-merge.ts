@@ -80,7 +80,7 @@ export async function planMerge(
     try {
       return await planOnce(session, order, target, options);
     } catch (error) {
-      const isPassing = order.unfinished && isRelightError(error, "SOURCE_CHANGED", "STREAM_NOT_FOUND");
+      const isPassing = order.unfinished && isRelightError(error, "SOURCE_CHANGED", "STREAM_NOT_FOUND", "TIMEOUT");
       if (!isPassing || attempt === settling.attempts) throw error;
       await sleep(settling.pauseMs);
     }
