@@ -161,9 +161,12 @@ const unrecognisable = (stream: string): RelightError =>
 async function sharedByContent(older: History, newer: History): Promise<Shared | undefined> {
   const both = older.sequences.intersection(newer.sequences);
   if (both.count === 0 || newer.lastSequence < older.lastSequence) return undefined;
+  let isShared = false;
   for (const sequence of [both.first, both.last]) {
-    const [one, other] = [await firstFrom(older, sequence), await firstFrom(newer, sequence)];
-    if (one?.content !== other?.content) return undefined;
+    // A live stream may have removed the listed message meanwhile.
+    const other = await firstFrom({ ...newer, sequences: both }, sequence);
+    if (other && (await firstFrom(older, other.sequence))?.content !== other.content) return undefined;
+    isShared ||= other !== undefined;
   }
-  return upTo(older.lastSequence);
+  return isShared ? upTo(older.lastSequence) : undefined;
 }

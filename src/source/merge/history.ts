@@ -21,8 +21,15 @@ export interface History {
   readonly consumers: readonly ArchivedConsumer[];
   /** A merged history: its consumers that were lost with an earlier stream. */
   readonly comingBack?: ReadonlySet<string>;
-  /** A merged history: how many messages each consumer may get twice from its position. */
-  readonly outcomes?: readonly { readonly name: string; readonly twice: number }[];
+  /** A merged history: what the positions of its consumers no longer show. */
+  readonly past?: ReadonlyMap<string, ConsumerPast>;
+}
+
+export interface ConsumerPast {
+  /** At most so many messages reach it again from its position. */
+  readonly twice: number;
+  /** At most so many deliveries it has had, from all merged streams together. */
+  readonly deliveries: number;
 }
 
 /** What tells a message from others. */

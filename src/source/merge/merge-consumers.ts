@@ -3,9 +3,10 @@ import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
 import { type ConsumerState, pendingAcks, redelivered } from "../../formats/filestore/consumer-state.ts";
 import { PendingColumns } from "../../formats/filestore/pending-columns.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { filtersOf } from "../../jetstream/consumer-filters.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
 import type { Alignment } from "./align.ts";
-import type { History } from "./history.ts";
+import type { ConsumerPast, History } from "./history.ts";
 
 /** What a merge means for one consumer. */
 export interface MergedConsumer {
@@ -21,7 +22,7 @@ export interface MergedConsumer {
 /** The merged stream, for its consumers. Sets hold merged sequences. */
 export interface ConsumersCase {
   readonly alignment: Alignment;
-  readonly older: Pick<History, "consumers" | "outcomes">;
+  readonly older: Pick<History, "consumers" | "past">;
   readonly newer: Pick<History, "consumers" | "sequences" | "lastSequence">;
   /** The names of the consumers that only the older history has, and that come back. */
   readonly comingBack: ReadonlySet<string>;
@@ -41,6 +42,7 @@ const mostPending = 20_000;
 export function mergeConsumers(stream: ConsumersCase): {
   readonly consumers: readonly ArchivedConsumer[];
   readonly outcomes: readonly MergedConsumer[];
+  readonly past: ReadonlyMap<string, ConsumerPast>;
 } {
   const { older, newer, comingBack, alignment, unacknowledged } = stream;
   const before = new Map(older.consumers.map((one) => [one.name, one]));
@@ -58,7 +60,16 @@ export function mergeConsumers(stream: ConsumersCase): {
       { name, from: "backup", gets, twice: gets },
     ]);
   }
-  return { consumers: merged.map(([consumer]) => consumer), outcomes: merged.map(([, outcome]) => outcome) };
+  const outcomes = merged.map(([, outcome]) => outcome);
+  const past = new Map(outcomes.map(({ name, twice }) => [name, { twice, deliveries: deliveriesOf(name, stream) }]));
+  return { consumers: merged.map(([consumer]) => consumer), outcomes, past };
+}
+
+/** An upper bound. A consumer that was created again with its stream counts from 0. */
+function deliveriesOf(name: string, { older, newer }: ConsumersCase): number {
+  const counted = ({ consumers }: Pick<History, "consumers">): number =>
+    consumers.find((one) => one.name === name)?.state?.delivered.consumer ?? 0;
+  return (older.past?.get(name)?.deliveries ?? counted(older)) + counted(newer);
 }
 
 function mergeOne(
@@ -82,18 +93,17 @@ function mergeOne(
   const passed = oldFloor === undefined ? 0 : alignment.newer.placeAll(newer.sequences).above(oldFloor).first;
   const back = Math.min(open.first, passed || open.first) - 1;
   const between = open.count > 0 ? sequences.upTo(position).above(back).difference(open).count : 0;
-  const repeated = Math.min(between, state.delivered.consumer + (before?.state?.delivered.consumer ?? 0));
+  // With a filter, it has had only some of them.
+  const repeated = before && filtersOf(config).length === 0 ? between : Math.min(between, deliveriesOf(name, stream));
   // A client may still acknowledge a message under its old sequence, which must not stand for a returning one.
   const inFlight = open.upTo(newer.lastSequence).above(state.ackFloor.stream);
   const isSafe = known !== undefined && (alignment.newer.last === 0 || inFlight.count === 0);
   const staysAhead =
     wanted.upTo(position).count === 0 ||
     (repeated > mostRepeated && open.count <= mostPending && isSafe && mayWait(config));
-  // The next merge must know of the deliveries from the lost stream too.
-  const counted = alignment.relation === "created-anew" ? withMore(state, before?.state?.delivered.consumer) : state;
-  const merged = staysAhead ? stateAt(counted, position, open) : stateAt(counted, back, new SequenceRanges());
+  const merged = staysAhead ? stateAt(state, position, open) : stateAt(state, back, new SequenceRanges());
   // The merge of earlier backups may have set the consumer back already.
-  const earlier = stream.older.outcomes?.find((one) => one.name === name)?.twice ?? 0;
+  const earlier = stream.older.past?.get(name)?.twice ?? 0;
   const had = Math.min(wanted.count, earlier + acknowledgedSince(wanted.count, state, before, alignment));
   const twice = had + (staysAhead ? 0 : repeated);
   return [
@@ -125,12 +135,6 @@ const fresh: ConsumerState = {
   pending: pendingAcks([]),
   redelivered: redelivered([]),
 };
-
-const withMore = ({ delivered, ackFloor, ...state }: ConsumerState, deliveries = 0): ConsumerState => ({
-  ...state,
-  delivered: { ...delivered, consumer: delivered.consumer + deliveries },
-  ackFloor: { ...ackFloor, consumer: ackFloor.consumer + deliveries },
-});
 
 const pendingOf = ({ pending }: ConsumerState): SequenceRanges =>
   SequenceRanges.from(Array.from(pending.stream, (sequence) => [sequence, sequence] as const));

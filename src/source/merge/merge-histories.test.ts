@@ -145,7 +145,7 @@ describe("merged histories", () => {
         [],
       );
       const repeated = messages.filter((one) => one.id % 2 === 0 && acknowledged.has(one.id) && !skipped.includes(one));
-      assert.ok(repeated.length <= (merged.outcomes?.[0]?.twice ?? 0), `${repeated.length} arrive twice`);
+      assert.ok(repeated.length <= (merged.past?.get("C")?.twice ?? 0), `${repeated.length} arrive twice`);
       assert.ok(messages.every((one) => one.id % 2 === 0 || !pending.stream.includes(one.sequence)));
       // A second undo may know only some of the backups that the first one has merged.
       const some = await Array.fromAsync(later, (one) => mergeHistories([first, one]));
@@ -159,9 +159,9 @@ describe("merged histories", () => {
     const messages = Array.from({ length: 20 }, (_, at) => ({ sequence: at + 1, id: at + 1 }));
     const before = historyOf({ created: 1, messages, last: 20, floor: 20, pending: 2 });
     const after = historyOf({ created: 2, messages: [{ sequence: 1, id: 21 }], last: 1, floor: 1 });
-    const { outcomes, consumers } = await mergeHistories([before, after, after]);
+    const { past, consumers } = await mergeHistories([before, after, after]);
     assert.equal(consumers[0]?.state?.delivered.stream, 1);
-    assert.ok((outcomes?.[0]?.twice ?? 0) >= 9, "it has had 4, 6 and so on up to 20");
+    assert.ok((past?.get("C")?.twice ?? 0) >= 9, "it has had 4, 6 and so on up to 20");
   });
 
   it("MG-04: remember the deliveries from a lost stream, so that a later merge repeats none", async () => {

@@ -88,7 +88,7 @@ export function applyMerge(merge: Merge, newer: History): Merged {
   const { older, alignment, returning } = merge;
   const sequences = returning.union(alignment.newer.placeAll(newer.sequences));
   const lastSequence = Math.max(newer.lastSequence + alignment.newer.last, merge.continuesAfter ?? 0);
-  const { consumers, outcomes } = mergeConsumers({ ...merge, newer, sequences, lastSequence });
+  const { consumers, outcomes, past } = mergeConsumers({ ...merge, newer, sequences, lastSequence });
   const histories = newer.sequences.count > 0 ? [older, newer] : [older];
   const lastTime = histories.at(-1)?.description.facts.lastTime ?? null;
   const said = {
@@ -115,7 +115,7 @@ export function applyMerge(merge: Merge, newer: History): Merged {
     },
     close: async () => void (await Promise.all([older.source.close(), newer.source.close()])),
   };
-  return { source, description, sequences, lastSequence, consumers, outcomes, comingBack: merge.comingBack };
+  return { source, description, sequences, lastSequence, consumers, outcomes, past, comingBack: merge.comingBack };
 }
 
 /** All messages of several histories of one stream, oldest first, each once. Throws what {@link align} throws. */
