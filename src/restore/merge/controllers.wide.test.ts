@@ -120,7 +120,9 @@ describe("a merge beside a controller", () => {
     await assert.rejects(scene.nc.request("A.a", "", { timeout: 500 }));
     await assert.rejects(session.api.createStream(config), /overlap/);
 
-    mergeOf(await scene.undo());
+    const stop = startController(scene.nc, { stream: config, consumers: [] }, 5);
+    const result = await scene.undo().finally(stop);
+    assert.deepEqual("done" in result && result.done.outcome.notes, [], "nobody got the name meanwhile");
     assert.deepEqual([await scene.texts(), await session.api.streamNames()], [texts, ["A"]]);
   });
 });

@@ -35,6 +35,8 @@ export interface MergeSafety {
   unfinished(stream: string): Promise<UnfinishedMerge | undefined>;
   /** Whether a restore has made this stream. A cluster gives it a new creation time. */
   isRestored(info: StreamInfo): boolean;
+  /** The last sequence that the stream had at the end of its last restore; 0 if that is not known. */
+  restoredUpTo?(stream: string): number;
   /** Notes the merges of a run, and saves the live streams as far as that shortens {@link save}. */
   begin(merges: readonly BegunMerge[], live: readonly StreamInfo[]): Promise<void>;
   /** Saves a stream that takes no messages, and adds it to its note. */

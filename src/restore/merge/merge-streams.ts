@@ -21,6 +21,7 @@ import { claimStreams } from "./claim-streams.ts";
 import { DirectorySafety } from "./directory-safety.ts";
 import type { MergeSafety } from "./merge-safety.ts";
 import { mergedStream } from "./merged-stream.ts";
+import { isPlaceholder } from "./name-keeper.ts";
 import { openOnly } from "./open-only.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
 import { RelatedMerges } from "./related-merges.ts";
@@ -96,8 +97,13 @@ export async function mergeStreams(session: Session, options: MergeStreamsOption
     throw new RelightError("CANCELLED", "nothing was changed");
   }
   try {
-    for (const { config } of planned.filter(({ prepared }) => prepared.plan.action !== "refuse")) {
-      for (const name of leftOf(config.name)) await session.api.deleteStream(name);
+    const holding = new Set(options.target.streams.flatMap(({ config }) => (isPlaceholder(config) ? config.name : [])));
+    const placeholders = new Map<string, string>();
+    for (const { config, work } of planned.filter(({ prepared }) => prepared.plan.action !== "refuse")) {
+      // Without it, a controller could create an interest stream, which drops what it acknowledges.
+      const kept = work === "swap" ? leftOf(config.name).find((name) => holding.has(name)) : undefined;
+      if (kept) placeholders.set(config.name, kept);
+      for (const name of leftOf(config.name)) if (name !== kept) await session.api.deleteStream(name);
     }
     const restored = options.restored ?? new Map<string, number>();
     for (const one of planned.filter(({ work }) => work === "none")) {
@@ -123,7 +129,7 @@ export async function mergeStreams(session: Session, options: MergeStreamsOption
     };
     const names = new Set([...ready].map(({ config }) => config.name));
     const isReady = (name: string): boolean => names.has(name);
-    const shared = { tool, signal, onEvent, safety, connections, restored, related, log, isReady };
+    const shared = { tool, signal, onEvent, safety, connections, restored, related, log, isReady, placeholders };
     for (const stage of stages) {
       const items = stage.filter(({ one }) => ready.has(one)).map((item) => ({ ...item, weight: weightOf(item.one) }));
       await runStage(items, options.parallel ?? atOnce.merged, async ({ one }) => {

@@ -23,7 +23,9 @@ export class NameKeeper {
   #placeholder: string | undefined;
   #rivals = 0;
 
-  constructor(api: JetStreamApi, config: StreamConfig) {
+  /** `left`: the temporary stream of a killed merge. It goes on holding the name. */
+  constructor(api: JetStreamApi, config: StreamConfig, left?: string) {
+    this.#placeholder = left;
     this.#api = api;
     this.#config = config;
   }
@@ -73,6 +75,9 @@ export class NameKeeper {
     return isCluster && !this.#placeholder && versionRules(this.#api.serverVersion).restoresCollide;
   }
 }
+
+/** Tells it from the other temporary streams of a restore. Pure. */
+export const isPlaceholder = ({ no_ack, max_msgs }: StreamConfig): boolean => no_ack === true && max_msgs === 1;
 
 /** It never acknowledges a message. Where a subject has a wildcard, it does not even get one. Pure. */
 export function placeholderOf({ name, subjects = [], placement }: StreamConfig, id: string): StreamConfig | undefined {

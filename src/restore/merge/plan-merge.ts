@@ -152,7 +152,8 @@ async function planOnce(
   // the stream has found the loss already, which the deliveries since may hide.
   const wasFound = unfinished ? live && asideStage(live.info.config) === "blocked" : steps.spansLoss && !isRestored;
   const isKnownLoss = options.evenIfConsumed || wasFound;
-  const isConsumed = live !== undefined && !saved && !isKnownLoss && (await onlyConsumed(session, found, live, before));
+  const since = { before, restoredUpTo: (isRestored && safety.restoredUpTo?.(stream)) || 0 };
+  const isConsumed = live !== undefined && !saved && !isKnownLoss && (await onlyConsumed(session, found, live, since));
   const merge = isComplete || isConsumed ? nothingOf(found) : found;
   const merged = applyMerge(merge, newer);
 
@@ -226,7 +227,7 @@ async function onlyConsumed(
   session: Session,
   { older, alignment, returning }: Merge,
   live: LiveHistory,
-  before: readonly ConsumerFacts[],
+  { before, restoredUpTo }: { readonly before: readonly ConsumerFacts[]; readonly restoredUpTo: number },
 ): Promise<boolean> {
   if (alignment.relation !== "continued" || (live.info.config.retention ?? "limits") === "limits") return false;
   // Again, after the messages: each that was gone by then has been delivered by now.
@@ -234,7 +235,8 @@ async function onlyConsumed(
   return wereConsumed({
     ...{ config: live.info.config, gone: returning, before, after },
     unseen: unseenAfter(
-      alignment.older.place(older.lastSequence) - alignment.newer.last,
+      // A merge can skip sequences, which no message had.
+      Math.max(alignment.older.place(older.lastSequence) - alignment.newer.last, restoredUpTo),
       live.sequences,
       live.lastSequence,
     ),

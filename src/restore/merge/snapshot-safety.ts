@@ -71,8 +71,12 @@ export class SnapshotSafety implements MergeSafety {
   }
 
   isRestored({ config, created }: StreamInfo): boolean {
-    const last = this.#restores.findLast((one) => keyOf(one) === this.#keyOf(config.name));
+    const last = this.#lastRestore(config.name);
     return last !== undefined && Date.parse(last.after.created) === Date.parse(created);
+  }
+
+  restoredUpTo(stream: string): number {
+    return this.#lastRestore(stream)?.after.lastSequence ?? 0;
   }
 
   async begin(merges: readonly BegunMerge[], live: readonly StreamInfo[]): Promise<void> {
@@ -130,6 +134,10 @@ export class SnapshotSafety implements MergeSafety {
     return this.#ended.has(key) ? undefined : (this.#notes.get(stream) ?? this.#unfinished.get(key));
   }
 
+  #lastRestore(stream: string): RestoreRecord | undefined {
+    return this.#restores.findLast((one) => keyOf(one) === this.#keyOf(stream));
+  }
+
   #keyOf(stream: string): string {
     return keyOf({ account: this.#options.account, stream });
   }
@@ -141,7 +149,7 @@ export class SnapshotSafety implements MergeSafety {
       const before = this.#noteOf(config.name);
       this.#ended.delete(this.#keyOf(config.name));
       // A store may tell whole seconds only, and the note must not seem older than the last restore.
-      const restored = this.#restores.findLast((one) => keyOf(one) === this.#keyOf(config.name))?.at ?? "";
+      const restored = this.#lastRestore(config.name)?.at ?? "";
       const since = before?.since ?? (now > restored ? now : new Date(Date.parse(restored) + 1).toISOString());
       const states = backups.flatMap((one) => (one instanceof RepositorySource ? [noteOfState(one.state)] : []));
       return {

@@ -32,6 +32,8 @@ export interface SwapOptions extends Pick<ExecuteOptions, "tool" | "signal" | "o
   readonly safety: MergeSafety;
   /** When the stream was blocked, if it is already; ms since 1970. */
   readonly blockedAt?: number | undefined;
+  /** By stream: the temporary stream with which a killed merge still holds its name. */
+  readonly placeholders?: ReadonlyMap<string, string>;
 }
 
 /** A controller may take the name again each time, and a cluster frees it a little after the deletion. */
@@ -72,7 +74,7 @@ export class Swap {
     this.#scalesUp = !planned.live || replicaLag(planned.live.info, []).text === undefined;
     this.#blockedAt = options.blockedAt;
     this.#copies = new MergedCopies(session.api, planned);
-    this.#keeper = new NameKeeper(session.api, planned.config);
+    this.#keeper = new NameKeeper(session.api, planned.config, options.placeholders?.get(this.#stream));
   }
 
   /**

@@ -53,9 +53,11 @@ export async function copyByMirror(session: Session, options: CopyOptions): Prom
       }
       const { state } = await api.streamInfo(config.name);
       options.onProgress(state.messages);
-      if (state.messages === options.messages && state.last_seq >= options.lastSequence) return;
-      if (state.messages > copied) {
-        copied = state.messages;
+      // Consumers that a controller creates take messages from a work queue at once.
+      const hasAll = state.messages === options.messages || config.retention === "workqueue";
+      if (hasAll && state.last_seq >= options.lastSequence) return;
+      if (state.last_seq > copied) {
+        copied = state.last_seq;
         since = Date.now();
       }
       if (Date.now() - since > stuckMs) {

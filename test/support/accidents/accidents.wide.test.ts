@@ -18,7 +18,7 @@ async function areUndone(version: string, some: readonly Omit<Round, "number" | 
   }
 }
 
-describe("accidents in a cluster with a controller", () => {
+describe("accidents with a controller", () => {
   for (const version of ["2.10", "2.15"]) {
     it(`MG-21: are undone on ${version} after a kill while the stream has one replica`, () =>
       areUndone(
@@ -32,6 +32,15 @@ describe("accidents in a cluster with a controller", () => {
         }),
       ));
   }
+
+  it("MG-07: come back once if the consumer of a new interest stream kept up until it was blocked", async () => {
+    const round: Round = {
+      ...{ ...purge, number: 1, setting: { version: "2.15", servers: 1 }, accident: "re-creation", witness: "backup" },
+      ...{ config: { storage: "file", retention: "interest" }, command: "restore" },
+      workers: purge.workers.map((worker) => ({ ...worker, holdsEvery: 0, resumes: "accident" })),
+    };
+    for (const played of await playRounds([round])) assert.deepEqual(played.faults, [], tellRound(played).join("\n"));
+  });
 
   it("MG-22: leave a work queue on 2.15 with consumers that deliver everything", () =>
     areUndone("2.15", [queue, queue, queue]));
