@@ -122,7 +122,7 @@ describe("a merge beside a controller", () => {
 
     const stop = startController(scene.nc, { stream: config, consumers: [] }, 5);
     const result = await scene.undo().finally(stop);
-    assert.deepEqual("done" in result && result.done.outcome.notes, [], "nobody got the name meanwhile");
+    assert.deepEqual("done" in result && result.done?.outcome.notes, [], "nobody got the name meanwhile");
     assert.deepEqual([await scene.texts(), await session.api.streamNames()], [texts, ["A"]]);
   });
 });
