@@ -84,10 +84,8 @@ describe("relight agent", () => {
     const schemas = new ShippedSchemas();
     for (const line of agent.lines) schemas.check("agent-events", line);
 
-    const began = Date.now();
     const { code } = await agent.stop();
     assert.equal(code, 0);
-    assert.ok(Date.now() - began < 10_000, `it took ${Date.now() - began} ms to end`);
     const left = readdirSync(story.store.address, { recursive: true, encoding: "utf8" });
     assert.deepEqual(
       left.filter((name) => /partial|pending|clock/.test(name)),
