@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, cpSync, globSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { commandsIn } from "../../src/suggested-commands.ts";
 import { eventually } from "../support/eventually.ts";
 import { Kubernetes, type Namespace, needsKubernetes } from "../support/kubernetes/kubernetes.ts";
@@ -81,6 +82,8 @@ describe("a whole site in Kubernetes, by the commands of the manual", needsKuber
   for (const [round, told] of [/3 streams were lost together/, /relight cluster apply/].entries()) {
     it(`gets back the streams of a server with an empty volume, by the alarm that says ${told}`, async () => {
       const { namespace } = first;
+      // The agent probes the cluster every 20 s, and must have seen the restored streams.
+      if (round > 0) await sleep(45_000);
       const seen = new Set(namespace.logs.split("\n"));
       const server = site.servers.find(({ name }) => name === "n2") ?? assert.fail();
       await server.kill();
