@@ -7,3 +7,8 @@ import { setFlagsFromString } from "node:v8";
 export function keepHeapSmall(): void {
   setFlagsFromString("--semi-space-growth-factor=1");
 }
+
+/** V8 lets garbage grow to four times what is in use. That is too much beside the plans of thousands of streams. */
+export function collectSooner(): void {
+  setFlagsFromString("--heap-growing-percent=40");
+}

@@ -5,7 +5,7 @@ import type { StreamWarning } from "../../results/summary-json.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 
 import { countText } from "../../text.ts";
-import { keepHeapSmall } from "../keep-heap-small.ts";
+import { collectSooner, keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { salvageHelp } from "../options/edit-options.ts";
 import { parseMoment, snapshotName } from "../options/moments.ts";
@@ -86,6 +86,7 @@ export function registerRepositoryRestore(parent: Command): void {
         throw new RelightError("USAGE", "--restore-id and --wait-for-shards need --shard");
       };
       if (flags.allAccounts) {
+        collectSooner();
         return await runCommand(command, { validate, printsMoments: true }, async ({ signal }) => {
           const { runSiteRestore } = await import("../run-site-restore.ts");
           return await runSiteRestore({ command, snapshot, streams, flags }, signal);
