@@ -15,6 +15,8 @@ interface Info {
 
 /** Before 2.11 nobody can choose the next leader. */
 const mostElections = 40;
+/** A follower whose request to catch up was lost asks again after 5 s, and needs a leader then. It counts as current. */
+const catchUpMs = 6_000;
 
 /** What each server has of a stream that does not change. Only a leader answers for certain, so each becomes it once. */
 export async function readReplicas(nc: NatsConnection, stream: string): Promise<ReadonlyMap<string, LeaderContents>> {
@@ -29,6 +31,7 @@ export async function readReplicas(nc: NatsConnection, stream: string): Promise<
       return info;
     });
     const leader = cluster?.leader ?? "the server";
+    if (election % 4 === 3) await sleep(catchUpMs);
     if (!found.has(leader)) found.set(leader, await patiently(() => askLeader(nc, stream, requestMs)));
     if (found.size === config.num_replicas) return found;
     const preferred = cluster?.replicas?.find(({ name }) => !found.has(name))?.name;
