@@ -233,7 +233,7 @@ async function onlyConsumed(
   // Again, after the messages: each that was gone by then has been delivered by now.
   const after = await reportedConsumers(session, live.info);
   return wereConsumed({
-    ...{ config: live.info.config, gone: returning, before, after },
+    ...{ config: live.info.config, gone: returning, before, after, spansMerge: restoredUpTo >= older.lastSequence },
     unseen: unseenAfter(
       // A merge can skip sequences, which no message had.
       Math.max(alignment.older.place(older.lastSequence) - alignment.newer.last, restoredUpTo),

@@ -3,6 +3,7 @@ import { readAhead } from "../../in-parallel.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
+import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { originsOf } from "../plan/copying-rules.ts";
@@ -151,7 +152,9 @@ export class RelatedMerges {
     const { safety, signal } = this.#options;
     const unfinished = await safety.unfinished(stream);
     const live = targetStreams(this.#target).byName.get(stream)?.config;
-    const config = live ?? unfinished?.config ?? (await (given.at(-1) as BackupSource).describe(signal)).config;
+    // A half-made stream in memory mirrors a temporary one.
+    const own = live && restoreLeftover(live) ? undefined : live;
+    const config = own ?? unfinished?.config ?? (await (given.at(-1) as BackupSource).describe(signal)).config;
     return { config: { ...withoutAside(config), name: stream }, given, unfinished, origins: [], copies: [] };
   }
 

@@ -28,3 +28,12 @@ it("MG-07: deliveries from before the backup, and those that are still unacknowl
     wereConsumed({ ...queue, gone: SequenceRanges.from([[901, 900 + gone]]) });
   assert.deepEqual([explains(80), explains(81)], [true, false]);
 });
+
+it("MG-07: a few messages may go without a delivery across a merge, but not a purge", () => {
+  const delivered = { consumer_seq: 76, stream_seq: 90 };
+  const after = [{ name: "worker", config: {}, num_ack_pending: 0, delivered } as ConsumerInfo];
+  const queue = { config: { name: "WORK", retention: "workqueue" }, unseen: 0, before: [], after } as const;
+  const explains = (gone: number, spansMerge: boolean): boolean =>
+    wereConsumed({ ...queue, gone: SequenceRanges.from([[1, gone]]), spansMerge });
+  assert.deepEqual([explains(77, false), explains(77, true), explains(100, true)], [false, true, false]);
+});

@@ -17,10 +17,14 @@ export interface Consumption {
   readonly after: readonly ConsumerInfo[];
   /** `after` was read before the messages, as a backup does. It lacks the last deliveries. */
   readonly isEarly?: boolean | undefined;
+  /** A merge lies in between. An acknowledgement from before it can remove a message without a delivery. */
+  readonly spansMerge?: boolean | undefined;
 }
 
 /** The share of deliveries that a backup may miss, because it reads the consumers before the messages. */
 const missedShare = 0.02;
+/** The same across a merge. Too small a share would bring all consumed messages back when the command is repeated. */
+const mergedShare = 0.2;
 
 /**
  * Whether the consumers have had enough deliveries to explain the messages that are gone. A purge moves a consumer on
@@ -33,13 +37,13 @@ export function wereConsumed({
   before,
   after,
   isEarly,
+  spansMerge,
 }: Consumption): boolean {
   if (retention === "limits") return false;
   const states = new Map(before.map(({ name, state }) => [name, state]));
+  const factor = 1 + (spansMerge ? mergedShare : isEarly ? missedShare : 0);
   const deliveredSince = ({ name, delivered }: ConsumerInfo): number =>
-    Math.ceil(
-      (delivered.consumer_seq - (states.get(name)?.delivered.consumer_seq ?? 0)) * (isEarly ? 1 + missedShare : 1),
-    );
+    Math.ceil((delivered.consumer_seq - (states.get(name)?.delivered.consumer_seq ?? 0)) * factor);
   // An early reading shows messages as unacknowledged that are gone a moment later.
   const acknowledgedSince = (one: ConsumerInfo): number =>
     Math.max(0, deliveredSince(one) + (states.get(one.name)?.pending ?? 0) - (isEarly ? 0 : one.num_ack_pending));

@@ -42,6 +42,17 @@ describe("accidents with a controller", () => {
     for (const played of await playRounds([round])) assert.deepEqual(played.faults, [], tellRound(played).join("\n"));
   });
 
+  it("MG-09: are undone after a kill while a stream in memory mirrors its temporary one", async () => {
+    const rounds = [3, 4, 5, 6].map(
+      (requests): Round => ({
+        ...{ ...purge, number: requests, setting: { version: "2.14", servers: 1 }, accident: "re-creation" },
+        ...{ config: { storage: "memory" }, controllerMs: undefined, witness: "backup", command: "restore" },
+        kill: { after: "delete", requests, isSent: true },
+      }),
+    );
+    for (const played of await playRounds(rounds)) assert.deepEqual(played.faults, [], tellRound(played).join("\n"));
+  });
+
   it("MG-22: leave a work queue on 2.15 with consumers that deliver everything", () =>
     areUndone("2.15", [queue, queue, queue]));
 });
