@@ -31,6 +31,7 @@ export interface ConsumersCase {
   readonly lastSequence: number;
   /** By consumer. One that is not listed was created after the plan. */
   readonly unacknowledged: ReadonlyMap<string, SequenceRanges>;
+  readonly startsAtFloors?: boolean | undefined;
 }
 
 /** A consumer goes back and keeps its order, unless that repeats more acknowledged messages than this. */
@@ -100,7 +101,7 @@ function mergeOne(
   const isSafe = known !== undefined && (alignment.newer.last === 0 || inFlight.count === 0);
   const staysAhead =
     wanted.upTo(position).count === 0 ||
-    (repeated > mostRepeated && open.count <= mostPending && isSafe && mayWait(config));
+    (repeated > mostRepeated && open.count <= mostPending && isSafe && mayWait(config) && !stream.startsAtFloors);
   const merged = staysAhead ? stateAt(state, position, open) : stateAt(state, back, new SequenceRanges());
   // The merge of earlier backups may have set the consumer back already.
   const earlier = stream.older.past?.get(name)?.twice ?? 0;

@@ -172,6 +172,8 @@ describe("merged histories", () => {
     const { consumers } = await mergeHistories([first, anew(2), anew(3)]);
     const { delivered, pending } = consumers[0]?.state ?? assert.fail();
     assert.deepEqual([delivered.stream, [...pending.stream]], [3_002, [2]]);
+    const published = await mergeHistories([first, anew(2)], { mayHaveNewTimes: true });
+    assert.ok((published.past?.get("C")?.twice ?? 0) >= 1_499, "a consumer that is created by request goes back");
   });
 
   it("MG-03: see the same stream in a queue whose messages are taken while it is read", async () => {

@@ -33,6 +33,8 @@ export interface Merge {
   readonly unacknowledged: ReadonlyMap<string, SequenceRanges>;
   /** New messages come after this sequence, which a copy has seen. */
   readonly continuesAfter?: number | undefined;
+  /** The restore creates consumers by request, which can list no message as pending. */
+  readonly startsAtFloors?: boolean | undefined;
 }
 
 export interface MergeOptions extends AlignOptions {
@@ -76,6 +78,7 @@ export async function findMerge(older: History, newer: History, options: MergeOp
   });
   return {
     ...{ older, alignment, returning, removed, comingBack: new Set(gone.map(({ name }) => name)) },
+    startsAtFloors: options.mayHaveNewTimes,
     unacknowledged: new Map([...open].map(([name, sequences]) => [name, alignment.older.placeAll(sequences)])),
   };
 }
