@@ -12,6 +12,7 @@ describe("a stream without a leader", () => {
   it("MG-15: holds nothing if every replica is empty, lacks it, or has only what a restore sent", () => {
     assert.ok(holdsNothing([replica(0), missing, replica(50, "_RELIGHT.RESTORED.orders")], 3));
     assert.ok(holdsNothing([missing], 3));
+    assert.ok(holdsNothing([replica(0, "_RELIGHT.RESTORED.orders")], 3));
   });
 
   it("MG-15: may hold messages if one replica has some, is silent or is offline", () => {

@@ -78,7 +78,12 @@ describe("a merge beside a controller", () => {
       const other = cluster.cluster.servers.find(({ name }) => name !== scene.nc.info?.server_name) ?? assert.fail();
       await other.terminate("SIGKILL");
       await cluster.cluster.ready(undefined, [other.name]);
-      await eventually(() => jsRequest(scene.nc, "CONSUMER.INFO.A.all"));
+      for (const subject of ["STREAM.INFO.A", "CONSUMER.INFO.A.all"]) {
+        await eventually(async () => {
+          const { cluster } = await jsRequest<StreamInfo>(scene.nc, subject);
+          assert.notEqual(cluster?.leader ?? other.name, other.name);
+        });
+      }
       texts.push(...(await scene.publish(5)));
 
       mergeOf(await scene.undo());
