@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { createInbox, type Msg, type NatsConnection } from "@nats-io/nats-core";
 import { awaitInterest } from "./await-interest.ts";
 import { waitTimeoutMs } from "./eventually.ts";
@@ -81,7 +82,14 @@ function randomPayloads(options: FillOptions): () => Uint8Array {
 }
 
 async function lastSequence(nc: NatsConnection, stream: string): Promise<number> {
-  const info = await jsRequest<StreamFacts>(nc, `STREAM.INFO.${stream}`);
+  const ask = () =>
+    jsRequest<StreamFacts & { readonly cluster?: { readonly leader?: string } }>(nc, `STREAM.INFO.${stream}`);
+  let info = await ask();
+  // A replica that has not heard of the leader yet answers too, with what it has.
+  for (const until = Date.now() + waitTimeoutMs; info.cluster && !info.cluster.leader && Date.now() < until; ) {
+    await sleep(50);
+    info = await ask();
+  }
   // A new stream with a configured first sequence starts at the one before it.
   return Math.max(info.state.last_seq, Number(info.config.first_seq ?? 1) - 1);
 }
