@@ -36,7 +36,7 @@ export interface ExecuteOptions extends SendBackupOptions, Pick<SafetyBackupOpti
   readonly replaced?: ReplacedStream | undefined;
   /** How long to wait for replicas, for all streams of a run together. */
   readonly wait: WaitBudget;
-  /** A replicated stream with consumers gets its replicas after the archive. Only for a stream that takes no messages yet. */
+  /** Restores on one server first, and then adds the replicas. The stream must not take messages yet. */
   readonly scalesUp?: boolean;
 }
 
@@ -163,9 +163,13 @@ async function transfer(
   if (sent !== config) await scaleUp(session, prepared, config);
   if (plan.settleConfig) await onceKnown(session, () => settleConfig(session, config));
   await recreateConsumers(session.api, config, { ...prepared.facts, consumers: lateConsumers(prepared) });
-  const isContested = plan.action === "merge" && config.retention === "workqueue" && (config.num_replicas ?? 1) > 1;
-  const prove = isContested ? proveWorkQueue : proveRestored;
-  const proven = (sent === config && !isContested && late) || (await prove(session, prepared));
+  const isReplicatedQueue = config.retention === "workqueue" && (config.num_replicas ?? 1) > 1;
+  // A proof from before the scale-up says nothing about the new replicas.
+  if (sent !== config) late = undefined;
+  const proven =
+    plan.action === "merge" && isReplicatedQueue
+      ? await proveWorkQueue(session, prepared)
+      : (late ?? (await proveRestored(session, prepared)));
   if (config === given.plan.config) return withDeletions(proven, prepared, answered);
   await onceKnown(session, () => setInterestRetention(session, prepared, options));
   return withDeletions(await proveRestored(session, prepared), prepared, answered);

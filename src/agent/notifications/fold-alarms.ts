@@ -18,7 +18,7 @@ export function markTogether({ lasting, began, ended }: AlarmChanges): AlarmChan
   return { lasting: lasting.map(marked), began: began.map(marked), ended };
 }
 
-/** What receivers are told: one alarm in the place of those that were marked together. It ends with the last of them. Pure. */
+/** Replaces alarms that were marked together by one. That alarm ends when the last of them ends. Pure. */
 export function foldChanges({ lasting, began, ended }: AlarmChanges): AlarmChanges {
   const open = new Set(lasting.flatMap(({ together }) => together ?? []));
   return {

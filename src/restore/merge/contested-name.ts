@@ -54,7 +54,7 @@ export async function freeIfSilent(api: JetStreamApi, name: string): Promise<boo
 /** Whether the answers show that no publisher got an acknowledgement from a stream without a leader. Pure. */
 export function holdsNothing(answers: readonly Answer[], replicas: number): boolean {
   const isEmpty = (one: Answer): boolean => !isRefusal(one) && (one.state.last_seq === 0 || isUnopened(one.config));
-  // A replica that is as a restore made it speaks for those that are silent, such as a dead one that was to lead.
+  // All replicas have one configuration. If one is still closed, the silent ones took no messages either.
   const isUntouched = (one: Answer): boolean => (isRefusal(one) ? isMissing(one) : isUnopened(one.config));
   if (answers.length > 0 && answers.every(isUntouched)) return true;
   const expected = Math.max(replicas, ...answers.map((one) => (isRefusal(one) ? 1 : (one.config.num_replicas ?? 1))));

@@ -148,8 +148,8 @@ async function planOnce(
   const isMadeAgain = ({ name }: ConsumerFacts): boolean =>
     mayHaveNewTimes || Date.parse(live?.reported.find((one) => one.name === name)?.created ?? "") > takenAt;
   const before = older.consumers.map(consumerFacts).filter((one) => !isRestored || !isMadeAgain(one));
-  // No consumer of the live stream can have had what was gone before a later backup. A killed merge that has blocked
-  // the stream has found the loss already, which the deliveries since may hide.
+  // No consumer of the live stream can have had what was gone before a later backup.
+  // A blocked stream shows that a killed merge found a loss. Later deliveries must not hide it.
   const wasFound = unfinished ? live && asideStage(live.info.config) === "blocked" : steps.spansLoss && !isRestored;
   const isKnownLoss = options.evenIfConsumed || wasFound;
   const since = { before, restoredUpTo: (isRestored && safety.restoredUpTo?.(stream)) || 0 };

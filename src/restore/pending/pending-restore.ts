@@ -118,7 +118,7 @@ export type RestoredFrom =
   | string
   | { readonly snapshot: string; readonly stream: string; readonly account?: string | undefined };
 
-/** The words of the command that restores it. `withAccount`: the connection does not say which account is meant. Pure. */
+/** Returns the words of the command that restores it. With `withAccount`, they name the account too. Pure. */
 export function restoreWords(from: RestoredFrom, withAccount = false): readonly string[] {
   if (typeof from === "string") return ["stream", "restore", resolve(from)];
   const { snapshot, account, stream } = from;

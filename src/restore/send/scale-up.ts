@@ -19,7 +19,7 @@ const assignMs = 10_000;
 const atOnce = 16;
 
 /**
- * The configuration that restores a replicated stream on one server, or `config` if that gains nothing or is not allowed.
+ * Returns the configuration with one replica. Returns `config` itself if that gains nothing or is not allowed.
  *
  * Followers have the empty stream while the archive arrives, so applications can create their consumers there. Such a
  * consumer repeats or skips messages: 2.15 drops its restored position, and older servers leave it two leaders.
@@ -35,7 +35,7 @@ export function withOneReplica({ facts, target: { account } }: PreparedRestore, 
   return asideStage(config) ? single : { ...single, description: interimNames.description(nuid.next()) };
 }
 
-/** The plan's changes of consumers. One that asks for more replicas than the stream is sent with follows the stream. Pure. */
+/** Returns the plan's changes of consumers. No consumer keeps more replicas than `sent` has. Pure. */
 export function consumerChanges({ plan, facts }: PreparedRestore, sent: StreamConfig): readonly ConsumerChange[] {
   const fields = new Map(plan.consumerEdit.change.map((one) => [one.name, one.fields]));
   for (const { name, config } of facts.consumers) {
@@ -78,7 +78,7 @@ export async function addReplicas(session: Session, config: StreamConfig, bytes:
   await awaitQuorum(api, config.name, mergeWait(bytes));
 }
 
-/** Only consumers that the cluster has assigned are scaled with their stream. One that stays away fails the verification. */
+/** Waits until a consumer has a leader, because the cluster scales only assigned consumers. Gives up in silence. */
 async function awaitRunning(api: JetStreamApi, stream: string, name: string, wait: { until: number }): Promise<void> {
   for (let pauseMs = 5; Date.now() < wait.until; await sleep(pauseMs), pauseMs *= 1.5) {
     const info = await api
