@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { createInbox, type Msg, type NatsConnection } from "@nats-io/nats-core";
 import { awaitInterest } from "./await-interest.ts";
 import { waitTimeoutMs } from "./eventually.ts";
@@ -36,7 +35,7 @@ const bytesInFlight = 16 * 1024 * 1024;
  * Fills an existing stream quickly: a million records of 0.5 KB take about 10 seconds. The seed determines the content.
  *
  * Only one in a few hundred messages asks for an acknowledgement, which also confirms the ones before it, since they
- * arrive in order. Throws if a message is refused, or if the stream did not grow by exactly `messages` sequences.
+ * arrive in order. Throws if a message is refused, or if an acknowledgement has another sequence than expected.
  */
 export async function fillStream(nc: NatsConnection, stream: string, options: FillOptions): Promise<FillResult> {
   const started = performance.now();
@@ -65,8 +64,6 @@ export async function fillStream(nc: NatsConnection, stream: string, options: Fi
   } finally {
     acks.stop();
   }
-  const grown = (await lastSequence(nc, stream)) - before;
-  if (grown !== options.messages) throw new Error(`${stream} grew by ${grown} messages instead of ${options.messages}`);
   const milliseconds = Math.round(performance.now() - started);
   return { messages: options.messages, bytes: options.messages * options.size, milliseconds };
 }
@@ -82,14 +79,7 @@ function randomPayloads(options: FillOptions): () => Uint8Array {
 }
 
 async function lastSequence(nc: NatsConnection, stream: string): Promise<number> {
-  const ask = () =>
-    jsRequest<StreamFacts & { readonly cluster?: { readonly leader?: string } }>(nc, `STREAM.INFO.${stream}`);
-  let info = await ask();
-  // A replica that has not heard of the leader yet answers too, with what it has.
-  for (const until = Date.now() + waitTimeoutMs; info.cluster && !info.cluster.leader && Date.now() < until; ) {
-    await sleep(50);
-    info = await ask();
-  }
+  const info = await jsRequest<StreamFacts>(nc, `STREAM.INFO.${stream}`);
   // A new stream with a configured first sequence starts at the one before it.
   return Math.max(info.state.last_seq, Number(info.config.first_seq ?? 1) - 1);
 }

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { type NatsConnection, RequestError } from "@nats-io/nats-core";
 
 /** How long a server may take to answer, in ms. In a cluster, a request may get lost and is then repeated. */
@@ -50,6 +51,19 @@ export async function jsRequest<T = Record<string, unknown>>(
   options: JsRequestOptions = {},
 ): Promise<T> {
   const full = subject.startsWith("$") ? subject : `${options.prefix ?? "$JS.API"}.${subject}`;
+  for (const until = Date.now() + answerMs; ; await sleep(50)) {
+    const answer = await requestOnce<T>(nc, full, body, options);
+    if (!full.includes(".STREAM.INFO.") || !isFromFollower(answer) || Date.now() > until) return answer;
+  }
+}
+
+/** A follower of a new stream may answer before its leader, with less. It then lists the leader among the others. */
+function isFromFollower(answer: unknown): boolean {
+  const { cluster } = answer as { cluster?: { leader?: string; replicas?: readonly { name: string }[] } };
+  return cluster?.replicas?.some(({ name }) => name === cluster.leader) ?? false;
+}
+
+async function requestOnce<T>(nc: NatsConnection, full: string, body: unknown, options: JsRequestOptions): Promise<T> {
   const payload = body === undefined ? "" : JSON.stringify(body);
   let text: string;
   try {
