@@ -14,23 +14,29 @@ interface Restored {
   readonly payload: string;
 }
 
+interface Backup {
+  readonly messages: readonly Restored[];
+  /** The write that was under way when the backup ended. */
+  readonly round: number;
+}
+
 /** Makes backups while `write` is called again and again, and returns the messages that each one restores. */
 async function backUpDuring(
   story: RepositoryStory,
   { session, runs }: { readonly session: Session; readonly runs: number },
   write: (round: number) => Promise<unknown>,
-): Promise<readonly (readonly Restored[])[]> {
+): Promise<readonly Backup[]> {
   await write(0);
-  const busy = { writes: true };
+  const busy = { writes: true, round: 1 };
   const writing = (async () => {
-    for (let round = 1; busy.writes; round++) await write(round);
+    for (; busy.writes; busy.round++) await write(busy.round);
   })();
-  const ids: string[] = [];
+  const made: { readonly id: string; readonly round: number }[] = [];
   try {
     for (let run = 0; run < runs; run++) {
       const { snapshot } = await backupToRepository(story.repository, session, { tool: "test" });
       assert.deepEqual(snapshot.unexpected, []);
-      ids.push(snapshot.id);
+      made.push({ id: snapshot.id, round: busy.round });
     }
   } finally {
     busy.writes = false;
@@ -38,8 +44,8 @@ async function backUpDuring(
   }
   const [name = ""] = await story.server.session.api.streamNames();
   await story.server.session.api.deleteStream(name);
-  const all: Restored[][] = [];
-  for (const snapshot of ids) {
+  const all: Backup[] = [];
+  for (const { id: snapshot, round } of made) {
     await story.restore({ snapshot });
     const messages: Restored[] = [];
     for (let seq = 1; ; ) {
@@ -52,7 +58,7 @@ async function backUpDuring(
       messages.push({ subject: message.subject, payload: Buffer.from(message.data ?? "", "base64").toString() });
       seq = message.seq + 1;
     }
-    all.push(messages);
+    all.push({ messages, round });
     await story.server.session.api.deleteStream(name);
   }
   return all;
@@ -71,7 +77,7 @@ for (const version of testedVersions(["2.15"], "2.12", "2.14")) {
         await publishOne(nc, { subject: "$O.f.M.aG90", payload, headers: [["Nats-Rollup", "sub"]] });
         await jsRequest(nc, "STREAM.PURGE.OBJ_f", { filter: `$O.f.C.v${round - 1}` });
       });
-      for (const messages of backups) {
+      for (const { messages } of backups) {
         const metas = messages.filter(({ subject }) => subject === "$O.f.M.aG90");
         assert.equal(metas.length, 1);
         const { nuid } = JSON.parse(metas[0]?.payload ?? "");
@@ -86,7 +92,7 @@ for (const version of testedVersions(["2.15"], "2.12", "2.14")) {
       await createConsumer(nc, "S", { durable_name: "app" });
       const { session } = await story.server.through({ delayMs: 15 });
       const keys = Array.from({ length: 200 }, (_, key) => ({ subject: `S.${key}` }));
-      const [messages = []] = await backUpDuring(story, { session, runs: 1 }, () => publishAll(nc, keys));
+      const [{ messages = [] } = {}] = await backUpDuring(story, { session, runs: 1 }, () => publishAll(nc, keys));
       assert.deepEqual(messages.map(({ subject }) => subject).sort(), keys.map(({ subject }) => subject).sort());
     });
 
@@ -106,12 +112,14 @@ for (const version of testedVersions(["2.15"], "2.12", "2.14")) {
           const headers = [...part(size), ["Nats-Batch-Commit", "1"]] as const;
           await publishOne(nc, { subject: `S.${size}`, payload: `${round}`, headers });
         });
-        for (const messages of backups) {
+        for (const { messages, round } of backups) {
           const last = messages.at(-1)?.payload;
           const batch = messages.filter(({ payload }) => payload === last).map(({ subject }) => subject);
           const whole = Array.from({ length: size }, (_, at) => `S.${at + 1}`);
-          // max_msgs removes the start of a batch before a slow reader gets there.
-          assert.deepEqual(batch, "max_msgs" in limit ? whole.slice(size - batch.length) : whole);
+          // Three batches later, max_msgs removes the messages that a slow reader has not got yet.
+          const mayBeRemoved = "max_msgs" in limit && round >= Number(last) + 3;
+          assert.deepEqual(batch, mayBeRemoved ? whole.filter((subject) => batch.includes(subject)) : whole);
+          assert.equal(batch.at(-1), whole.at(-1));
         }
       });
     }
