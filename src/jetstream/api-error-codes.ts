@@ -23,6 +23,7 @@ export const ApiErrorCode = {
   consumerOffline: 10119,
   consumerOfflineReason: 10195,
   consumerNotFound: 10014,
+  noMessage: 10037,
   notAMember: 10044,
   peerRemapFailed: 10075,
   memberChangeInProgress: 10202,

@@ -4,6 +4,7 @@ import { serverJson } from "../formats/json/server-json.ts";
 import { apiError, requestError } from "./api-error.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { AccountInfo, ApiErrorBody, ConsumerInfo, StreamConfig, StreamInfo } from "./api-types.ts";
+import { isLed } from "./is-led.ts";
 import { linkLimit, listLimit } from "./link-limit.ts";
 import { readLimitedList } from "./read-limited-list.ts";
 import type { List, ListPage, ListSource } from "./read-list.ts";
@@ -249,9 +250,6 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
     return { ...page, entries: (page[key] ?? []) as readonly Info[] };
   }
 }
-
-/** In a group without a quorum any member answers, with its own data only. */
-const isLed = ({ cluster }: StreamInfo): boolean => !cluster || Boolean(cluster.leader);
 
 /** Time limit for deleting a stream, in milliseconds. */
 const longestDeleteMs = 30_000;

@@ -1,26 +1,39 @@
-import { allAnswers, type Refusal } from "./all-answers.ts";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isRelightError, type RelightError } from "../errors.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { StreamInfo } from "./api-types.ts";
 import type { JetStreamApi } from "./jetstream-api.ts";
 import type { Wire } from "./wire/wire.ts";
 
-export type Answer = StreamInfo | Refusal;
+export type Answer = StreamInfo | RelightError;
 
-export const isRefusal = (answer: Answer): answer is Refusal => "error" in answer;
-
-export const isMissing = (answer: Answer): boolean =>
-  isRefusal(answer) && answer.error.err_code === ApiErrorCode.streamNotFound;
+export const isMissing = (answer: Answer): boolean => isRelightError(answer, "STREAM_NOT_FOUND");
 
 const answerMs = 1_500;
-
-/** All answers to one request for a stream's state. Without a leader, every replica answers with what it has. */
-export const askReplicas = (api: JetStreamApi<Wire>, stream: string): Promise<readonly Answer[]> =>
-  allAnswers<StreamInfo>(api, `STREAM.INFO.${stream}`, answerMs);
+const againMs = 250;
 
 /**
- * Whether no server of a cluster has a stream of this name. A restore that is cut off can leave such a name assigned.
- * The first answer does not show that: it may be from a replica that lags behind somebody's new stream.
+ * What the replicas of a stream answer within a short time. Empty if all are silent. Throws no error of the API.
+ *
+ * A server passes on only the first answer to a request, and that can be from a replica without the stream. So this
+ * asks several times, and also for a message that does not exist. Only a leader that has the stream says "no message".
  */
+export async function askReplicas(api: JetStreamApi<Wire>, stream: string): Promise<readonly Answer[]> {
+  const ask = async (afterMs: number): Promise<readonly Answer[]> => {
+    await sleep(afterMs);
+    const request = (subject: string, body?: object): Promise<Answer> =>
+      api.request<StreamInfo>(subject, body, { timeoutMs: answerMs - afterMs }).catch((error: RelightError) => error);
+    const [info, message] = await Promise.all([
+      request(`STREAM.INFO.${stream}`),
+      request(`STREAM.MSG.GET.${stream}`, { seq: Number.MAX_SAFE_INTEGER }),
+    ]);
+    const isFromLeader = isRelightError(message) && message.context.errCode === ApiErrorCode.noMessage;
+    return [...(isRelightError(info, "TIMEOUT") ? [] : [info]), ...(isFromLeader ? [message] : [])];
+  };
+  return (await Promise.all(Array.from({ length: answerMs / againMs }, (_, at) => ask(at * againMs)))).flat();
+}
+
+/** Whether no server of a cluster has a stream of this name. A restore that is cut off can leave such a name assigned. */
 export async function isUnusedName(api: JetStreamApi<Wire>, stream: string): Promise<boolean> {
   if (await api.findStream(stream)) return false;
   const answers = await askReplicas(api, stream);

@@ -1,7 +1,7 @@
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { isLed } from "../../jetstream/is-led.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { isLed } from "./stream-answers.ts";
 
 const againMs = 250;
 

@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { asRelightError, isRelightError, type RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
+import { isLed } from "../../jetstream/is-led.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { newestTime } from "../../newest-time.ts";
 import type { KeyedHash } from "../../repository/keyed-hash.ts";
@@ -14,7 +15,7 @@ import { ConsumerPositions } from "./consumer-positions.ts";
 import { ended, LiveSet, type Look, stateOf } from "./live-set.ts";
 import type { LogWriter } from "./log-writer.ts";
 import { type CutMessages, MessageBuffer } from "./message-buffer.ts";
-import { earliestTime, hasSame, isLed, isSameJson, latestTime } from "./stream-answers.ts";
+import { earliestTime, hasSame, isSameJson, latestTime } from "./stream-answers.ts";
 import { StreamFeed } from "./stream-feed.ts";
 
 /** What all streams of a follower share. */

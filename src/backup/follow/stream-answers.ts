@@ -1,8 +1,5 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 
-/** Without a leader, any replica answers with what it has. */
-export const isLed = ({ cluster }: StreamInfo): boolean => !cluster || Boolean(cluster.leader);
-
 type WithState = Pick<StreamInfo, "state">;
 
 /** It runs for every stream of every list, and takes a fraction of the time of `isDeepStrictEqual`. */

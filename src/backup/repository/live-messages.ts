@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
+import { isLed } from "../../jetstream/is-led.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
 import type { StreamRecord } from "../../repository/stream-record.ts";
@@ -97,8 +98,7 @@ export async function seeStream({ api }: Session, name: string, now: () => strin
   for (const until = Date.now() + electionMs; ; await sleep(250)) {
     const takenAt = now();
     const info = await api.streamInfo(name);
-    // Without a leader, any replica answers with what it has.
-    if (!info.cluster || info.cluster.leader) return { info, takenAt };
+    if (isLed(info)) return { info, takenAt };
     if (Date.now() > until) throw silentStream(name, "it has no leader");
   }
 }

@@ -1,5 +1,6 @@
 import { isRelightError } from "../../errors.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
+import { ApiErrorCode } from "../api-error-codes.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import { mayGetMessages } from "../link-limit.ts";
 import type { CaptureEnd, CaptureRange, CaptureSink } from "./capture-sink.ts";
@@ -14,7 +15,6 @@ export interface StoredMessage {
   readonly time: string;
 }
 
-const noMessageFound = 10037;
 const mostInFlight = 256;
 const bytesInFlight = 16 * 1024 * 1024;
 
@@ -89,7 +89,7 @@ export async function getMessage(api: JetStreamApi, stream: string, query: objec
   try {
     return (await api.request<{ readonly message: StoredMessage }>(`STREAM.MSG.GET.${stream}`, query)).message;
   } catch (error) {
-    if (isRelightError(error, "API_ERROR") && error.context.errCode === noMessageFound) return undefined;
+    if (isRelightError(error, "API_ERROR") && error.context.errCode === ApiErrorCode.noMessage) return undefined;
     throw error;
   }
 }

@@ -1,9 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { ignoring } from "../../errors.ts";
+import { ignoring, isRelightError } from "../../errors.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
-import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { isLed } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { type Answer, askReplicas, isMissing, isRefusal } from "../../jetstream/unused-name.ts";
+import { type Answer, askReplicas, isMissing } from "../../jetstream/unused-name.ts";
 import { awaitLeaders } from "../send/read-back.ts";
 import { isUnopened } from "./swap-checks.ts";
 
@@ -18,21 +19,20 @@ const longestMs = 20_000;
  * can leave a stream that never gets a leader. Both are deleted, if no server has a message that was published to them.
  * Throws STREAM_OFFLINE if that cannot be shown, and what the API throws.
  */
-export async function findOrFree(api: JetStreamApi, config: StreamConfig): Promise<StreamInfo | undefined> {
-  const { name, num_replicas = 1 } = config;
+export async function findOrFree(api: JetStreamApi, name: string): Promise<StreamInfo | undefined> {
   for (const began = Date.now(); Date.now() - began < longestMs; await sleep(100)) {
     if (!(await api.streamNames()).includes(name)) return undefined;
     const isLate = Date.now() - began > electionMs;
     const first = isLate ? undefined : await api.findStream(name).catch(ignoring("TIMEOUT"));
     const answers = isLate ? await askReplicas(api, name) : first ? [first] : [];
-    const led = answers.find((one): one is StreamInfo => !isRefusal(one) && Boolean(one.cluster?.leader));
+    const led = answers.find((one): one is StreamInfo => !isRelightError(one) && isLed(one));
     if (led) {
       // A controller goes on to create consumers, and a list of them would wait for seconds.
       const consumers = await api.consumerNames(name).catch(ignoring("STREAM_NOT_FOUND"));
       await awaitLeaders(api, name, consumers ?? []);
       return led;
     }
-    if (isLate && holdsNothing(answers, num_replicas)) {
+    if (isLate && holdsNothing(answers)) {
       await api.deleteStream(name);
       return undefined;
     }
@@ -52,11 +52,11 @@ export async function freeIfSilent(api: JetStreamApi, name: string): Promise<boo
 }
 
 /** Whether the answers show that no publisher got an acknowledgement from a stream without a leader. Pure. */
-export function holdsNothing(answers: readonly Answer[], replicas: number): boolean {
-  const isEmpty = (one: Answer): boolean => !isRefusal(one) && (one.state.last_seq === 0 || isUnopened(one.config));
-  // All replicas have one configuration. If one is still closed, the silent ones took no messages either.
-  const isUntouched = (one: Answer): boolean => (isRefusal(one) ? isMissing(one) : isUnopened(one.config));
-  if (answers.length > 0 && answers.every(isUntouched)) return true;
-  const expected = Math.max(replicas, ...answers.map((one) => (isRefusal(one) ? 1 : (one.config.num_replicas ?? 1))));
-  return answers.length >= expected && answers.every((one) => isMissing(one) || isEmpty(one));
+export function holdsNothing(answers: readonly Answer[]): boolean {
+  const isUntouched = (one: Answer): boolean => {
+    if (isRelightError(one)) return isMissing(one);
+    // All replicas have one configuration. If one is still closed, the silent ones took no messages either.
+    return isUnopened(one.config) || ((one.config.num_replicas ?? 1) === 1 && one.state.last_seq === 0);
+  };
+  return answers.length > 0 && answers.every(isUntouched);
 }

@@ -14,6 +14,7 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
+import { isLed } from "../../jetstream/is-led.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { History } from "../../source/merge/history.ts";
@@ -36,7 +37,7 @@ export async function findLed({ api }: Session, stream: string): Promise<StreamI
   for (const until = Date.now() + electionMs; ; await sleep(100)) {
     try {
       const info = await api.findStream(stream);
-      if (!info?.cluster || info.cluster.leader) return info;
+      if (!info || isLed(info)) return info;
     } catch (error) {
       // Replicas that have just lost their leader do not answer.
       if (!isRelightError(error, "TIMEOUT") || api.topology === "standalone" || Date.now() > until) throw error;

@@ -176,7 +176,7 @@ export class Swap {
   #find(): Promise<StreamInfo | undefined> {
     const { api } = this.#session;
     const isContested = this.#hasFailed && this.#merged !== undefined && api.connection.info?.cluster !== undefined;
-    return isContested ? findOrFree(api, this.#planned.config) : findLed(this.#session, this.#stream);
+    return isContested ? findOrFree(api, this.#stream) : findLed(this.#session, this.#stream);
   }
 
   async #take(found: StreamInfo | undefined): Promise<Taken> {

@@ -4,6 +4,7 @@ import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
+import { isLed } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { tryFor } from "../../jetstream/try-for.ts";
@@ -81,13 +82,13 @@ const mostAsked = 16;
 /** Waits for the leaders of new consumers, which is quicker than a list that waits for them. Never throws. */
 export async function awaitLeaders(api: JetStreamApi, stream: string, names: readonly string[]): Promise<void> {
   const until = Date.now() + listMs;
-  const isLed = (name: string, timeoutMs: number): Promise<boolean> =>
-    api.request<ConsumerInfo>(`CONSUMER.INFO.${stream}.${name}`, undefined, { timeoutMs }).then(
-      ({ cluster }) => !cluster || Boolean(cluster.leader),
-      (error: unknown) => isRelightError(error, "PERMISSION_DENIED"),
-    );
+  const hasLeader = (name: string, timeoutMs: number): Promise<boolean> =>
+    api
+      .request<ConsumerInfo>(`CONSUMER.INFO.${stream}.${name}`, undefined, { timeoutMs })
+      .then(isLed, (error: unknown) => isRelightError(error, "PERMISSION_DENIED"));
   const awaitLeader = async (name: string): Promise<void> => {
-    for (let timeoutMs = 100; !(await isLed(name, timeoutMs)) && Date.now() < until; timeoutMs += 25) await sleep(20);
+    for (let timeoutMs = 100; !(await hasLeader(name, timeoutMs)) && Date.now() < until; timeoutMs += 25)
+      await sleep(20);
   };
   await Promise.all(names.slice(-mostAsked).map(awaitLeader));
 }

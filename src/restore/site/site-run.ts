@@ -4,6 +4,7 @@ import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import type { SystemLink } from "../../jetstream/accounts/system-requests.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { isLed } from "../../jetstream/is-led.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { keyOf } from "../../repository/latest-entries.ts";
 import { readMergeReports, unfinishedMerges } from "../../repository/merge-notes.ts";
@@ -207,8 +208,7 @@ export class SiteRun {
       if (own.length + silent.length === 0) return target;
       if (Date.now() < this.#began + settleMs) continue;
       const stubs = await Array.fromAsync(silent, (name) => isStub(session, name).catch(() => false));
-      if ((stubs.every(Boolean) && own.every(({ cluster }) => !cluster || cluster.leader)) || Date.now() > until)
-        return target;
+      if ((stubs.every(Boolean) && own.every(isLed)) || Date.now() > until) return target;
     }
   }
 

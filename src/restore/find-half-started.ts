@@ -1,0 +1,36 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { ignoring } from "../errors.ts";
+import type { ConsumerInfo } from "../jetstream/api-types.ts";
+import { isLed } from "../jetstream/is-led.ts";
+import type { JetStreamApi } from "../jetstream/jetstream-api.ts";
+import { awaitLeaders } from "./send/read-back.ts";
+
+/** A replica that is about to start looks like one that never will, so it gets this long. */
+const startMs = 1_500;
+
+/**
+ * The consumers of a restored stream that never start on the server that got the archive, because somebody else has
+ * created them while it arrived. Throws what the API throws for the stream.
+ *
+ * A client gets only the first answer. That server's has no replicas, and the consumer's leader has never heard it.
+ */
+export async function findHalfStarted(api: JetStreamApi, stream: string, names: readonly string[]): Promise<string[]> {
+  await awaitLeaders(api, stream, names);
+  const receiver = (await api.findStream(stream).catch(ignoring("TIMEOUT")))?.cluster?.leader;
+  const isHalfStarted = async (name: string): Promise<boolean> => {
+    let seemsSo = false;
+    for (let [until, pauseMs] = [Date.now() + startMs, 10]; Date.now() < until; await sleep(pauseMs), pauseMs *= 1.5) {
+      const info = await api
+        .request<ConsumerInfo>(`CONSUMER.INFO.${stream}.${name}`, undefined, { timeoutMs: 500 })
+        .catch(ignoring());
+      if (!info || !isLed(info)) continue;
+      const { cluster } = info;
+      if (cluster && !cluster.replicas?.some((one) => one.name === receiver && !one.current && !one.active))
+        return false;
+      seemsSo = true;
+    }
+    return seemsSo;
+  };
+  const found = await Promise.all(names.map(isHalfStarted));
+  return names.filter((_, at) => found[at]);
+}
