@@ -11,6 +11,7 @@ import type { KindOptions } from "./stream-kind.ts";
 const streamNotFound = 10059;
 const noSuitablePeers = 10005;
 const streamNotCreated = 10049;
+const nameInUse = 10058;
 /** "sequence 56 not found", "no message found". */
 const isGone: readonly number[] = [10043, 10057];
 
@@ -48,8 +49,8 @@ export async function createConsumer(
 
 /**
  * Sends a request to a new cluster or stream, and retries errors that mean nothing was done. The server may not know
- * the stream or its peers yet. It also removes an account's directory after the last stream is deleted, even if a new
- * stream needs it.
+ * the stream, its peers or its deletion yet. It also removes an account's directory after the last stream is deleted,
+ * even if a new stream needs it.
  */
 async function settingUp<T>(nc: NatsConnection, subject: string, body: object): Promise<T> {
   const until = Date.now() + waitTimeoutMs;
@@ -58,7 +59,7 @@ async function settingUp<T>(nc: NatsConnection, subject: string, body: object): 
       return await jsRequest<T>(nc, subject, body);
     } catch (error) {
       const code = error instanceof JsApiError ? error.errCode : 0;
-      const early = nc.info?.cluster !== undefined && [streamNotFound, noSuitablePeers].includes(code);
+      const early = nc.info?.cluster !== undefined && [streamNotFound, noSuitablePeers, nameInUse].includes(code);
       // Creating something again that exists has no effect.
       const lost = nc.info?.cluster && subject.includes(".CREATE.") && String(error).includes("TimeoutError");
       if (!(early || lost || code === streamNotCreated) || Date.now() > until) throw error;

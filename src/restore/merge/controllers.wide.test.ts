@@ -16,10 +16,11 @@ function isReplicated({ nc, name }: UndoScene, config: { readonly durable_name: 
   return eventually(async () => {
     const consumer = await jsRequest<ConsumerInfo>(nc, `CONSUMER.INFO.${name}.${config.durable_name}`);
     assert.deepEqual({ ...consumer.config, ...config }, consumer.config);
-    for (const { cluster } of [consumer, await jsRequest<StreamInfo>(nc, `STREAM.INFO.${name}`)])
+    for (const info of [consumer, await jsRequest<StreamInfo>(nc, `STREAM.INFO.${name}`)])
       assert.deepEqual(
-        cluster?.replicas?.map(({ current }) => current),
+        info.cluster?.replicas?.map(({ current }) => current),
         [true, true],
+        JSON.stringify(info),
       );
   });
 }
