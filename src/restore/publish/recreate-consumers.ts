@@ -4,7 +4,7 @@ import { adaptConsumer, withFields } from "../../jetstream/adapt-consumer.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
-import { nameList } from "../../text.ts";
+import { consumerNames } from "../plan/consumer-names.ts";
 import { startWithin } from "./start-within.ts";
 
 /**
@@ -48,10 +48,11 @@ export async function recreateConsumers(
   return overtakenNotes(taken);
 }
 
-export const overtakenNotes = (consumers: readonly string[]): string[] =>
-  consumers.length === 0
-    ? []
-    : [`somebody was quicker to create ${nameList(consumers)}; more messages than counted may arrive twice`];
+export function overtakenNotes(names: readonly string[]): string[] {
+  if (names.length === 0) return [];
+  const which = consumerNames(names.map((name) => ({ name })));
+  return [`a client or an election reset ${which} during the restore; more messages than counted may arrive twice`];
+}
 
 /** A controller may be quicker each time. */
 const attempts = 5;

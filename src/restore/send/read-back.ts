@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
-import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { isLed } from "../../jetstream/is-led.ts";
@@ -9,6 +9,7 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { tryFor } from "../../jetstream/try-for.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
+import { awaitConsumers } from "./await-consumers.ts";
 import { type RestoreOutcome, verifyRestored } from "./verify-restored.ts";
 
 export interface ReadBack {
@@ -81,16 +82,7 @@ const mostAsked = 16;
 
 /** Waits for the leaders of new consumers, which is quicker than a list that waits for them. Never throws. */
 export async function awaitLeaders(api: JetStreamApi, stream: string, names: readonly string[]): Promise<void> {
-  const until = Date.now() + listMs;
-  const hasLeader = (name: string, timeoutMs: number): Promise<boolean> =>
-    api
-      .request<ConsumerInfo>(`CONSUMER.INFO.${stream}.${name}`, undefined, { timeoutMs })
-      .then(isLed, (error: unknown) => isRelightError(error, "PERMISSION_DENIED"));
-  const awaitLeader = async (name: string): Promise<void> => {
-    for (let timeoutMs = 100; !(await hasLeader(name, timeoutMs)) && Date.now() < until; timeoutMs += 25)
-      await sleep(20);
-  };
-  await Promise.all(names.slice(-mostAsked).map(awaitLeader));
+  await awaitConsumers(api, stream, names.slice(-mostAsked), { ms: listMs, isReady: isLed });
 }
 
 /** After a timeout or a lost connection the restore may still have succeeded. Checks that; undefined if it failed. */

@@ -1,21 +1,26 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { nuid } from "@nats-io/nats-core";
 import { asRelightError, ignoring, isRelightError, RelightError } from "../../errors.ts";
 import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
 import { inParallel } from "../../in-parallel.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
+import { isLed } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
+import { nameList } from "../../text.ts";
 import { limitRefusals } from "../plan/account-limits.ts";
 import { lateConsumers } from "../plan/interest-last.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { awaitQuorum, mergeWait } from "../plan/replicas-behind.ts";
+import { awaitConsumers } from "./await-consumers.ts";
 import { onceKnown } from "./read-back.ts";
 
 /** How long a busy cluster may take for one assignment. */
 const assignMs = 10_000;
+/** An election that fails is repeated within 9 s. */
+const electionMs = 20_000;
 const atOnce = 16;
 
 /**
@@ -47,7 +52,7 @@ export function consumerChanges({ plan, facts }: PreparedRestore, sent: StreamCo
 
 /**
  * Gives a stream of {@link withOneReplica} and its consumers their replicas. Throws what the API throws, with `isScaleUp`
- * in the context if the stream did not get them.
+ * in the context if one of them did not get them.
  */
 export async function scaleUp(session: Session, prepared: PreparedRestore, config: StreamConfig): Promise<void> {
   const { api } = session;
@@ -56,8 +61,15 @@ export async function scaleUp(session: Session, prepared: PreparedRestore, confi
   const durables = facts.consumers.filter(
     (one) => one.config.durable_name && plan.expected.consumers.includes(one.name) && !late.includes(one),
   );
-  const wait = { until: Date.now() + assignMs };
-  await inParallel(durables, atOnce, ({ name }) => awaitRunning(api, config.name, name, wait));
+  // The cluster scales only consumers that it has assigned.
+  await awaitConsumers(api, config.name, namesOf(durables), {
+    ms: assignMs,
+    isReady: async ({ name, cluster, config: own }, waitedMs) => {
+      // An application has created it before the stream was there. An update starts it, at the restored position.
+      if (!cluster?.leader && waitedMs > 40) await updateConsumer(api, config.name, name, own).catch(() => {});
+      return Boolean(cluster?.leader);
+    },
+  });
   await addReplicas(session, config, facts.decodedBytes).catch((thrown: unknown) => {
     const { code, message, context, hint } = asRelightError(thrown);
     throw new RelightError(code, message, { cause: thrown, context: { ...context, isScaleUp: true }, hint });
@@ -66,6 +78,31 @@ export async function scaleUp(session: Session, prepared: PreparedRestore, confi
   await inParallel(explicit, atOnce, (one) =>
     updateConsumer(api, config.name, one.name, one.config).catch(ignoring("PERMISSION_DENIED")),
   );
+  if (versionRules(api.serverVersion).electsEmptyConsumers) await requireReplicas(api, config, namesOf(durables));
+}
+
+const namesOf = (consumers: readonly { readonly name: string }[]): string[] => consumers.map(({ name }) => name);
+
+/**
+ * Waits until the consumers have their replicas and a leader among them. A new replica can win that election without the
+ * consumer's position, and reading the stream back shows this only afterwards.
+ */
+async function requireReplicas(api: JetStreamApi, config: StreamConfig, names: readonly string[]): Promise<void> {
+  const stream = config.name;
+  const late = await awaitConsumers(api, stream, names, {
+    ms: electionMs,
+    isReady: (info) => hasReplicas(info, config),
+  });
+  if (late.length === 0) return;
+  throw new RelightError("RESTORE_FAILED", `the cluster did not add the replicas of ${nameList(late)} in "${stream}"`, {
+    context: { stream, isScaleUp: true },
+  });
+}
+
+/** Whether the consumer's leader says that it has as many replicas as it should. Pure. */
+export function hasReplicas(info: Pick<ConsumerInfo, "cluster" | "config">, stream: StreamConfig): boolean {
+  const wanted = Number(info.config.num_replicas) || (stream.num_replicas ?? 1);
+  return Boolean(info.cluster) && isLed(info) && 1 + (info.cluster?.replicas?.length ?? 0) >= wanted;
 }
 
 /** Updates a stream of so many bytes to more replicas, and waits for a quorum. Throws what the API throws. */
@@ -76,24 +113,6 @@ export async function addReplicas(session: Session, config: StreamConfig, bytes:
     if (info?.config.num_replicas !== config.num_replicas) throw error;
   });
   await awaitQuorum(api, config.name, mergeWait(bytes));
-}
-
-/** Waits until a consumer has a leader, because the cluster scales only assigned consumers. Gives up in silence. */
-async function awaitRunning(api: JetStreamApi, stream: string, name: string, wait: { until: number }): Promise<void> {
-  for (let pauseMs = 5; Date.now() < wait.until; await sleep(pauseMs), pauseMs *= 1.5) {
-    const info = await api
-      .request<ConsumerInfo>(`CONSUMER.INFO.${stream}.${name}`, undefined, { timeoutMs: 100 + 4 * pauseMs })
-      .catch((error: unknown) => error);
-    if (isRelightError(info, "PERMISSION_DENIED")) return;
-    if (info instanceof Error) continue;
-    const { cluster, config } = info as ConsumerInfo;
-    if (cluster?.leader) {
-      wait.until = Date.now() + assignMs;
-      return;
-    }
-    // An application has created it before the stream was there. An update starts it, at the restored position.
-    if (pauseMs > 20) await updateConsumer(api, stream, name, config).catch(() => {});
-  }
 }
 
 async function updateConsumer(api: JetStreamApi, stream: string, name: string, config: object): Promise<void> {

@@ -76,7 +76,7 @@ export class Operator {
 
   /** The notes that a controller has created a consumer before the restore did, so that its repeats are not counted. */
   get overtaken(): readonly string[] {
-    return this.story.filter((line) => line.includes("somebody was quicker to create"));
+    return this.story.filter((line) => line.includes("a client or an election reset"));
   }
 
   /** How many messages a consumer may get twice, as the commands said. */
