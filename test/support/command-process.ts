@@ -16,6 +16,8 @@ const { main } = (await import(module)) as typeof import("../../src/cli/main.ts"
 
 async function run({ args, ...surroundings }: CommandOrder): Promise<void> {
   setSurroundings(surroundings);
+  // Commands read it to suggest what was typed.
+  process.argv = [...process.argv.slice(0, 2), ...args];
   process.channel?.unref();
   // What Node exits with if `main` never settles.
   process.exitCode = 13;

@@ -120,7 +120,7 @@ export class RecoveryScene implements AsyncDisposable {
   /** Saves the content of every stream for the final comparison, and fills the ledger like `relight cluster status`. */
   async remember(): Promise<void> {
     const nc = await this.connect();
-    const { streams } = await jsRequest<{ streams?: readonly string[] }>(nc, "STREAM.NAMES");
+    const { streams } = await eventually(() => jsRequest<{ streams?: readonly string[] }>(nc, "STREAM.NAMES"));
     for (const name of streams ?? []) this.#before.set(name, await readStream(nc, name));
     await using connections = await this.open();
     await eventually(async () => {
