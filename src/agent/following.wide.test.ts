@@ -6,7 +6,7 @@ import { eventually } from "../../test/support/eventually.ts";
 import { stateOf } from "../../test/support/following.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
-import { freePorts } from "../drill/servers/local-cluster.ts";
+import { freePorts } from "../drill/servers/free-ports.ts";
 import { RepositoryView } from "./repository-view.ts";
 
 /** Long enough for a loaded machine, and too short for backups alone. */

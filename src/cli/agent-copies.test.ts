@@ -4,7 +4,7 @@ import { AgentProcess } from "../../test/support/agent-process.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
-import { freePorts } from "../drill/servers/local-cluster.ts";
+import { freePorts } from "../drill/servers/free-ports.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk/disk-store.ts";
 

@@ -11,7 +11,7 @@ import { useS3Credentials } from "../../test/support/s3-credentials.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
-import { freePorts } from "../drill/servers/local-cluster.ts";
+import { freePorts } from "../drill/servers/free-ports.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import { listReports, readReport } from "../repository/reports.ts";
 import { Repository } from "../repository/repository.ts";

@@ -6,7 +6,7 @@ import { startHooks } from "../../test/support/hook-server.ts";
 import { type RelightRun, runRelight, summaryOf } from "../../test/support/relight-process.ts";
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
-import { freePorts } from "../drill/servers/local-cluster.ts";
+import { freePorts } from "../drill/servers/free-ports.ts";
 
 const [closed] = await freePorts(1);
 

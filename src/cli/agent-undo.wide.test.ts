@@ -5,7 +5,7 @@ import { eventually } from "../../test/support/eventually.ts";
 import { pasteIntoShell } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
-import { freePorts } from "../drill/servers/local-cluster.ts";
+import { freePorts } from "../drill/servers/free-ports.ts";
 import { setAside } from "../jetstream/aside.ts";
 import { latestEntries } from "../repository/latest-entries.ts";
 import { writeMergeNotes } from "../repository/merge-notes.ts";

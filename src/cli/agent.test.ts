@@ -7,7 +7,7 @@ import { startHooks } from "../../test/support/hook-server.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
-import { freePorts } from "../drill/servers/local-cluster.ts";
+import { freePorts } from "../drill/servers/free-ports.ts";
 import type { OverviewDocument } from "../web/server/api.ts";
 
 const config = { name: "ORDERS", subjects: ["ORDERS.>"] };

@@ -12,7 +12,7 @@ import { addStream, infoOf, publishTo } from "../../test/support/site/fill-site.
 import { commandsIn } from "../../test/support/site/site-commands.ts";
 import { seedPath } from "../../test/support/site/site-keys.ts";
 import { TestSite } from "../../test/support/site/test-site.ts";
-import { freePorts } from "../drill/servers/local-cluster.ts";
+import { freePorts } from "../drill/servers/free-ports.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 
 const systemOnly = (site: TestSite): readonly string[] => site.flags.slice(0, -2);

@@ -10,7 +10,7 @@ import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { UnrulyS3 } from "../../test/support/unruly-s3.ts";
-import { freePorts } from "../drill/servers/local-cluster.ts";
+import { freePorts } from "../drill/servers/free-ports.ts";
 import { FactReader } from "../maintenance/overview/facts.ts";
 import { Repository } from "../repository/repository.ts";
 import { openStore } from "../repository/store/store-kinds.ts";

@@ -9,7 +9,7 @@ import { pasteIntoShell, type RelightRun, runRelight, startRelight } from "../..
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createConsumer, createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { testedVersions } from "../../test/support/tested-versions.ts";
-import { freePorts } from "../drill/servers/local-cluster.ts";
+import { freePorts } from "../drill/servers/free-ports.ts";
 import { commandsIn } from "../suggested-commands.ts";
 
 const escapes = "\x1b[31mred\x1b]0;title\x07\x7f\u009b\u202e";

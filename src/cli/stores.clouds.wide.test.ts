@@ -13,7 +13,7 @@ import { pasteIntoShell, type RelightRun, startRelight } from "../../test/suppor
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
-import { freePorts } from "../drill/servers/local-cluster.ts";
+import { freePorts } from "../drill/servers/free-ports.ts";
 import { openRepository } from "../library/index.ts";
 import { Repository } from "../repository/repository.ts";
 import { openStore } from "../repository/store/store-kinds.ts";

@@ -13,7 +13,7 @@ import {
   PutObjectLockConfigurationCommand,
   S3Client,
 } from "@aws-sdk/client-s3";
-import { freePorts } from "../../src/drill/servers/local-cluster.ts";
+import { freePorts } from "../../src/drill/servers/free-ports.ts";
 import { eventually } from "./eventually.ts";
 import { s3Credentials, useS3Credentials } from "./s3-credentials.ts";
 

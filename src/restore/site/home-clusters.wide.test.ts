@@ -5,7 +5,7 @@ import { eventually } from "../../../test/support/eventually.ts";
 import { jsRequest } from "../../../test/support/js-request.ts";
 import { publishOne } from "../../../test/support/publish.ts";
 import { commandsIn } from "../../../test/support/site/site-commands.ts";
-import { freePorts } from "../../drill/servers/local-cluster.ts";
+import { freePorts } from "../../drill/servers/free-ports.ts";
 import { LocalServer } from "../../drill/servers/local-server.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 

@@ -10,7 +10,7 @@ import { runRelight } from "../../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
 import { Dice } from "../../../test/support/trials/dice.ts";
-import { freePorts } from "../../drill/servers/local-cluster.ts";
+import { freePorts } from "../../drill/servers/free-ports.ts";
 import { LocalServer } from "../../drill/servers/local-server.ts";
 import type { OverviewDocument } from "./api.ts";
 

@@ -9,7 +9,7 @@ import { openBrowser } from "../../../test/support/page/open-browser.ts";
 import { startRelight } from "../../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
-import { freePorts } from "../../drill/servers/local-cluster.ts";
+import { freePorts } from "../../drill/servers/free-ports.ts";
 
 describe("the page of followed streams", () => {
   it("shows their moments, stays safe while they are quiet, and turns red when the follower dies", async (t) => {

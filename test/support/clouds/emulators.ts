@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { ContainerClient, StorageSharedKeyCredential } from "@azure/storage-blob";
-import { freePorts } from "../../../src/drill/servers/local-cluster.ts";
+import { freePorts } from "../../../src/drill/servers/free-ports.ts";
 import { eventually } from "../eventually.ts";
 import { azureAccount, connectionString } from "./azure-credentials.ts";
 import { installAzurite, installFakeGcs } from "./install-emulators.ts";

@@ -4,7 +4,7 @@ import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { freePorts } from "../../../src/drill/servers/local-cluster.ts";
+import { freePorts } from "../../../src/drill/servers/free-ports.ts";
 import { eventually } from "../eventually.ts";
 import { OwnProcess } from "./own-process.ts";
 

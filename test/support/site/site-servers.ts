@@ -3,7 +3,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { findClusterProblem } from "../../../src/drill/servers/cluster-readiness.ts";
-import { freePorts } from "../../../src/drill/servers/local-cluster.ts";
+import { freePorts } from "../../../src/drill/servers/free-ports.ts";
 import { LocalServer, type LocalServerOptions } from "../../../src/drill/servers/local-server.ts";
 
 /** The servers of a test site. */

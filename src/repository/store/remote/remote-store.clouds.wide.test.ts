@@ -5,7 +5,7 @@ import { type Emulator, emulators } from "../../../../test/support/clouds/emulat
 import { azureError, googleError, type Meddle, MeddlingProxy } from "../../../../test/support/clouds/meddling-proxy.ts";
 import { itIsAStore } from "../../../../test/support/store-tests.ts";
 import { SleeplessClock } from "../../../../test/support/test-clock.ts";
-import { freePorts } from "../../../drill/servers/local-cluster.ts";
+import { freePorts } from "../../../drill/servers/free-ports.ts";
 import { limitedStore } from "../limited-store.ts";
 import type { Store } from "../store.ts";
 import { openStore } from "../store-kinds.ts";
