@@ -11,6 +11,7 @@ describe("free ports", () => {
     const own = await freePorts(count);
     const module = JSON.stringify(new URL("free-ports.ts", import.meta.url));
     const program = `console.log(JSON.stringify(await (await import(${module})).freePorts(${count})))`;
+    const typeStripping = process.execArgv.filter((argument) => argument.includes("strip-types"));
     const args = [...typeStripping, "--input-type=module", "-e", program];
     const { stdout } = await promisify(execFile)(process.execPath, args);
     assert.equal(new Set([...own, ...JSON.parse(stdout)]).size, 2 * count);
