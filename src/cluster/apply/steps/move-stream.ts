@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { isRelightError, RelightError } from "../../../errors.ts";
-import type { ClusterInfo, ConsumerInfo, StreamConfig } from "../../../jetstream/api-types.ts";
+import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
+import type { ClusterInfo, ConsumerInfo, StreamInfo } from "../../../jetstream/api-types.ts";
+import { isLed } from "../../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { accountOf, ask, type CarriedOut, type StepContext, streamOf, systemApi } from "./step-context.ts";
 
@@ -14,12 +15,12 @@ export async function moveStream(context: StepContext): Promise<CarriedOut> {
   const stream = streamOf(context);
   if (context.view.rules.movesResetConsumers && context.account !== undefined) {
     const { api } = context.account;
-    const { config } = await api.streamInfo(stream);
+    const info = await api.streamInfo(stream);
     const durables = await durablesOf(api, stream);
     // A consumer that must have one replica would lose its unacknowledged messages this way, which is worse than a
     // reset.
     const follow = durables.length > 0 && durables.every((consumer) => consumer.config.num_replicas !== 1);
-    if (config.num_replicas === 1 && follow) return moveByReplica(context, config);
+    if (info.config.num_replicas === 1 && follow) return moveByReplica(context, info);
   }
   const subject = `ACCOUNT.STREAM.MOVE.${account}.${stream}`;
   return { evidence: [await ask(systemApi(context), subject, { server, cluster: "", domain: "", tags: [] })] };
@@ -30,9 +31,10 @@ export async function moveStream(context: StepContext): Promise<CarriedOut> {
  * 2.10.27, mostly from a stream's second move on, when the new server is elected before it has the old one's state. So
  * the stream gets a second replica, which becomes the leader once it is current, and then the first one is removed.
  *
- * Throws STEP_UNVERIFIED, and what the API throws. The stream then has one replica again, on its leader.
+ * Throws STEP_UNVERIFIED, and what the API throws. The stream then has one replica again, on its leader. It keeps both
+ * if that would lose messages.
  */
-async function moveByReplica(context: StepContext, config: StreamConfig): Promise<CarriedOut> {
+async function moveByReplica(context: StepContext, { config, state }: StreamInfo): Promise<CarriedOut> {
   const { api } = accountOf(context);
   const { server } = context.step.target;
   const update = `STREAM.UPDATE.${config.name}`;
@@ -52,6 +54,7 @@ async function moveByReplica(context: StepContext, config: StreamConfig): Promis
           : `${config.name} has no leader`;
     });
   } finally {
+    await awaitWholeLeader({ ...context, signal: undefined }, state.last_seq);
     evidence.push(await ask(api, update, { ...config, num_replicas: 1 }));
   }
   await until(context, async () => {
@@ -59,6 +62,23 @@ async function moveByReplica(context: StepContext, config: StreamConfig): Promis
     return num_replicas === 1 ? "" : `${config.name} still has num_replicas ${num_replicas}`;
   });
   return { evidence };
+}
+
+/**
+ * Makes a leader step down that ends before `lastSequence`, because going back to one replica keeps only the leader's.
+ * A new replica can be elected before it has the messages. Throws STEP_UNVERIFIED if no better one follows it.
+ */
+async function awaitWholeLeader(context: StepContext, lastSequence: number): Promise<void> {
+  const { api } = accountOf(context);
+  const stream = streamOf(context);
+  let lack = "";
+  await until(context, async () => {
+    const info = await api.streamInfo(stream).catch(ignoring());
+    if (!info || !isLed(info)) return lack;
+    lack = info.state.last_seq < lastSequence ? `the leader of ${stream} lacks messages, so it keeps two replicas` : "";
+    if (lack !== "") await ask(api, `STREAM.LEADER.STEPDOWN.${stream}`).catch(ignoring());
+    return lack;
+  });
 }
 
 /** What the second replicas of a stream and its consumers still lack. Empty if they are current. */
