@@ -4,6 +4,8 @@ import type { JetStreamApi } from "./jetstream-api.ts";
 export interface ServerMark {
   readonly cluster?: string | undefined;
   readonly name?: string | undefined;
+  /** Only of a server without a name: it stays until the server restarts, whichever address leads to it. */
+  readonly id?: string | undefined;
   /** The address that we connected to: "127.0.0.1:4222". */
   readonly address: string;
   /** Prefix of the API's subjects, including the domain: another domain has other streams. */
@@ -32,6 +34,7 @@ export async function connectedAs(
   const server = {
     cluster: cluster || undefined,
     name: name && name !== id ? name : undefined,
+    id: name === id ? id : undefined,
     address: connection.getServer(),
     api: domain && prefix === "$JS.API" ? `$JS.${domain}.API` : prefix,
   };
@@ -63,7 +66,7 @@ export function isSameServer(one: ServerMark, other: ServerMark): boolean {
   if (one.api !== other.api) return false;
   if (one.cluster !== undefined || other.cluster !== undefined) return one.cluster === other.cluster;
   if (one.name !== undefined || other.name !== undefined) return one.name === other.name;
-  return one.address === other.address;
+  return one.address === other.address || (one.id !== undefined && one.id === other.id);
 }
 
 /** The known parts, as in "cluster east, account APP, user ops". Pure. */
