@@ -49,7 +49,9 @@ async function backUp(
 describe("a repository with concurrent writers", () => {
   it(`RP-51, RP-53, RP-79: loses nothing that a snapshot names, in ${interleavings} interleavings of backups, prunes and forgets on a store that overwrites`, async () => {
     let deleted = 0;
-    for (let seed = 0; seed < interleavings; seed++) {
+    // The test would prove nothing if prunes never deleted. Their count varies between runs, so it goes on until they have.
+    for (let seed = 0; seed < interleavings || deleted <= interleavings / 20; seed++) {
+      assert.ok(seed < 10 * interleavings, `only ${deleted} packs were deleted`);
       const roll = dice(seed);
       const world = new ModelWorld(roll);
       const committed: Snapshot[] = [];
@@ -86,8 +88,6 @@ describe("a repository with concurrent writers", () => {
         assert.ok(last === undefined || kept, `seed ${seed}: the last backup of ${stream} was forgotten`);
       }
     }
-    // The test would prove nothing if prunes never deleted.
-    assert.ok(deleted > interleavings / 20, `${deleted} packs deleted`);
   });
 
   it("RP-52: refuses a run that slept while a prune deleted what it was going to use", async () => {
