@@ -4,7 +4,7 @@ import type { JetStreamApi } from "./jetstream-api.ts";
 export interface ServerMark {
   readonly cluster?: string | undefined;
   readonly name?: string | undefined;
-  /** Only of a server without a name: it stays until the server restarts, whichever address leads to it. */
+  /** The id of a server without a name. It is the same at every address, and changes at a restart. */
   readonly id?: string | undefined;
   /** The address that we connected to: "127.0.0.1:4222". */
   readonly address: string;

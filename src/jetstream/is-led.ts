@@ -1,8 +1,8 @@
 import type { StreamInfo } from "./api-types.ts";
 
 /**
- * Whether an answer about a stream or a consumer is its leader's. Without a leader any replica answers with what it
- * has, and so may one follower of a new group. An answer lists the other members, so a follower's lists the leader.
+ * Whether the leader of a stream or a consumer gave this answer. Any replica answers if there is no leader, and one
+ * follower of a new group may answer too. A follower lists the leader among the replicas.
  */
 export function isLed({ cluster }: Pick<StreamInfo, "cluster">): boolean {
   if (!cluster) return true;

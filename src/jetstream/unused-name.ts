@@ -33,7 +33,7 @@ export async function askReplicas(api: JetStreamApi<Wire>, stream: string): Prom
   return (await Promise.all(Array.from({ length: answerMs / againMs }, (_, at) => ask(at * againMs)))).flat();
 }
 
-/** Whether no server of a cluster has a stream of this name. A restore that is cut off can leave such a name assigned. */
+/** Whether no server has a stream of this name. A cluster can keep the name of a restore that was cut off. */
 export async function isUnusedName(api: JetStreamApi<Wire>, stream: string): Promise<boolean> {
   if (await api.findStream(stream)) return false;
   const answers = await askReplicas(api, stream);

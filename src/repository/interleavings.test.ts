@@ -49,7 +49,7 @@ async function backUp(
 describe("a repository with concurrent writers", () => {
   it(`RP-51, RP-53, RP-79: loses nothing that a snapshot names, in ${interleavings} interleavings of backups, prunes and forgets on a store that overwrites`, async () => {
     let deleted = 0;
-    // The test would prove nothing if prunes never deleted. Their count varies between runs, so it goes on until they have.
+    // The test proves nothing unless prunes delete packs. It plays more rounds if they have deleted too few.
     for (let seed = 0; seed < interleavings || deleted <= interleavings / 20; seed++) {
       assert.ok(seed < 10 * interleavings, `only ${deleted} packs were deleted`);
       const roll = dice(seed);

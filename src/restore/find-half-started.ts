@@ -12,7 +12,8 @@ const startMs = 1_500;
  * The consumers of a restored stream that never start on the server that got the archive, because somebody else has
  * created them while it arrived. Throws what the API throws for the stream.
  *
- * A client gets only the first answer. That server's has no replicas, and the consumer's leader has never heard it.
+ * A client gets only the first answer, so either of two signs counts. That server answers without `cluster`. The
+ * consumer's leader lists that server as never heard.
  */
 export async function findHalfStarted(api: JetStreamApi, stream: string, names: readonly string[]): Promise<string[]> {
   await awaitLeaders(api, stream, names);

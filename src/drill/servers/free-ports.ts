@@ -14,8 +14,8 @@ const blocks: Server[] = [];
 const unused: number[] = [];
 
 /**
- * Finds `count` loopback ports that are free at this moment. No other Relight process gets them soon, also if nothing
- * listens on them for a while: another cluster on the route port of a stopped node would be joined with that node's.
+ * Finds `count` free loopback ports, and keeps them from other Relight processes even while nothing listens on them.
+ * Two clusters would join if one of them took the route port of the other's stopped node.
  */
 export async function freePorts(count: number): Promise<readonly number[]> {
   const ports: number[] = [];

@@ -13,7 +13,7 @@ export interface RestoreOutcome {
   readonly arrived: number;
   /** The one of `notes` that tells of them. */
   readonly arrivedNote?: string | undefined;
-  /** Consumers that have delivered less than the archive says: a client created them first, or an empty replica leads. */
+  /** Consumers that have delivered less than the archive says. A client or an election has reset them. */
   readonly overtaken?: readonly string[];
 }
 
