@@ -12,7 +12,7 @@ const workers = [
   "backup/account/place-worker.ts",
   "archive/edit/edit-worker.ts",
   "archive/edit/pack-worker.ts",
-  "repository/compress-worker.ts",
+  "repository/packs/compress-worker.ts",
 ];
 
 /** The files that a bundle was made of, relative to the project. */

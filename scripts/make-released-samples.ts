@@ -9,7 +9,7 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import { connect } from "@nats-io/transport-node";
 import { LocalCluster } from "../src/drill/servers/local-cluster.ts";
 import { LocalServer } from "../src/drill/servers/local-server.ts";
-import { newKeyPair } from "../src/repository/keys.ts";
+import { newKeyPair } from "../src/repository/packs/keys.ts";
 import { jsRequest } from "../test/support/js-request.ts";
 import { publishAll, publishOne } from "../test/support/publish.ts";
 import { answer, fetchMessages } from "../test/support/pull.ts";

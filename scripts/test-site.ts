@@ -5,7 +5,7 @@
 import { mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { inParallel } from "../src/in-parallel.ts";
+import { inParallel } from "../src/system/in-parallel.ts";
 import { jsRequest } from "../test/support/js-request.ts";
 import { builtRelight, relightCommand } from "../test/support/relight-process.ts";
 import {

@@ -1,7 +1,7 @@
 import { randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { inParallel } from "../../src/in-parallel.ts";
-import { countText } from "../../src/text.ts";
+import { inParallel } from "../../src/system/in-parallel.ts";
+import { countText } from "../../src/text/text.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 import { median } from "../measure-command.ts";
 import { Arrivals } from "./arrivals.ts";

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { FactReader } from "../../src/maintenance/overview/facts.ts";
 import { selectStreams } from "../../src/source/select-streams.ts";
 import { StreamReader } from "../../src/source/stream-reader.ts";
-import { countText } from "../../src/text.ts";
+import { countText } from "../../src/text/text.ts";
 import { overviewDocument } from "../../src/web/server/documents/overview-document.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { measure, median } from "../measure-command.ts";

@@ -1,6 +1,6 @@
 import { randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { inParallel } from "../../src/in-parallel.ts";
+import { inParallel } from "../../src/system/in-parallel.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 import { Site } from "./site.ts";
 

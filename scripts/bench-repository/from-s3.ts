@@ -1,7 +1,7 @@
 // The S3 server of these cases runs in this process, so that it can count and delay the requests.
 import { setTimeout as sleep } from "node:timers/promises";
+import { ObjectReader } from "../../src/repository/packs/sealed-object.ts";
 import { Repository } from "../../src/repository/repository.ts";
-import { ObjectReader } from "../../src/repository/sealed-object.ts";
 import { S3Store } from "../../src/repository/store/s3/s3-store.ts";
 import { UnrulyS3 } from "../../test/support/unruly-s3.ts";
 import { type BenchCase, password } from "./bench.ts";

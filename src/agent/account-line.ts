@@ -4,7 +4,7 @@ import { backupObstacles } from "../cluster/observe/backup-obstacles.ts";
 import { isRelightError } from "../errors.ts";
 import type { StreamList } from "../jetstream/jetstream-api.ts";
 import type { Session } from "../jetstream/session.ts";
-import { inShard, type Shard } from "../repository/shard.ts";
+import { inShard, type Shard } from "../repository/snapshots/shard.ts";
 import { openAccount } from "./agent-host.ts";
 import type { AccountSettings } from "./configuration/accounts.ts";
 

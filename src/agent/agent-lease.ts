@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { jsonIn } from "../formats/json/server-json.ts";
-import { Lease } from "../repository/lease.ts";
-import { type Shard, shardText } from "../repository/shard.ts";
-import { shardLeaseStore } from "../repository/shard-lease.ts";
+import { Lease } from "../repository/leases/lease.ts";
+import { shardLeaseStore } from "../repository/leases/shard-lease.ts";
+import { type Shard, shardText } from "../repository/snapshots/shard.ts";
 import type { Store } from "../repository/store/store.ts";
 import type { Report } from "./job-context.ts";
 import { type AgentLease, optionalLease } from "./optional-lease.ts";

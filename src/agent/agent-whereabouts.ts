@@ -1,7 +1,7 @@
+import { connectionWords, optionWords, repositoryWords, type Whereabouts } from "../hints/suggested-commands.ts";
 import type { ConnectionFlags } from "../jetstream/connection/resolve-connection-settings.ts";
 import type { RepositoryFacts } from "../maintenance/overview/facts.ts";
 import { storeFlagsOf } from "../repository/store/store-kinds.ts";
-import { connectionWords, optionWords, repositoryWords, type Whereabouts } from "../suggested-commands.ts";
 import type { AccountSettings } from "./configuration/accounts.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 

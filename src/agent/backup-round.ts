@@ -4,12 +4,12 @@ import {
   type RepositoryBackup,
 } from "../backup/repository/backup-to-repository.ts";
 import { asRelightError, RelightError } from "../errors.ts";
-import { inParallel } from "../in-parallel.ts";
 import type { RepositoryFacts } from "../maintenance/overview/facts.ts";
-import { keyOf } from "../repository/latest-entries.ts";
+import { coverage, type Targets } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
-import { isInShard, type Shard } from "../repository/shard.ts";
-import { coverage, type Targets } from "../repository/targets.ts";
+import { keyOf } from "../repository/snapshots/latest-entries.ts";
+import { isInShard, type Shard } from "../repository/snapshots/shard.ts";
+import { inParallel } from "../system/in-parallel.ts";
 import type { AccountLine, AccountProbe } from "./account-line.ts";
 import { type RoundSite, selectionOf, sourceOf } from "./site-round.ts";
 

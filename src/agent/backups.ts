@@ -2,9 +2,9 @@ import type { RepositoryBackup } from "../backup/repository/backup-to-repository
 import type { RelightError } from "../errors.ts";
 import { reportOf } from "../maintenance/overview/facts.ts";
 import { nextNewStreams, streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
-import { keyOf } from "../repository/latest-entries.ts";
-import { ifWritable } from "../repository/reports.ts";
-import { countText, groupDigits, shortNameList, shortTextList } from "../text.ts";
+import { ifWritable } from "../repository/reports/reports.ts";
+import { keyOf } from "../repository/snapshots/latest-entries.ts";
+import { countText, groupDigits, shortNameList, shortTextList } from "../text/text.ts";
 import type { AccountLine } from "./account-line.ts";
 import { backUpRound } from "./backup-round.ts";
 import { partOfShard } from "./due-work.ts";

@@ -6,7 +6,7 @@ import { assertSameStream } from "../../test/support/compare-streams.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 import { isRelightError } from "../errors.ts";
-import { newKeyPair } from "../repository/keys.ts";
+import { newKeyPair } from "../repository/packs/keys.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk/disk-store.ts";
 import type { CopySettings } from "./configuration/settings.ts";

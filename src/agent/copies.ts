@@ -1,11 +1,11 @@
-import { dayMs } from "../duration.ts";
 import { asRelightError, RelightError } from "../errors.ts";
 import { copySnapshots } from "../maintenance/copy/copy-snapshots.ts";
 import { copyReport, reportOf } from "../maintenance/overview/facts.ts";
-import { retryIfForgotten } from "../repository/find-snapshot.ts";
 import type { Repository } from "../repository/repository.ts";
-import { ageOf } from "../repository/times.ts";
-import { countText } from "../text.ts";
+import { retryIfForgotten } from "../repository/snapshots/find-snapshot.ts";
+import { ageOf } from "../repository/snapshots/times.ts";
+import { countText } from "../text/text.ts";
+import { dayMs } from "../time/duration.ts";
 import type { CopySettings, RepositorySettings } from "./configuration/settings.ts";
 import type { JobContext } from "./job-context.ts";
 import { thinOut } from "./upkeep.ts";

@@ -1,7 +1,7 @@
 import { asRelightError } from "../errors.ts";
 import { attemptsKind, nextAttempts } from "../maintenance/overview/drill-attempts.ts";
 import { reportOf } from "../maintenance/overview/facts.ts";
-import { countText, shortNameList } from "../text.ts";
+import { countText, shortNameList } from "../text/text.ts";
 import { partOfShard } from "./due-work.ts";
 import type { JobContext } from "./job-context.ts";
 import type { UpkeepContext, UpkeepResult } from "./upkeep.ts";

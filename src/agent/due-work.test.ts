@@ -8,7 +8,7 @@ import {
   type RepositoryFacts,
 } from "../maintenance/overview/facts.ts";
 import { overviewOf } from "../maintenance/overview/overview.ts";
-import type { StreamEntry } from "../repository/snapshot.ts";
+import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { readSettings } from "./configuration/settings.ts";
 import { type DueWork, dueWork } from "./due-work.ts";
 

@@ -1,5 +1,4 @@
 import { crc32 } from "node:zlib";
-import { hourMs } from "../duration.ts";
 import { unfinishedDrills } from "../maintenance/overview/drill-attempts.ts";
 import {
   copyReport,
@@ -9,10 +8,11 @@ import {
 } from "../maintenance/overview/facts.ts";
 import type { RepositoryOverview, StreamOverview } from "../maintenance/overview/overview.ts";
 import { wholeSite } from "../maintenance/overview/site-facts.ts";
-import { keyOf } from "../repository/latest-entries.ts";
-import { restoresSince } from "../repository/restore-records.ts";
-import { isInShard, type Shard } from "../repository/shard.ts";
-import { ageOf, isInFuture } from "../repository/times.ts";
+import { restoresSince } from "../repository/restores/restore-records.ts";
+import { keyOf } from "../repository/snapshots/latest-entries.ts";
+import { isInShard, type Shard } from "../repository/snapshots/shard.ts";
+import { ageOf, isInFuture } from "../repository/snapshots/times.ts";
+import { hourMs } from "../time/duration.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 import { isDue, longestGap, nextDue, type Schedule } from "./schedule.ts";
 

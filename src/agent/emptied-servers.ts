@@ -1,6 +1,6 @@
 import type { ClusterStatus } from "../cluster/diagnose/cluster-status.ts";
 import { type WatchedThing, watchedThings } from "../cluster/watch/watched-things.ts";
-import { countText, shortNameList } from "../text.ts";
+import { countText, shortNameList } from "../text/text.ts";
 
 /** What can have an alarm. A `disk` has the name of its server. */
 export interface AlarmedThing extends Pick<WatchedThing, "name" | "light" | "reason"> {

@@ -4,11 +4,11 @@ import type { RepositoryBackup } from "../backup/repository/backup-to-repository
 import type { NamedSession } from "../backup/repository/named-accounts.ts";
 import { asRelightError } from "../errors.ts";
 import type { Session } from "../jetstream/session.ts";
-import { newestTime } from "../newest-time.ts";
-import { keyOf } from "../repository/latest-entries.ts";
 import { ConfirmationWriter } from "../repository/log/confirmations.ts";
 import { mergeLog } from "../repository/log/merge-log.ts";
-import { coverage, followedBelowMs, strictestLossMs, targetFinder } from "../repository/targets.ts";
+import { coverage, followedBelowMs, strictestLossMs, targetFinder } from "../repository/reports/targets.ts";
+import { keyOf } from "../repository/snapshots/latest-entries.ts";
+import { newestTime } from "../time/newest-time.ts";
 import type { JobContext } from "./job-context.ts";
 import { targetsOf } from "./named-targets.ts";
 

@@ -1,7 +1,7 @@
 import { asRelightError, isRelightError } from "../errors.ts";
 import { failureOf } from "../maintenance/overview/alarm.ts";
 import type { WorkFailures } from "../maintenance/overview/facts.ts";
-import { strictestLossMs } from "../repository/targets.ts";
+import { strictestLossMs } from "../repository/reports/targets.ts";
 import { GarbageNudge } from "../system/files/garbage-nudge.ts";
 import type { JobContext, JobName } from "./job-context.ts";
 

@@ -1,5 +1,5 @@
 import { asRelightError, isRelightError } from "../errors.ts";
-import type { Shard } from "../repository/shard.ts";
+import type { Shard } from "../repository/snapshots/shard.ts";
 import { type AgentHost, openConfigured } from "./agent-host.ts";
 import { describeSettings } from "./configuration/describe-settings.ts";
 import { type AgentSettings, loadSettings } from "./configuration/settings.ts";

@@ -1,5 +1,5 @@
 import type { SiteFacts } from "../maintenance/overview/site-facts.ts";
-import { streamMatcher, type Targets } from "../repository/targets.ts";
+import { streamMatcher, type Targets } from "../repository/reports/targets.ts";
 import type { JobContext } from "./job-context.ts";
 
 type Patterns = Pick<Targets, "streams" | "exclude" | "expectPurges" | "exceptions">;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { MemoryStore } from "../../test/support/memory-store.ts";
 import { RelightError } from "../errors.ts";
-import { Lease } from "../repository/lease.ts";
+import { Lease } from "../repository/leases/lease.ts";
 import { changedStore } from "../repository/store/guarded-store.ts";
 import { optionalLease } from "./optional-lease.ts";
 

@@ -1,5 +1,5 @@
 import type { RelightError } from "../errors.ts";
-import type { Lease } from "../repository/lease.ts";
+import type { Lease } from "../repository/leases/lease.ts";
 import { isWithheld, type Store } from "../repository/store/store.ts";
 
 export type AgentLease = Pick<Lease, "ask" | "confirm" | "holder" | "release" | "waitMs">;

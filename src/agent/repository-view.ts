@@ -1,14 +1,14 @@
 import { asRelightError, type RelightError } from "../errors.ts";
+import { nowhere, type Whereabouts } from "../hints/suggested-commands.ts";
 import { type Alarm, failureOf } from "../maintenance/overview/alarm.ts";
 import { alarmsOf } from "../maintenance/overview/alarms.ts";
 import { FactReader, noFacts, type RepositoryFacts, type WorkFailures } from "../maintenance/overview/facts.ts";
 import { withConfirmed } from "../maintenance/overview/followed-facts.ts";
 import { overviewOf, type RepositoryOverview } from "../maintenance/overview/overview.ts";
-import { keyOf } from "../repository/latest-entries.ts";
+import { strictestLossMs } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
-import type { Snapshot } from "../repository/snapshot.ts";
-import { strictestLossMs } from "../repository/targets.ts";
-import { nowhere, type Whereabouts } from "../suggested-commands.ts";
+import { keyOf } from "../repository/snapshots/latest-entries.ts";
+import type { Snapshot } from "../repository/snapshots/snapshot.ts";
 import { endsWithin } from "../system/ends-within.ts";
 import { silentStore } from "./store-faults.ts";
 

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { reportOf } from "../maintenance/overview/facts.ts";
 import { coveredAccounts, storedAccounts } from "../maintenance/overview/site-facts.ts";
-import type { Targets } from "../repository/targets.ts";
+import type { Targets } from "../repository/reports/targets.ts";
 import { systemClock } from "../system/clock.ts";
 import { ClusterWatch } from "./cluster-watch.ts";
 import { Copies } from "./copies.ts";

@@ -1,8 +1,8 @@
 import type { RepositoryFacts } from "../maintenance/overview/facts.ts";
-import { keyOf } from "../repository/latest-entries.ts";
-import { type RestoreRecord, restoresSince } from "../repository/restore-records.ts";
-import { restoreText } from "../repository/restore-text.ts";
-import { countText } from "../text.ts";
+import { type RestoreRecord, restoresSince } from "../repository/restores/restore-records.ts";
+import { restoreText } from "../repository/restores/restore-text.ts";
+import { keyOf } from "../repository/snapshots/latest-entries.ts";
+import { countText } from "../text/text.ts";
 import type { Report } from "./job-context.ts";
 
 const mostSaid = 20;

@@ -1,10 +1,10 @@
+import { withWhereabouts } from "../hints/suggested-commands.ts";
 import type { AlarmOrigin } from "../maintenance/overview/alarm.ts";
 import { noFacts } from "../maintenance/overview/facts.ts";
-import { shardText } from "../repository/shard.ts";
+import { strictestLossMs } from "../repository/reports/targets.ts";
+import { shardText } from "../repository/snapshots/shard.ts";
 import { guardedStore } from "../repository/store/guarded-store.ts";
 import type { Store } from "../repository/store/store.ts";
-import { strictestLossMs } from "../repository/targets.ts";
-import { withWhereabouts } from "../suggested-commands.ts";
 import { systemClock } from "../system/clock.ts";
 import { AccountLine } from "./account-line.ts";
 import { type AgentHost, openConfigured } from "./agent-host.ts";

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { Cron } from "croner";
-import { hourMs } from "../duration.ts";
-import { isInFuture } from "../repository/times.ts";
+import { isInFuture } from "../repository/snapshots/times.ts";
+import { hourMs } from "../time/duration.ts";
 
 /** When something is done again and again. */
 export type Schedule =

@@ -8,7 +8,7 @@ import { type Watch, watchedStore } from "../../test/support/watched-store.ts";
 import { RelightError } from "../errors.ts";
 import { unfinishedDrills } from "../maintenance/overview/drill-attempts.ts";
 import { streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
-import { listReports, writeReport } from "../repository/reports.ts";
+import { listReports, writeReport } from "../repository/reports/reports.ts";
 import { AccountLine } from "./account-line.ts";
 import { Backups } from "./backups.ts";
 import { readSettings } from "./configuration/settings.ts";

@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
 import { type RepositoryFacts, reportOf, type WorkFailures } from "../maintenance/overview/facts.ts";
 import { type ShardReport, shardKind } from "../maintenance/overview/shard-facts.ts";
-import { newestTime } from "../newest-time.ts";
-import { reportPrefix } from "../repository/reports.ts";
+import { reportPrefix } from "../repository/reports/reports.ts";
 import type { Repository } from "../repository/repository.ts";
-import type { Shard } from "../repository/shard.ts";
-import { snapshotId } from "../repository/snapshot.ts";
+import type { Shard } from "../repository/snapshots/shard.ts";
+import { snapshotId } from "../repository/snapshots/snapshot.ts";
+import { newestTime } from "../time/newest-time.ts";
 import type { AgentWork } from "./agent-host.ts";
 import { nextBackup } from "./due-work.ts";
 import type { JobContext } from "./job-context.ts";

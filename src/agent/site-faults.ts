@@ -2,7 +2,7 @@ import type { FailedAccount } from "../backup/repository/backup-to-repository.ts
 import { isRelightError, type RelightError } from "../errors.ts";
 import type { SiteGap } from "../jetstream/accounts/site.ts";
 import { type SiteFault, wholeSite } from "../maintenance/overview/site-facts.ts";
-import { ageOf } from "../repository/times.ts";
+import { ageOf } from "../repository/snapshots/times.ts";
 
 /** A restart or an election takes less time than this, and raises no alarm. */
 export const lastingMs = 60_000;

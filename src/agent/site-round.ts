@@ -2,7 +2,7 @@ import type { FailedAccount } from "../backup/repository/backup-to-repository.ts
 import type { SiteSource } from "../backup/repository/site-accounts.ts";
 import type { SiteSurvey } from "../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../jetstream/accounts/site-access.ts";
-import { streamMatcher, type Targets } from "../repository/targets.ts";
+import { streamMatcher, type Targets } from "../repository/reports/targets.ts";
 import type { AccountLine } from "./account-line.ts";
 import { isRefusal } from "./site-faults.ts";
 

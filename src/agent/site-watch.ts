@@ -11,10 +11,10 @@ import {
   storedAccounts,
   wholeSite,
 } from "../maintenance/overview/site-facts.ts";
-import { ifWritable } from "../repository/reports.ts";
-import { writeSiteRecord } from "../repository/site-records.ts";
-import { coverage } from "../repository/targets.ts";
-import { shortNameList } from "../text.ts";
+import { ifWritable } from "../repository/reports/reports.ts";
+import { coverage } from "../repository/reports/targets.ts";
+import { writeSiteRecord } from "../repository/sites/site-records.ts";
+import { shortNameList } from "../text/text.ts";
 import { AccountLine } from "./account-line.ts";
 import { openSiteAccess } from "./agent-host.ts";
 import type { JobContext } from "./job-context.ts";

@@ -1,8 +1,8 @@
 import { RelightError } from "../errors.ts";
-import { inParallel } from "../in-parallel.ts";
 import { coveredAccounts, type SiteFacts, siteFactsOf } from "../maintenance/overview/site-facts.ts";
-import { coverage } from "../repository/targets.ts";
-import { countText, foldByCause, shortNameList } from "../text.ts";
+import { coverage } from "../repository/reports/targets.ts";
+import { inParallel } from "../system/in-parallel.ts";
+import { countText, foldByCause, shortNameList } from "../text/text.ts";
 import { openSiteAccess } from "./agent-host.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 import { withIdentities } from "./named-targets.ts";

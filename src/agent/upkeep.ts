@@ -1,17 +1,17 @@
-import { dayMs } from "../duration.ts";
 import { ignoring } from "../errors.ts";
 import { failureOf } from "../maintenance/overview/alarm.ts";
 import { type AgentReports, reportOf } from "../maintenance/overview/facts.ts";
 import { isShardKind } from "../maintenance/overview/shard-facts.ts";
-import { findingsText } from "../repository/findings.ts";
-import { type ForgetPolicy, forgetSnapshots } from "../repository/forget.ts";
-import { deleteLeftLeases } from "../repository/lease-objects.ts";
-import { defaultGraceMs, pruneRepository } from "../repository/prune.ts";
-import { listReports } from "../repository/reports.ts";
+import { deleteLeftLeases } from "../repository/leases/lease-objects.ts";
+import { shardLeaseStore } from "../repository/leases/shard-lease.ts";
+import { listReports } from "../repository/reports/reports.ts";
 import type { Repository } from "../repository/repository.ts";
-import { shardLeaseStore } from "../repository/shard-lease.ts";
-import { verifyAndReport } from "../repository/verify-repository.ts";
-import { countText } from "../text.ts";
+import { type ForgetPolicy, forgetSnapshots } from "../repository/retention/forget.ts";
+import { defaultGraceMs, pruneRepository } from "../repository/retention/prune.ts";
+import { findingsText } from "../repository/verify/findings.ts";
+import { verifyAndReport } from "../repository/verify/verify-repository.ts";
+import { countText } from "../text/text.ts";
+import { dayMs } from "../time/duration.ts";
 import type { JobContext } from "./job-context.ts";
 
 /** Older reports are deleted, except the newest one of each kind. */

@@ -1,5 +1,5 @@
 import { asRelightError, type RelightError } from "../errors.ts";
-import { renewEveryMs } from "../repository/lease.ts";
+import { renewEveryMs } from "../repository/leases/lease.ts";
 import { type Clock, systemClock } from "../system/clock.ts";
 import type { AgentLease } from "./optional-lease.ts";
 

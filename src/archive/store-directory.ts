@@ -1,7 +1,7 @@
 import { readdir, readFile, stat } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { RelightError } from "../errors.ts";
-import { shellCommand } from "../shell-command.ts";
+import { shellCommand } from "../hints/shell-command.ts";
 import { isDirectory } from "../system/files/make-directory.ts";
 import { isSystemEntry } from "../system/files/system-entries.ts";
 import type { KeptFile } from "./pack-snapshot.ts";

@@ -13,10 +13,10 @@ import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts"
 import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
 import { freePorts } from "../drill/servers/free-ports.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
-import { listReports, readReport } from "../repository/reports.ts";
+import { commandsIn } from "../hints/suggested-commands.ts";
+import { listReports, readReport } from "../repository/reports/reports.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk/disk-store.ts";
-import { commandsIn } from "../suggested-commands.ts";
 import { userLine } from "../web/server/access/passwords.ts";
 
 const mark = "tangerine";

@@ -6,10 +6,10 @@ import { pasteIntoShell } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { freePorts } from "../drill/servers/free-ports.ts";
+import { commandsIn } from "../hints/suggested-commands.ts";
 import { setAside } from "../jetstream/aside.ts";
-import { latestEntries } from "../repository/latest-entries.ts";
-import { writeMergeNotes } from "../repository/merge-notes.ts";
-import { commandsIn } from "../suggested-commands.ts";
+import { writeMergeNotes } from "../repository/restores/merge-notes.ts";
+import { latestEntries } from "../repository/snapshots/latest-entries.ts";
 
 it("the command in an alarm ends it, and the agent logs the restore and raises no other alarm", async () => {
   await using story = await RepositoryStory.start("2.15", { encrypted: false });

@@ -16,7 +16,7 @@ import {
   type StreamPath,
 } from "../../test/support/site/fill-site.ts";
 import { TestSite } from "../../test/support/site/test-site.ts";
-import { commandsIn } from "../suggested-commands.ts";
+import { commandsIn } from "../hints/suggested-commands.ts";
 
 const anyKey = /A[A-Z2-7]{55}/;
 

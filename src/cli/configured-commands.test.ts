@@ -9,7 +9,7 @@ import { pasteIntoShell, type RelightRun, summaryOf } from "../../test/support/r
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import type { Session } from "../jetstream/session.ts";
-import { newKeyPair } from "../repository/keys.ts";
+import { newKeyPair } from "../repository/packs/keys.ts";
 
 describe("commands with RELIGHT_CONFIG", () => {
   const home = mkdtempSync(join(tmpdir(), "relight-configured-"));

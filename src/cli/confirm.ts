@@ -4,7 +4,7 @@ import type { GivenUpStream } from "../cluster/state/pending-restores.ts";
 import { RelightError } from "../errors.ts";
 import type { RestorePlan } from "../restore/plan/restore-plan.ts";
 import type { UpdateStreamsOptions } from "../restore/update/update-streams.ts";
-import { countText, timeText } from "../text.ts";
+import { countText, timeText } from "../text/text.ts";
 import { printMessage } from "./output/print-text.ts";
 import { readableTimes, targetOf } from "./output/step-names.ts";
 

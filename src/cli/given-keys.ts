@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import type { GivenKeys, GivenUser } from "../drill/site/drill-keys.ts";
 import { RelightError } from "../errors.ts";
+import { optionWords } from "../hints/suggested-commands.ts";
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
 import { resolveAccountSettings, resolveSystemSettings } from "../jetstream/connection/resolve-system-settings.ts";
-import { optionWords } from "../suggested-commands.ts";
 import { withoutConfigured } from "./options/configured-options.ts";
 import { accountFlags, systemFlags } from "./options/connection-options.ts";
 import { siteFlags } from "./options/site-options.ts";

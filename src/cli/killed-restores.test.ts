@@ -6,7 +6,7 @@ import { eventually } from "../../test/support/eventually.ts";
 import { runRelight, startRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
-import { writeReport } from "../repository/reports.ts";
+import { writeReport } from "../repository/reports/reports.ts";
 import { findStreams } from "../source/select-streams.ts";
 
 describe("a restore of many streams that is killed", { skip: process.platform === "win32" }, () => {

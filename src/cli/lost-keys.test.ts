@@ -3,7 +3,7 @@ import { writeFile } from "node:fs/promises";
 import { describe, it } from "node:test";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
-import { newKeyPair } from "../repository/keys.ts";
+import { newKeyPair } from "../repository/packs/keys.ts";
 
 describe("a repository whose key is lost", () => {
   it("when a key is lost, the repository says which keys it takes, and a second key opens it", async () => {

@@ -1,14 +1,14 @@
 import type { Command } from "commander";
 import { isRelightError, RelightError } from "../errors.ts";
+import { shellCommand } from "../hints/shell-command.ts";
 import { splitIdentity } from "../jetstream/accounts/site.ts";
 import type { Session } from "../jetstream/session.ts";
-import { keyOf } from "../repository/latest-entries.ts";
 import type { Repository } from "../repository/repository.ts";
-import { readSiteRecord } from "../repository/site-records.ts";
+import { readSiteRecord } from "../repository/sites/site-records.ts";
+import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { AccountMap } from "../restore/site/map-accounts.ts";
-import { shellCommand } from "../shell-command.ts";
 import { findStreams, type StreamSelection } from "../source/select-streams.ts";
-import { shortNameList } from "../text.ts";
+import { shortNameList } from "../text/text.ts";
 import { openSite } from "./open-site.ts";
 import type { SiteRestoreFlags } from "./options/site-restore-options.ts";
 

@@ -2,6 +2,7 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import type { Command } from "commander";
 import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
 import { isRelightError, RelightError } from "../errors.ts";
+import { optionWords } from "../hints/suggested-commands.ts";
 import { connect, openSettingsSession } from "../jetstream/connection/connect.ts";
 import type { ConnectionSettings } from "../jetstream/connection/connection-settings.ts";
 import {
@@ -11,7 +12,6 @@ import {
 import { resolveAccountSettings, resolveSystemSettings } from "../jetstream/connection/resolve-system-settings.ts";
 import { orAnnouncedServers } from "../jetstream/connection/with-announced-servers.ts";
 import type { Session } from "../jetstream/session.ts";
-import { optionWords } from "../suggested-commands.ts";
 import { accountFlags, connectionFlags, systemFlags } from "./options/connection-options.ts";
 import { checkSiteFlags, usesSite } from "./options/site-options.ts";
 import { printMessage } from "./output/print-text.ts";

@@ -3,7 +3,7 @@ import type { BucketKey } from "../archive/read/key-list.ts";
 import type { ArchivedMessage, MessageSource, ReadOptions } from "../archive/read/message-source.ts";
 import type { WantedValue } from "../archive/read/stored-value.ts";
 import { bucketEntryJson, type ContextJson, messageJson } from "../results/message-json.ts";
-import { visibleJson } from "../visible-text.ts";
+import { visibleJson } from "../text/visible-text.ts";
 import { type SelectFlags, selectionOf } from "./options/edit-options.ts";
 import { keyTable, objectTable } from "./output/message-lines.ts";
 import { printMessage, printWarnings, terminalWidth, warningsOf, writeEach, writeStdout } from "./output/print-text.ts";

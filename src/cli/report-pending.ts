@@ -1,7 +1,7 @@
 import type { JetStreamApi } from "../jetstream/jetstream-api.ts";
 import type { PendingRestore } from "../restore/pending/pending-restore.ts";
 import type { FoundNote, PendingRestores, PendingRestoresOptions } from "../restore/pending/pending-restores.ts";
-import { countText } from "../text.ts";
+import { countText } from "../text/text.ts";
 import { printMessage, terminalText } from "./output/print-text.ts";
 
 /** Looks for streams that killed restores have not brought back to an account, and reports them on stderr. */

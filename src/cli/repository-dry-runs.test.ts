@@ -3,9 +3,9 @@ import { writeFile } from "node:fs/promises";
 import { describe, it } from "node:test";
 import { checkedJson } from "../../test/support/checked-json.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
-import { inParallel } from "../in-parallel.ts";
-import { newKeyPair } from "../repository/keys.ts";
+import { newKeyPair } from "../repository/packs/keys.ts";
 import { DiskStore } from "../repository/store/disk/disk-store.ts";
+import { inParallel } from "../system/in-parallel.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
 import { commandPath } from "./command-path.ts";
 

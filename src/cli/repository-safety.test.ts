@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 import { pasteIntoShell, runRelight, startRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { isSafetyName } from "../archive/safety-name.ts";
-import { heldSnapshots } from "../repository/holds.ts";
+import { heldSnapshots } from "../repository/retention/holds.ts";
 
 describe("relight restore --if-exists replace", () => {
   it("puts no safety backup into the repository, even if it runs there", async () => {

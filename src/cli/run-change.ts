@@ -5,7 +5,7 @@ import type { ChangeOutcome } from "../cluster/change/change-outcome.ts";
 import type { LedgerChoice } from "../cluster/ledger/open-ledger.ts";
 import type { PlanStep } from "../cluster/plan/cluster-plan.ts";
 import { RelightError } from "../errors.ts";
-import { shellCommand } from "../shell-command.ts";
+import { shellCommand } from "../hints/shell-command.ts";
 import { addLedgerOptions } from "./options/connection-options.ts";
 import { connectCluster, runCommand } from "./run-command.ts";
 

@@ -1,10 +1,10 @@
 import type { Command } from "commander";
 import type { ExitCode, RelightError } from "../errors.ts";
 import type { Repository } from "../repository/repository.ts";
-import { type Shard, shardText } from "../repository/shard.ts";
+import { type Shard, shardText } from "../repository/snapshots/shard.ts";
 import { type JoinOptions, RestoreShard } from "../restore/shards/restore-shard.ts";
 import type { ShardJson } from "../results/summary-json.ts";
-import { countText, formatBytes, groupDigits, timeText } from "../text.ts";
+import { countText, formatBytes, groupDigits, timeText } from "../text/text.ts";
 import { keepMoment, printMoments } from "./options/moments.ts";
 import { typedOptions } from "./options/restore-command.ts";
 import type { RestoreFlags } from "./options/restore-options.ts";

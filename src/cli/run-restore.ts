@@ -1,15 +1,15 @@
 import { dirname, join } from "node:path";
 import { RelightError } from "../errors.ts";
 import { parseRfc3339 } from "../formats/rfc3339.ts";
-import { didYouMean } from "../nearest-name.ts";
-import { streamMatcher } from "../repository/targets.ts";
+import { streamMatcher } from "../repository/reports/targets.ts";
 import { defaultNotesDirectory } from "../restore/pending/note-files.ts";
 import { RestoreJournal } from "../restore/pending/restore-journal.ts";
 import { type RestoreStreamsOptions, restoreStreams, type StreamRestoreResult } from "../restore/restore-streams.ts";
 import { keysPlanText } from "../restore/undo/keys-report.ts";
 import { mergePlanText } from "../restore/undo/merge-report.ts";
 import { restoreResultJson } from "../results/restore-result-json.ts";
-import { countText, formatBytes } from "../text.ts";
+import { didYouMean } from "../text/nearest-name.ts";
+import { countText, formatBytes } from "../text/text.ts";
 import { confirmMerge } from "./confirm.ts";
 import { configuredRepository } from "./options/configured-repository.ts";
 import { fixedTime, keepMoment, printMoments } from "./options/moments.ts";

@@ -13,7 +13,7 @@ import {
   shardsOf,
 } from "../../test/support/shard-story.ts";
 import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
-import { latestEntries } from "../repository/latest-entries.ts";
+import { latestEntries } from "../repository/snapshots/latest-entries.ts";
 
 const start = (version = "2.15"): Promise<RepositoryStory> => RepositoryStory.start(version, { encrypted: false });
 

@@ -1,12 +1,12 @@
 import { ExitCode, RelightError } from "../errors.ts";
 import { AccountNames } from "../jetstream/accounts/account-names.ts";
-import { didYouMean } from "../nearest-name.ts";
-import { findSnapshot } from "../repository/find-snapshot.ts";
 import type { Repository } from "../repository/repository.ts";
-import { readSiteRecord, type SiteRecord } from "../repository/site-records.ts";
-import type { StreamEntry } from "../repository/snapshot.ts";
-import { timeIn } from "../repository/times.ts";
+import { readSiteRecord, type SiteRecord } from "../repository/sites/site-records.ts";
+import { findSnapshot } from "../repository/snapshots/find-snapshot.ts";
+import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import { timeIn } from "../repository/snapshots/times.ts";
 import { siteJson } from "../results/site-json.ts";
+import { didYouMean } from "../text/nearest-name.ts";
 import { printSummary, writeStdout } from "./output/print-text.ts";
 import { printSite } from "./output/site-report.ts";
 

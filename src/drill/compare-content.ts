@@ -6,7 +6,7 @@ import type { ConsumerInfo, StreamInfo } from "../jetstream/api-types.ts";
 import { pairConsumers } from "../jetstream/compare-settings.ts";
 import type { Session } from "../jetstream/session.ts";
 import type { StreamComparison } from "../maintenance/overview/restore-drill-report.ts";
-import { countText } from "../text.ts";
+import { countText } from "../text/text.ts";
 import { messageOutliner, type Outliner } from "./outliner.ts";
 
 /** What a server has of a stream. */

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { entryBatch } from "../../test/support/entry-batch.ts";
 import { compareOutlines, type Outline } from "../formats/compare-outlines.ts";
 import { Kernels } from "../formats/kernels/kernels.ts";
-import { KeyedHash } from "../repository/keyed-hash.ts";
+import { KeyedHash } from "../repository/snapshots/keyed-hash.ts";
 import { segmentOutliner } from "./outliner.ts";
 
 const hash = new KeyedHash("key");

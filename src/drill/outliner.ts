@@ -4,9 +4,9 @@ import type { Outline, Run } from "../formats/compare-outlines.ts";
 import { headerFields } from "../formats/header-block.ts";
 import { messagesOf } from "../formats/message-batches.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
-import { reuse } from "../repository/build-area.ts";
-import type { KeyedHash } from "../repository/keyed-hash.ts";
-import { SegmentCutter } from "../repository/segment-cutter.ts";
+import { reuse } from "../repository/snapshots/build-area.ts";
+import type { KeyedHash } from "../repository/snapshots/keyed-hash.ts";
+import { SegmentCutter } from "../repository/snapshots/segment-cutter.ts";
 
 /** Makes an outline. Two outlines can be compared only if their outliners were made alike. */
 export interface Outliner {

@@ -1,4 +1,4 @@
-import { countText } from "../text.ts";
+import { countText } from "../text/text.ts";
 import { SequenceRanges } from "./sequence-ranges.ts";
 import { type CopyFindings, StreamComparer } from "./stream-comparer.ts";
 

@@ -1,4 +1,4 @@
-import { goUnits, parseDuration } from "../duration.ts";
+import { goUnits, parseDuration } from "../time/duration.ts";
 
 const name = /\r\nNats-TTL:[ \t]*([^\r\n]*)/i;
 const utf8 = new TextDecoder();

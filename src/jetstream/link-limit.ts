@@ -1,6 +1,6 @@
 import type { ServerInfo } from "@nats-io/nats-core";
 import { ignoring, RelightError } from "../errors.ts";
-import { groupDigits } from "../text.ts";
+import { groupDigits } from "../text/text.ts";
 import type { StreamInfo } from "./api-types.ts";
 
 /** The parts of a JetStreamApi that tell where its answers come from. */

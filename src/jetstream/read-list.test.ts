@@ -5,7 +5,7 @@ import { eventually } from "../../test/support/eventually.ts";
 import { openTestSession } from "../../test/support/open-test-session.ts";
 import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
 import { LocalCluster } from "../drill/servers/local-cluster.ts";
-import { inParallel } from "../in-parallel.ts";
+import { inParallel } from "../system/in-parallel.ts";
 import type { JetStreamApi } from "./jetstream-api.ts";
 
 /** More than a page of a server's list, which has 256. */

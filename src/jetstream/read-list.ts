@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ignoring, isRelightError, type RelightError } from "../errors.ts";
-import { inParallel } from "../in-parallel.ts";
+import { inParallel } from "../system/in-parallel.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 
 /** One page of a server's list. Its totals count everything that is assigned, including what does not answer. */

@@ -1,4 +1,4 @@
-import { shellCommand } from "../shell-command.ts";
+import { shellCommand } from "../hints/shell-command.ts";
 import type { StreamConfig } from "./api-types.ts";
 
 /**

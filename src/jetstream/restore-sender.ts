@@ -1,6 +1,6 @@
 import { createInbox } from "@nats-io/nats-core";
 import { RelightError } from "../errors.ts";
-import { groupDigits } from "../text.ts";
+import { groupDigits } from "../text/text.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { ApiErrorBody, StreamConfig, StreamInfo } from "./api-types.ts";
 import { hintFor } from "./error-hints.ts";

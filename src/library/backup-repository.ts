@@ -9,15 +9,15 @@ import {
   resolveConnectionSettings,
 } from "../jetstream/connection/resolve-connection-settings.ts";
 import type { Session } from "../jetstream/session.ts";
-import type { Damage } from "../repository/findings.ts";
-import { type ForgetPolicy, forgetSnapshots } from "../repository/forget.ts";
-import type { Unlock } from "../repository/keys.ts";
-import { defaultGraceMs, pruneRepository } from "../repository/prune.ts";
+import type { Unlock } from "../repository/packs/keys.ts";
 import { Repository } from "../repository/repository.ts";
-import type { StreamEntry, Unexpected } from "../repository/snapshot.ts";
+import { type ForgetPolicy, forgetSnapshots } from "../repository/retention/forget.ts";
+import { defaultGraceMs, pruneRepository } from "../repository/retention/prune.ts";
+import type { StreamEntry, Unexpected } from "../repository/snapshots/snapshot.ts";
 import { storeAsOf } from "../repository/store/store-as-of.ts";
 import { openStore, type StoreSettings } from "../repository/store/store-kinds.ts";
-import { verifyAndReport } from "../repository/verify-repository.ts";
+import type { Damage } from "../repository/verify/findings.ts";
+import { verifyAndReport } from "../repository/verify/verify-repository.ts";
 import { restoreStreams } from "../restore/restore-streams.ts";
 import { statesOf } from "../source/choose-state.ts";
 import { repositorySources, streamSource } from "../source/repository-source.ts";

@@ -13,9 +13,9 @@ export type { ArchivedMessage } from "../archive/read/message-source.ts";
 export { type ErrorCode, isRelightError, RelightError } from "../errors.ts";
 export type { HeaderField } from "../formats/header-block.ts";
 export type { ConnectionFlags } from "../jetstream/connection/resolve-connection-settings.ts";
-export type { Damage } from "../repository/findings.ts";
-export type { ForgetPolicy } from "../repository/forget.ts";
-export type { Unexpected } from "../repository/snapshot.ts";
+export type { ForgetPolicy } from "../repository/retention/forget.ts";
+export type { Unexpected } from "../repository/snapshots/snapshot.ts";
+export type { Damage } from "../repository/verify/findings.ts";
 export {
   type BackupOptions,
   type BackupRepository,

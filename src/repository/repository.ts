@@ -1,23 +1,23 @@
 import { createHash, randomBytes } from "node:crypto";
 import { ignoring, isRelightError, RelightError } from "../errors.ts";
-import { shellCommand } from "../shell-command.ts";
-import type { Catalogue, PackObject, SnapshotName, WantedSnapshots } from "./catalogue.ts";
-import { claimPlace, refuseUsedPlace } from "./claim-place.ts";
-import { compress } from "./compress.ts";
-import { KeyRing } from "./key-ring.ts";
-import { KeyedHash } from "./keyed-hash.ts";
-import type { KeyHolder, KeyPair, Unlock } from "./keys.ts";
+import { shellCommand } from "../hints/shell-command.ts";
+import { KeyRing } from "./keys/key-ring.ts";
 import { LogReader } from "./log/log-reader.ts";
-import { listOwn } from "./object-names.ts";
-import { PackReader } from "./pack-reader.ts";
-import { PackWriter, type PiecePlace, packPrefix } from "./pack-writer.ts";
-import { withSegments } from "./record-index.ts";
-import { ObjectReader, ObjectWriter } from "./sealed-object.ts";
-import { decodeSnapshot, encodeSnapshot, type Snapshot } from "./snapshot.ts";
+import { compress } from "./packs/compress.ts";
+import type { KeyHolder, KeyPair, Unlock } from "./packs/keys.ts";
+import { PackReader } from "./packs/pack-reader.ts";
+import { PackWriter, type PiecePlace, packPrefix } from "./packs/pack-writer.ts";
+import { ObjectReader, ObjectWriter } from "./packs/sealed-object.ts";
+import type { Catalogue, PackObject, SnapshotName, WantedSnapshots } from "./snapshots/catalogue.ts";
+import { KeyedHash } from "./snapshots/keyed-hash.ts";
+import { withSegments } from "./snapshots/record-index.ts";
+import { decodeSnapshot, encodeSnapshot, type Snapshot } from "./snapshots/snapshot.ts";
+import { decodeRecord, type StreamRecord } from "./snapshots/stream-record.ts";
+import { Timeline } from "./snapshots/timeline.ts";
+import { claimPlace, refuseUsedPlace } from "./store/claim-place.ts";
+import { listOwn } from "./store/object-names.ts";
 import type { Store } from "./store/store.ts";
 import { emptiedHint } from "./store/store-as-of.ts";
-import { decodeRecord, type StreamRecord } from "./stream-record.ts";
-import { Timeline } from "./timeline.ts";
 
 interface Config {
   readonly format: "relight-repository";

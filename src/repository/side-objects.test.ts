@@ -8,16 +8,16 @@ import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts"
 import { watchedStore } from "../../test/support/watched-store.ts";
 import { RelightError } from "../errors.ts";
 import { FactReader } from "../maintenance/overview/facts.ts";
-import { heldSnapshots } from "./holds.ts";
-import { listKeys } from "./key-ring.ts";
-import { Lease } from "./lease.ts";
-import { pruneRepository } from "./prune.ts";
-import { writePruneNote } from "./prune-notes.ts";
-import { writeReport } from "./reports.ts";
+import { listKeys } from "./keys/key-ring.ts";
+import { Lease } from "./leases/lease.ts";
+import { writeReport } from "./reports/reports.ts";
 import { Repository } from "./repository.ts";
-import { Run } from "./run.ts";
+import { heldSnapshots } from "./retention/holds.ts";
+import { pruneRepository } from "./retention/prune.ts";
+import { writePruneNote } from "./runs/prune-notes.ts";
+import { Run } from "./runs/run.ts";
 import { DiskStore } from "./store/disk/disk-store.ts";
-import { verifyRepository } from "./verify-repository.ts";
+import { verifyRepository } from "./verify/verify-repository.ts";
 
 async function startStory(): Promise<RepositoryStory> {
   const story = await RepositoryStory.start("2.15");

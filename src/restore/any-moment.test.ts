@@ -9,8 +9,8 @@ import { createStream } from "../../test/support/stream-setup.ts";
 import { testedVersions, testSeed } from "../../test/support/tested-versions.ts";
 import { Dice } from "../../test/support/trials/dice.ts";
 import { isAtLeast } from "../jetstream/server-version.ts";
-import { forgetSnapshots } from "../repository/forget.ts";
-import { pruneRepository } from "../repository/prune.ts";
+import { forgetSnapshots } from "../repository/retention/forget.ts";
+import { pruneRepository } from "../repository/retention/prune.ts";
 
 const steps = process.env.RELIGHT_LONG ? 80 : 14;
 const limits = [{}, { max_msgs_per_subject: 40 }, { max_msgs: 500 }, { max_bytes: 2e6 }, { retention: "workqueue" }];

@@ -1,9 +1,9 @@
 import { basename, resolve } from "node:path";
-import { readAhead } from "../in-parallel.ts";
 import type { StreamConfig } from "../jetstream/api-types.ts";
 import type { JetStreamApi } from "../jetstream/jetstream-api.ts";
 import type { BackupSource } from "../source/backup-source.ts";
 import { GarbageNudge } from "../system/files/garbage-nudge.ts";
+import { readAhead } from "../system/in-parallel.ts";
 import type { Journal } from "./pending/journal-lines.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";
 import { withStream } from "./plan/account-limits.ts";

@@ -3,8 +3,8 @@ import { asRelightError } from "../errors.ts";
 import type { Session } from "../jetstream/session.ts";
 import { siteOf } from "../jetstream/site-of.ts";
 import type { Repository } from "../repository/repository.ts";
-import { type RestoredStream, recordRestore } from "../repository/restore-records.ts";
-import { announceRestore } from "../repository/restores-under-way.ts";
+import { type RestoredStream, recordRestore } from "../repository/restores/restore-records.ts";
+import { announceRestore } from "../repository/restores/restores-under-way.ts";
 
 export interface LogOptions {
   /** Where restores are recorded. Undefined: nowhere. */

@@ -1,7 +1,7 @@
-import { restoredState } from "../repository/restore-records.ts";
+import { restoredState } from "../repository/restores/restore-records.ts";
 import type { BackupSource } from "../source/backup-source.ts";
 import { RepositorySource } from "../source/repository-source.ts";
-import { timeText } from "../text.ts";
+import { timeText } from "../text/text.ts";
 import type { ExecutedRestore } from "./execute-restore.ts";
 import type { PreparedRestore } from "./plan/prepare-restore.ts";
 import type { LoggedStream } from "./restore-log.ts";

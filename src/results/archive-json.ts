@@ -6,7 +6,7 @@ import type { ArchiveProblem } from "../formats/archive/archive-report.ts";
 import { isoTime } from "../formats/directory/archive-facts.ts";
 import type { ManifestConsumer } from "../formats/directory/manifest.ts";
 import type { StreamConfig } from "../jetstream/api-types.ts";
-import { visibleJson } from "../visible-text.ts";
+import { visibleJson } from "../text/visible-text.ts";
 import { type SalvageJson, salvageJson } from "./salvage-json.ts";
 
 export interface ArchiveOverviewJson {

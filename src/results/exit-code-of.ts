@@ -1,6 +1,6 @@
 import type { FailedAccount } from "../backup/repository/named-accounts.ts";
 import { ExitCode, type RelightError } from "../errors.ts";
-import type { Unexpected } from "../repository/snapshot.ts";
+import type { Unexpected } from "../repository/snapshots/snapshot.ts";
 
 /**
  * The exit code for `total` streams: 0 when all succeeded, 3 when some did, the first error's own code when none did.

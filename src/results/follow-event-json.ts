@@ -1,6 +1,6 @@
 import type { FollowEvent } from "../backup/follow/follower.ts";
 import type { RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
-import type { Unexpected } from "../repository/snapshot.ts";
+import type { Unexpected } from "../repository/snapshots/snapshot.ts";
 
 /** A line of `relight backup --follow`. */
 export type FollowEventJson =

@@ -5,11 +5,11 @@ import type { CopiedSnapshot } from "../maintenance/copy/copy-snapshots.ts";
 import type { RepositoryStats } from "../maintenance/inspect/repository-stats.ts";
 import type { ReleasePlan } from "../maintenance/release/release-stream.ts";
 import type { LiveStream } from "../maintenance/verify/compare-live.ts";
-import type { LateShard } from "../repository/late-shards.ts";
-import type { RestoreRecord } from "../repository/restore-records.ts";
-import { shardText } from "../repository/shard.ts";
-import type { StreamEntry } from "../repository/snapshot.ts";
-import type { UnreleasedLoss } from "../repository/unreleased-losses.ts";
+import type { RestoreRecord } from "../repository/restores/restore-records.ts";
+import type { UnreleasedLoss } from "../repository/retention/unreleased-losses.ts";
+import type { LateShard } from "../repository/runs/late-shards.ts";
+import { shardText } from "../repository/snapshots/shard.ts";
+import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { type ErrorJson, errorJson, type FailedJson } from "./error-json.ts";
 
 export type RunResultJson = Pick<PlannedStream, "account" | "stream"> &

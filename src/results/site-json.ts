@@ -1,6 +1,6 @@
 import { AccountNames } from "../jetstream/accounts/account-names.ts";
 import type { SiteAccount, SiteServer } from "../jetstream/accounts/site.ts";
-import type { SiteRecord } from "../repository/site-records.ts";
+import type { SiteRecord } from "../repository/sites/site-records.ts";
 
 export interface NamesJson {
   /** The names of accounts by their public keys, if a backup of all accounts has stored them. */

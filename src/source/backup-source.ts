@@ -6,7 +6,7 @@ import type { ArchiveFacts } from "../formats/directory/archive-facts.ts";
 import type { StreamEnd } from "../formats/edit/stream-editor.ts";
 import type { SequenceRanges } from "../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../jetstream/api-types.ts";
-import type { StreamEntry } from "../repository/snapshot.ts";
+import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 
 /**
  * The backup of one stream, wherever it is kept. Every method may be called again, and gives the same stream. No

@@ -1,5 +1,5 @@
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
-import type { StreamRecord } from "../repository/stream-record.ts";
+import type { StreamRecord } from "../repository/snapshots/stream-record.ts";
 
 /** What the backups before and after a moment leave open. */
 export interface BetweenRecords {

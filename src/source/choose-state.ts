@@ -1,12 +1,12 @@
-import { readDifferences } from "../repository/differences.ts";
-import { findSnapshot } from "../repository/find-snapshot.ts";
-import { exactEntries, keyOf } from "../repository/latest-entries.ts";
 import { latestStates } from "../repository/log/latest-followed.ts";
+import { readDifferences } from "../repository/reports/differences.ts";
 import type { Repository } from "../repository/repository.ts";
-import { isInShard } from "../repository/shard.ts";
-import { ShardCover } from "../repository/shard-cover.ts";
-import type { StreamEntry } from "../repository/snapshot.ts";
-import { timeIn } from "../repository/times.ts";
+import { findSnapshot } from "../repository/snapshots/find-snapshot.ts";
+import { exactEntries, keyOf } from "../repository/snapshots/latest-entries.ts";
+import { isInShard } from "../repository/snapshots/shard.ts";
+import { ShardCover } from "../repository/snapshots/shard-cover.ts";
+import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import { timeIn } from "../repository/snapshots/times.ts";
 import { followedAt } from "./followed-moments.ts";
 import type { StreamState } from "./stream-state.ts";
 

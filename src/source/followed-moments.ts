@@ -1,10 +1,10 @@
-import { inParallel } from "../in-parallel.ts";
 import type { Continuation } from "../repository/log/chains.ts";
 import { marginMs, type SeenChange } from "../repository/log/change.ts";
 import { continuationsOf, damageWarnings, logStart } from "../repository/log/latest-followed.ts";
 import { followedEntry, type LogPart } from "../repository/log/log-reader.ts";
 import type { Repository } from "../repository/repository.ts";
-import type { StreamEntry } from "../repository/snapshot.ts";
+import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import { inParallel } from "../system/in-parallel.ts";
 import type { StreamState } from "./stream-state.ts";
 
 type States = ReadonlyMap<string, StreamState>;

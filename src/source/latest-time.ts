@@ -1,5 +1,5 @@
-import type { SnapshotName } from "../repository/catalogue.ts";
 import type { Repository } from "../repository/repository.ts";
+import type { SnapshotName } from "../repository/snapshots/catalogue.ts";
 
 /**
  * The time of the last snapshot, or of the last one up to `until`. "latest" must not mean the state that a replacement

@@ -1,6 +1,6 @@
 import type { SequenceRanges } from "../formats/sequence-ranges.ts";
 import { comparedStream, differingFields } from "../jetstream/compared-config.ts";
-import { countText } from "../text.ts";
+import { countText } from "../text/text.ts";
 import type { StreamState } from "./choose-state.ts";
 import { consumersOfMoment } from "./consumers-of-moment.ts";
 import type { StreamReader } from "./stream-reader.ts";

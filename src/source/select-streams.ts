@@ -1,10 +1,10 @@
 import { RelightError } from "../errors.ts";
-import { didYouMean } from "../nearest-name.ts";
-import { keyOf } from "../repository/latest-entries.ts";
+import { streamMatcher } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
-import { withAccountKeys } from "../repository/site-records.ts";
-import type { StreamEntry } from "../repository/snapshot.ts";
-import { streamMatcher } from "../repository/targets.ts";
+import { withAccountKeys } from "../repository/sites/site-records.ts";
+import { keyOf } from "../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import { didYouMean } from "../text/nearest-name.ts";
 import type { Moment } from "./choose-state.ts";
 import { type StreamState, statesOf } from "./choose-state.ts";
 

@@ -1,6 +1,6 @@
 import type { StreamConfig } from "../jetstream/api-types.ts";
-import type { Difference } from "../repository/differences.ts";
-import type { StreamEntry } from "../repository/snapshot.ts";
+import type { Difference } from "../repository/reports/differences.ts";
+import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 
 /** A stream as it was at one moment. */
 export interface StreamState {

@@ -1,5 +1,5 @@
 import type { AlarmKind } from "../maintenance/overview/alarm.ts";
-import { countText } from "../text.ts";
+import { countText } from "../text/text.ts";
 import type { AlarmRow, ErrorDocument, PageState } from "./server/api.ts";
 
 /** Alarms that have one cause, and so need one thing done. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { verifyRepository } from "../../src/repository/verify-repository.ts";
+import { verifyRepository } from "../../src/repository/verify/verify-repository.ts";
 import { assertSameStream } from "../support/compare-streams.ts";
 import { fillStream } from "../support/fill.ts";
 import { Following } from "../support/following.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { forgetSnapshots } from "../../src/repository/forget.ts";
-import { pruneRepository } from "../../src/repository/prune.ts";
-import { verifyRepository } from "../../src/repository/verify-repository.ts";
+import { forgetSnapshots } from "../../src/repository/retention/forget.ts";
+import { pruneRepository } from "../../src/repository/retention/prune.ts";
+import { verifyRepository } from "../../src/repository/verify/verify-repository.ts";
 import { runRelight } from "../support/relight-process.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
 import { createStream } from "../support/stream-setup.ts";

@@ -1,5 +1,5 @@
 import type { NatsConnection } from "@nats-io/nats-core";
-import { inParallel } from "../../src/in-parallel.ts";
+import { inParallel } from "../../src/system/in-parallel.ts";
 import { publishAll } from "./publish.ts";
 import { createConsumer, createStream } from "./stream-setup.ts";
 

@@ -1,12 +1,17 @@
 import assert from "node:assert/strict";
-import { latestEntries } from "../../src/repository/latest-entries.ts";
-import type { PiecePlace } from "../../src/repository/pack-writer.ts";
+import type { PiecePlace } from "../../src/repository/packs/pack-writer.ts";
 import type { Repository } from "../../src/repository/repository.ts";
-import { Run } from "../../src/repository/run.ts";
-import { type CutSegment, SegmentCutter } from "../../src/repository/segment-cutter.ts";
-import { rowsOf, SegmentReader } from "../../src/repository/segment-reader.ts";
-import type { StreamEntry } from "../../src/repository/snapshot.ts";
-import { encodeRecord, packsOfRecord, type Segment, type StreamRecord } from "../../src/repository/stream-record.ts";
+import { Run } from "../../src/repository/runs/run.ts";
+import { latestEntries } from "../../src/repository/snapshots/latest-entries.ts";
+import { type CutSegment, SegmentCutter } from "../../src/repository/snapshots/segment-cutter.ts";
+import { rowsOf, SegmentReader } from "../../src/repository/snapshots/segment-reader.ts";
+import type { StreamEntry } from "../../src/repository/snapshots/snapshot.ts";
+import {
+  encodeRecord,
+  packsOfRecord,
+  type Segment,
+  type StreamRecord,
+} from "../../src/repository/snapshots/stream-record.ts";
 import type { StreamSelection } from "../../src/source/select-streams.ts";
 import { assertSameStream } from "./compare-streams.ts";
 import type { StreamContents } from "./read-stream.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { workUnderLease } from "../../src/agent/work-under-lease.ts";
 import { isRelightError, RelightError } from "../../src/errors.ts";
-import { Lease } from "../../src/repository/lease.ts";
+import { Lease } from "../../src/repository/leases/lease.ts";
 import type { Store, StoredObject } from "../../src/repository/store/store.ts";
 import { ReleasedLease } from "./released-lease.ts";
 import { TestClock } from "./test-clock.ts";

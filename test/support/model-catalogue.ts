@@ -1,6 +1,6 @@
 import { RelightError } from "../../src/errors.ts";
-import type { Catalogue, PackObject, PieceWriter, SnapshotName } from "../../src/repository/catalogue.ts";
-import type { Snapshot } from "../../src/repository/snapshot.ts";
+import type { Catalogue, PackObject, PieceWriter, SnapshotName } from "../../src/repository/snapshots/catalogue.ts";
+import type { Snapshot } from "../../src/repository/snapshots/snapshot.ts";
 import type { StoredObject } from "../../src/repository/store/store.ts";
 
 /** The shared state of all actors in a simulated interleaving: objects, a clock, and whose turn it is. */

@@ -7,10 +7,10 @@ import {
   type RepositoryBackupOptions,
 } from "../../src/backup/repository/backup-to-repository.ts";
 import type { LocalServerOptions } from "../../src/drill/servers/local-server.ts";
-import { forgetSnapshots } from "../../src/repository/forget.ts";
-import { newKeyPair } from "../../src/repository/keys.ts";
-import { pruneRepository } from "../../src/repository/prune.ts";
+import { newKeyPair } from "../../src/repository/packs/keys.ts";
 import { Repository } from "../../src/repository/repository.ts";
+import { forgetSnapshots } from "../../src/repository/retention/forget.ts";
+import { pruneRepository } from "../../src/repository/retention/prune.ts";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
 import type { Store } from "../../src/repository/store/store.ts";
 import { type RestoreStreamsOptions, restoreStreams } from "../../src/restore/restore-streams.ts";

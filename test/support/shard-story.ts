@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import type { RepositoryBackup, RepositoryBackupOptions } from "../../src/backup/repository/backup-to-repository.ts";
-import type { Shard } from "../../src/repository/shard.ts";
+import type { Shard } from "../../src/repository/snapshots/shard.ts";
 import { assertSameStream } from "./compare-streams.ts";
 import { readStream } from "./read-stream.ts";
 import { type RelightRun, runRelight } from "./relight-process.ts";

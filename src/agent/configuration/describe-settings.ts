@@ -1,8 +1,8 @@
 import { Cron } from "croner";
-import { durationWords } from "../../duration.ts";
-import type { ForgetPolicy } from "../../repository/forget.ts";
-import { shardText } from "../../repository/shard.ts";
-import { countText, nameList, shortTextList } from "../../text.ts";
+import type { ForgetPolicy } from "../../repository/retention/forget.ts";
+import { shardText } from "../../repository/snapshots/shard.ts";
+import { countText, nameList, shortTextList } from "../../text/text.ts";
+import { durationWords } from "../../time/duration.ts";
 import type { Schedule } from "../schedule.ts";
 import type { AgentSettings } from "./settings.ts";
 

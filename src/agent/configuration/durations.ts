@@ -1,4 +1,4 @@
-import { ambiguousUnit, durationWords, parseWrittenDuration } from "../../duration.ts";
+import { ambiguousUnit, durationWords, parseWrittenDuration } from "../../time/duration.ts";
 import { type Kind, scalar, switchOf } from "./kinds.ts";
 
 interface DurationRule {

@@ -1,9 +1,9 @@
 import { Cron } from "croner";
-import { nearestName } from "../../nearest-name.ts";
-import { hasUserInfo } from "../../redact-url.ts";
-import { parseShard } from "../../repository/shard.ts";
+import { parseShard } from "../../repository/snapshots/shard.ts";
 import { insteadOfCredentials } from "../../repository/store/store-kinds.ts";
-import { sizeIn } from "../../size.ts";
+import { nearestName } from "../../text/nearest-name.ts";
+import { hasUserInfo } from "../../text/redact-url.ts";
+import { sizeIn } from "../../text/size.ts";
 import { parseListenAddress } from "../listen.ts";
 import type { ConfigurationText } from "./configuration-text.ts";
 import { type Kind, scalar, switchOf } from "./kinds.ts";

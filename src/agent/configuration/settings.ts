@@ -1,9 +1,9 @@
 import { resolve } from "node:path";
-import { ambiguousUnit, dayMs, durationWords } from "../../duration.ts";
-import type { ForgetPolicy } from "../../repository/forget.ts";
-import type { Shard } from "../../repository/shard.ts";
+import { followedBelowMs, strictestLossMs, type Targets } from "../../repository/reports/targets.ts";
+import type { ForgetPolicy } from "../../repository/retention/forget.ts";
+import type { Shard } from "../../repository/snapshots/shard.ts";
 import { type StoreSettings, storeSettingsOf } from "../../repository/store/store-kinds.ts";
-import { followedBelowMs, strictestLossMs, type Targets } from "../../repository/targets.ts";
+import { ambiguousUnit, dayMs, durationWords } from "../../time/duration.ts";
 import { longestGap, type Schedule } from "../schedule.ts";
 import { ConfigurationText, nameOf } from "./configuration-text.ts";
 import { type Configuration, configurationKind, type When } from "./keys.ts";

@@ -1,10 +1,10 @@
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { ConnectionSettings } from "../../jetstream/connection/connection-settings.ts";
 import {
   type ConnectionFlags,
   resolveConnectionSettings,
 } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { resolveSystemSettings } from "../../jetstream/connection/resolve-system-settings.ts";
-import { shellCommand } from "../../shell-command.ts";
 import { type AccountSettings, accountEnvironment, accountsOf, checkConnection, withoutUsers } from "./accounts.ts";
 import type { ConfigurationText } from "./configuration-text.ts";
 import type { accountKeys, siteKeys } from "./keys.ts";

@@ -1,4 +1,4 @@
-import { nearestName } from "../../nearest-name.ts";
+import { nearestName } from "../../text/nearest-name.ts";
 import { plainly } from "./configuration-text.ts";
 
 /** The keys of a section, each with those below it. */

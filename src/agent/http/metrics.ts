@@ -2,8 +2,8 @@ import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import { copyReport } from "../../maintenance/overview/facts.ts";
 import { coveredLosses } from "../../maintenance/overview/history-alarms.ts";
 import { streamsWithoutBackup } from "../../maintenance/overview/new-streams.ts";
-import { shardText } from "../../repository/shard.ts";
-import { visibleText } from "../../visible-text.ts";
+import { shardText } from "../../repository/snapshots/shard.ts";
+import { visibleText } from "../../text/visible-text.ts";
 import type { JobName } from "../job-context.ts";
 import type { RepositoryView } from "../repository-view.ts";
 

@@ -1,5 +1,5 @@
 import type { RequestListener, ServerResponse } from "node:http";
-import { visibleText } from "../../visible-text.ts";
+import { visibleText } from "../../text/visible-text.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
 import { type Listening, listen } from "../listen.ts";
 

@@ -10,8 +10,8 @@ import {
 } from "../../maintenance/overview/alarm.ts";
 import { alarmChanges, namedAlarm } from "../../maintenance/overview/alarms.ts";
 import { type AgentReports, reportOf } from "../../maintenance/overview/facts.ts";
-import { strictestLossMs } from "../../repository/targets.ts";
-import { ageOf } from "../../repository/times.ts";
+import { strictestLossMs } from "../../repository/reports/targets.ts";
+import { ageOf } from "../../repository/snapshots/times.ts";
 import { endsWithin } from "../../system/ends-within.ts";
 import type { AccountLine } from "../account-line.ts";
 import type { ClusterWatch } from "../cluster-watch.ts";

@@ -1,6 +1,6 @@
 import { connect } from "../../jetstream/connection/connect.ts";
 import type { AlarmOrigin } from "../../maintenance/overview/alarm.ts";
-import { visibleJson } from "../../visible-text.ts";
+import { visibleJson } from "../../text/visible-text.ts";
 import { openAccount } from "../agent-host.ts";
 import type { Receiver } from "../configuration/receiver.ts";
 import type { AgentSettings } from "../configuration/settings.ts";

@@ -1,5 +1,5 @@
 import { type AlarmChanges, causedBy, type RaisedAlarm } from "../../maintenance/overview/alarm.ts";
-import { countText, shortNameList } from "../../text.ts";
+import { countText, shortNameList } from "../../text/text.ts";
 
 /**
  * Notes which new alarms have one cause: accounts that became unreadable in the same backup, as with a wrong directory

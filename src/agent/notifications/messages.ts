@@ -1,8 +1,8 @@
 import { hostname } from "node:os";
-import { hourMs } from "../../duration.ts";
 import { type AlarmKind, type AlarmOrigin, overText, type RaisedAlarm } from "../../maintenance/overview/alarm.ts";
-import { timeText } from "../../text.ts";
-import { visibleText } from "../../visible-text.ts";
+import { timeText } from "../../text/text.ts";
+import { visibleText } from "../../text/visible-text.ts";
+import { hourMs } from "../../time/duration.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
 
 /** `served`: the address at which this agent serves its page. */

@@ -3,7 +3,7 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
 import { permissionDenied } from "../../jetstream/permission-denied.ts";
 import { onRefusedPublish } from "../../jetstream/wire/wire.ts";
-import { visibleJson } from "../../visible-text.ts";
+import { visibleJson } from "../../text/visible-text.ts";
 import type { Receiver } from "../configuration/receiver.ts";
 
 const answerMs = 10_000;

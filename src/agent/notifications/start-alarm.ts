@@ -1,7 +1,7 @@
 import type { RelightError } from "../../errors.ts";
 import { type Alarm, causedBy, failureOf, type RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import { alarmChanges } from "../../maintenance/overview/alarms.ts";
-import { type Shard, shardText } from "../../repository/shard.ts";
+import { type Shard, shardText } from "../../repository/snapshots/shard.ts";
 import type { Report } from "../job-context.ts";
 import { AlarmService } from "./alarm-service.ts";
 import type { Channel } from "./channels.ts";

@@ -1,10 +1,10 @@
 import { join, resolve } from "node:path";
 import { backupJsonName } from "../../formats/directory/backup-json.ts";
 import { formatManifest, manifestName } from "../../formats/directory/manifest.ts";
-import { inParallel } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import { WorkerPool } from "../../system/workers/worker-pool.ts";
 import type { StreamBackupResult } from "../stream/backup-stream.ts";
 import { type BackupDescription, describeBackup, restoreOrigins } from "../stream/describe-backup.ts";

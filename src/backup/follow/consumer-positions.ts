@@ -1,7 +1,7 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { SeenState } from "../../repository/log/change.ts";
-import type { StoredConsumer } from "../../repository/stream-record.ts";
+import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
 import { readConsumers } from "../repository/compare-with-backup.ts";
 
 /** How often consumers are asked that have work, and others. */

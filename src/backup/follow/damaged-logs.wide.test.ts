@@ -7,7 +7,7 @@ import { RawBucket } from "../../../test/support/bucket-clients.ts";
 import { Following, momentOf, stateOf } from "../../../test/support/following.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
-import { verifyRepository } from "../../repository/verify-repository.ts";
+import { verifyRepository } from "../../repository/verify/verify-repository.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 
 describe("a log that lacks something", () => {

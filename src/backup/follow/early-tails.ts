@@ -4,7 +4,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { SegmentReader } from "../../repository/segment-reader.ts";
+import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import type { MessageSink } from "../repository/read-messages.ts";
 import { EntryStore } from "./entry-store.ts";
 import { allowsTail, Tail } from "./tail.ts";

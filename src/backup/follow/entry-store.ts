@@ -1,6 +1,6 @@
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { Kernels } from "../../formats/kernels/kernels.ts";
-import { BuildArea } from "../../repository/build-area.ts";
+import { BuildArea } from "../../repository/snapshots/build-area.ts";
 import { freeMemory } from "../../system/free-memory.ts";
 
 /** All streams share these: memory for each of hundreds would add up. */

@@ -1,5 +1,5 @@
-import { durationWords } from "../../duration.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { durationWords } from "../../time/duration.ts";
 import type { FollowEvent } from "./follower.ts";
 
 /** An event as a sentence for a log. Pure. */

@@ -1,9 +1,9 @@
 import { asRelightError, type RelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { systemClock } from "../../system/clock.ts";
 import { endsWithin } from "../../system/ends-within.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import { hasGaps } from "../repository/live-messages.ts";
 import { AccountSize, type Size, sizeOf } from "./account-size.ts";
 import { hearAdvisories } from "./advisories.ts";

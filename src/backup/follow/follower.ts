@@ -1,13 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
 import type { RelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
-import { isDamage, keyOf } from "../../repository/latest-entries.ts";
 import { type Confirmation, ConfirmationWriter } from "../../repository/log/confirmations.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { inShard, isInShard, type Shard } from "../../repository/shard.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
+import { isDamage, keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { inShard, isInShard, type Shard } from "../../repository/snapshots/shard.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { systemClock } from "../../system/clock.ts";
 import { endsWithin } from "../../system/ends-within.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import type { RepositoryBackup } from "../repository/backup-to-repository.ts";
 import type { NamedSession } from "../repository/named-accounts.ts";
 import { earlyBytes } from "./early-tails.ts";

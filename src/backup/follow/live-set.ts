@@ -4,7 +4,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { SeenState } from "../../repository/log/change.ts";
-import type { Segment, StreamRecord } from "../../repository/stream-record.ts";
+import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { findLoss } from "../repository/find-loss.ts";
 import { hasGaps, listedState, messagesThere, type SeenStream } from "../repository/live-messages.ts";
 import type { CutMessages } from "./message-buffer.ts";

@@ -8,14 +8,14 @@ import { createStream } from "../../../test/support/stream-setup.ts";
 import { watchedStore } from "../../../test/support/watched-store.ts";
 import { RelightError } from "../../errors.ts";
 import { copySnapshots } from "../../maintenance/copy/copy-snapshots.ts";
-import { forgetSnapshots } from "../../repository/forget.ts";
 import { marginMs } from "../../repository/log/change.ts";
 import { listLog } from "../../repository/log/log-names.ts";
 import { mergeLog } from "../../repository/log/merge-log.ts";
-import { pruneRepository } from "../../repository/prune.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { forgetSnapshots } from "../../repository/retention/forget.ts";
+import { pruneRepository } from "../../repository/retention/prune.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
-import { verifyRepository } from "../../repository/verify-repository.ts";
+import { verifyRepository } from "../../repository/verify/verify-repository.ts";
 import { StreamReader } from "../../source/stream-reader.ts";
 
 describe("merging, retention and copies of the log", () => {

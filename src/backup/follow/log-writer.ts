@@ -1,15 +1,15 @@
 import { asRelightError, RelightError } from "../../errors.ts";
-import { compressNow } from "../../repository/compress-now.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
 import type { Change } from "../../repository/log/change.ts";
 import { logName } from "../../repository/log/log-names.ts";
 import { type LogSegment, putLog, sealLog } from "../../repository/log/log-object.ts";
+import { compressNow } from "../../repository/packs/compress-now.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { randomPart, type Shard } from "../../repository/shard.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { randomPart, type Shard } from "../../repository/snapshots/shard.ts";
 import { systemClock } from "../../system/clock.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { freeMemory } from "../../system/free-memory.ts";
-import { shortNameList, timeText } from "../../text.ts";
+import { shortNameList, timeText } from "../../text/text.ts";
 
 /** Above this, nothing more is asked of the servers. */
 const fullBytes = 32 * 1024 * 1024;

@@ -1,12 +1,12 @@
 import { RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { type KeyedHash, lastMarks, marked, markOf } from "../../repository/keyed-hash.ts";
 import type { Change } from "../../repository/log/change.ts";
 import type { LogSegment } from "../../repository/log/log-object.ts";
-import { OutlineBuilder } from "../../repository/segment-outline.ts";
-import { firstRowAfter, SegmentReader } from "../../repository/segment-reader.ts";
-import type { MessageMark, StreamRecord } from "../../repository/stream-record.ts";
+import { type KeyedHash, lastMarks, marked, markOf } from "../../repository/snapshots/keyed-hash.ts";
+import { OutlineBuilder } from "../../repository/snapshots/segment-outline.ts";
+import { firstRowAfter, SegmentReader } from "../../repository/snapshots/segment-reader.ts";
+import type { MessageMark, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { placeInBatch } from "../repository/unfinished-writes.ts";
 import { EntryStore } from "./entry-store.ts";
 

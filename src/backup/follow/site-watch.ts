@@ -1,7 +1,7 @@
 import { ignoring } from "../../errors.ts";
 import { streamsOfSite } from "../../jetstream/accounts/site.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { SiteSource } from "../repository/site-accounts.ts";
 

@@ -8,7 +8,7 @@ import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
 import { watchedStore } from "../../../test/support/watched-store.ts";
 import { RelightError } from "../../errors.ts";
-import { verifyRepository } from "../../repository/verify-repository.ts";
+import { verifyRepository } from "../../repository/verify/verify-repository.ts";
 
 describe("a store that takes nothing", () => {
   it("FO-8: costs bounded memory, and the follower catches up; lost answers leave no second object", async () => {

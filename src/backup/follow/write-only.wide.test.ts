@@ -9,7 +9,7 @@ import { findInRepository } from "../../cluster/apply/find-in-repository.ts";
 import { marginMs } from "../../repository/log/change.ts";
 import { listLog } from "../../repository/log/log-names.ts";
 import { mergeLog } from "../../repository/log/merge-log.ts";
-import { verifyRepository } from "../../repository/verify-repository.ts";
+import { verifyRepository } from "../../repository/verify/verify-repository.ts";
 import { Accidents } from "../../restore/undo/find-accidents.ts";
 
 describe("following with a key that cannot read messages", () => {

@@ -9,7 +9,7 @@ import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer, createStream } from "../../../test/support/stream-setup.ts";
 import { testedVersions } from "../../../test/support/tested-versions.ts";
 import { archiveName } from "../../formats/directory/backup-json.ts";
-import { verifyRepository } from "../../repository/verify-repository.ts";
+import { verifyRepository } from "../../repository/verify/verify-repository.ts";
 import { backupAccount } from "../account/backup-account.ts";
 import { importBackups } from "./import-backups.ts";
 

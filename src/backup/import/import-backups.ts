@@ -1,11 +1,11 @@
 import { asRelightError } from "../../errors.ts";
-import { lastBackups } from "../../repository/forget.ts";
 import { keepLatest, publishEarlier } from "../../repository/keep-latest.ts";
-import { latestEntries } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { Run } from "../../repository/run.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import type { Segment } from "../../repository/stream-record.ts";
+import { lastBackups } from "../../repository/retention/forget.ts";
+import { Run } from "../../repository/runs/run.ts";
+import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { Segment } from "../../repository/snapshots/stream-record.ts";
 import { readIntact } from "../repository/intact-record.ts";
 import { type ImportContext, type ImportProgress, importStream } from "./import-stream.ts";
 import { idOfSet, readStoredSets, type StoredSet, type TimedStream, timeOfSet } from "./stored-sets.ts";

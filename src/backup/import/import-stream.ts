@@ -6,9 +6,14 @@ import { type ArchivedConsumer, type ArchiveReport, refuseIncomplete } from "../
 import { isoTime } from "../../formats/directory/archive-facts.ts";
 import type { ConsumerInfo, StreamState } from "../../jetstream/api-types.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { Run } from "../../repository/run.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import { encodeRecord, packsOfRecord, type Segment, type StreamRecord } from "../../repository/stream-record.ts";
+import type { Run } from "../../repository/runs/run.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import {
+  encodeRecord,
+  packsOfRecord,
+  type Segment,
+  type StreamRecord,
+} from "../../repository/snapshots/stream-record.ts";
 import { withExactStates } from "../repository/consumer-states.ts";
 import { SegmentStore } from "../repository/segment-store.ts";
 import type { TimedStream } from "./stored-sets.ts";

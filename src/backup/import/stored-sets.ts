@@ -5,8 +5,8 @@ import { readAccountDirectory } from "../../archive/edit/read-account-directory.
 import { readBackup, type StoredStream } from "../../archive/read-backup.ts";
 import { isRelightError, type RelightError } from "../../errors.ts";
 import { backupJsonName } from "../../formats/directory/backup-json.ts";
-import { newestTime } from "../../newest-time.ts";
-import { snapshotId } from "../../repository/snapshot.ts";
+import { snapshotId } from "../../repository/snapshots/snapshot.ts";
+import { newestTime } from "../../time/newest-time.ts";
 
 /** A stream's backup on disk, and when it was made; RFC 3339. */
 export interface TimedStream {

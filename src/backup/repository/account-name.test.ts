@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { StoryServer } from "../../../test/support/story-server.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { selectStreams } from "../../source/select-streams.ts";
 import { backupToRepository } from "./backup-to-repository.ts";
 

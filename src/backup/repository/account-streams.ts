@@ -1,5 +1,4 @@
 import { ignoring, type RelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
@@ -8,11 +7,12 @@ import { isTemporary } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { isUnusedName } from "../../jetstream/unused-name.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { RestoreRecord } from "../../repository/restore-records.ts";
-import { inShard, isInShard, type Shard } from "../../repository/shard.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import { type UnreleasedLoss, unreleasedLosses } from "../../repository/unreleased-losses.ts";
+import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
+import { type UnreleasedLoss, unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
+import { inShard, isInShard, type Shard } from "../../repository/snapshots/shard.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { isNamed } from "../../source/select-streams.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import { noStreams } from "../account/no-streams.ts";
 
 export interface BackupSelection {

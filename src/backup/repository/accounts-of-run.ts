@@ -2,7 +2,7 @@ import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { serverTime } from "../../jetstream/server-times.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { readAccountNames } from "../../repository/site-records.ts";
+import { readAccountNames } from "../../repository/sites/site-records.ts";
 import type { BackupSelection } from "./account-streams.ts";
 import { type AccountsOfRun, type FailedAccount, inEachAccount, nameAccounts } from "./named-accounts.ts";
 import { SiteAccounts, type SiteSource } from "./site-accounts.ts";

@@ -4,7 +4,7 @@ import { assertSameStream } from "../../../test/support/compare-streams.ts";
 import { fillStream } from "../../../test/support/fill.ts";
 import { readStream } from "../../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
-import { newKeyPair } from "../../repository/keys.ts";
+import { newKeyPair } from "../../repository/packs/keys.ts";
 import { Repository } from "../../repository/repository.ts";
 
 /** MiB of packs after everything but the last snapshot was forgotten. */

@@ -2,12 +2,12 @@ import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { changedRuns, type Run } from "../../formats/compare-outlines.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { reuse } from "../../repository/build-area.ts";
-import { markOf } from "../../repository/keyed-hash.ts";
-import { isOutOfReach } from "../../repository/latest-entries.ts";
-import { type CutSegment, SegmentCutter } from "../../repository/segment-cutter.ts";
-import { firstRowAfter, onlySequences, rowsOf, SegmentReader } from "../../repository/segment-reader.ts";
-import type { Segment, StreamRecord } from "../../repository/stream-record.ts";
+import { reuse } from "../../repository/snapshots/build-area.ts";
+import { markOf } from "../../repository/snapshots/keyed-hash.ts";
+import { isOutOfReach } from "../../repository/snapshots/latest-entries.ts";
+import { type CutSegment, SegmentCutter } from "../../repository/snapshots/segment-cutter.ts";
+import { firstRowAfter, onlySequences, rowsOf, SegmentReader } from "../../repository/snapshots/segment-reader.ts";
+import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { endingAt, readFromSequence } from "./read-messages.ts";
 import type { StoreContext } from "./store-context.ts";
 

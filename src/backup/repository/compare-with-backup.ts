@@ -3,7 +3,7 @@ import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { comparedStream } from "../../jetstream/compared-config.ts";
 import type { Session } from "../../jetstream/session.ts";
-import type { StoredConsumer, StreamRecord } from "../../repository/stream-record.ts";
+import type { StoredConsumer, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { stateDisagrees } from "./disagreement.ts";
 import { listedState, type SeenStream, seeStream } from "./live-messages.ts";
 import type { StoreContext } from "./store-context.ts";

@@ -7,7 +7,7 @@ import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { snapshotStream } from "../../jetstream/snapshot.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
-import type { StoredConsumer } from "../../repository/stream-record.ts";
+import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
 import { needsCapture } from "../stream/capture-archive.ts";
 import type { StoreContext } from "./store-context.ts";
 

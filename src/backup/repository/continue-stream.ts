@@ -2,8 +2,8 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { type KeyedHash, marked, markOf } from "../../repository/keyed-hash.ts";
-import type { Segment, StreamRecord } from "../../repository/stream-record.ts";
+import { type KeyedHash, marked, markOf } from "../../repository/snapshots/keyed-hash.ts";
+import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { endingAt, readFromSequence } from "./read-messages.ts";
 import type { StoreContext } from "./store-context.ts";
 

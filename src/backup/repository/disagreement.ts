@@ -1,6 +1,6 @@
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
-import type { StreamRecord } from "../../repository/stream-record.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { StoredMessages } from "./store-messages.ts";
 
 /** Messages that the stream has, and that the backup should have had. */

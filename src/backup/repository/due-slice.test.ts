@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import type { Compared, StreamEntry } from "../../repository/snapshot.ts";
-import type { StreamRecord } from "../../repository/stream-record.ts";
+import type { Compared, StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { comparedInFull, dueSlice, defaultCompareWithinMs as week } from "./due-slice.ts";
 
 const mebibyte = 1024 * 1024;

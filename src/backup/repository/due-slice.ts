@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
-import type { Compared, StreamEntry } from "../../repository/snapshot.ts";
-import type { StreamRecord } from "../../repository/stream-record.ts";
+import type { Compared, StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 
 export const defaultCompareWithinMs = 7 * 24 * 3_600_000;
 /** A round is planned to end after this share of its time, so that a late backup does not make it late. */

@@ -7,10 +7,10 @@ import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream, deleteMessage } from "../../../test/support/stream-setup.ts";
 import { testedVersions } from "../../../test/support/tested-versions.ts";
 import { compareLive } from "../../maintenance/verify/compare-live.ts";
-import { readDifferences } from "../../repository/differences.ts";
-import { Run } from "../../repository/run.ts";
-import type { Snapshot } from "../../repository/snapshot.ts";
-import { encodeRecord } from "../../repository/stream-record.ts";
+import { readDifferences } from "../../repository/reports/differences.ts";
+import { Run } from "../../repository/runs/run.ts";
+import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
+import { encodeRecord } from "../../repository/snapshots/stream-record.ts";
 import type { RepositoryBackup } from "./backup-to-repository.ts";
 
 const bucket = { name: "S", subjects: ["S.>"], max_msgs_per_subject: 1 };

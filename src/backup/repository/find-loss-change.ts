@@ -1,7 +1,7 @@
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
-import type { StreamRecord } from "../../repository/stream-record.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 
 /** A stream now. A dry run has no segments, because it reads no messages. */
 export interface CurrentStream extends Partial<Pick<StreamRecord, "segments" | "exactThrough">> {

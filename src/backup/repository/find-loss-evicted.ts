@@ -1,5 +1,5 @@
 import { limitOf } from "../../jetstream/limit-of.ts";
-import { slicesOf } from "../../repository/segment-outline.ts";
+import { slicesOf } from "../../repository/snapshots/segment-outline.ts";
 import { countBetween, type StreamChange, strictest } from "./find-loss-change.ts";
 
 /** The servers' default limit for one message. */

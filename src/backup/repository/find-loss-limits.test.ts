@@ -6,7 +6,7 @@ import { type HeaderFields, publishAll } from "../../../test/support/publish.ts"
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
 import { testedVersions } from "../../../test/support/tested-versions.ts";
-import { newKeyPair } from "../../repository/keys.ts";
+import { newKeyPair } from "../../repository/packs/keys.ts";
 import { Repository } from "../../repository/repository.ts";
 
 const rollup: HeaderFields = [["Nats-Rollup", "sub"]];

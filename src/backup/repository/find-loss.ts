@@ -1,8 +1,8 @@
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import type { Unexpected } from "../../repository/snapshot.ts";
-import type { StreamRecord } from "../../repository/stream-record.ts";
-import { streamMatcher } from "../../repository/targets.ts";
-import { groupDigits } from "../../text.ts";
+import { streamMatcher } from "../../repository/reports/targets.ts";
+import type { Unexpected } from "../../repository/snapshots/snapshot.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { groupDigits } from "../../text/text.ts";
 import { type CurrentStream, changeOf } from "./find-loss-change.ts";
 import { evicted, type RunClock } from "./find-loss-evicted.ts";
 import { notReplaced, type Shortfall } from "./find-loss-replaced.ts";

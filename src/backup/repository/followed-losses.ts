@@ -1,12 +1,12 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
-import { isUnreadable, keyOf } from "../../repository/latest-entries.ts";
 import { withFollowed } from "../../repository/log/latest-followed.ts";
-import { storeRecord } from "../../repository/record-index.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { Shard } from "../../repository/shard.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import type { Segment, StreamRecord } from "../../repository/stream-record.ts";
+import { isUnreadable, keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { storeRecord } from "../../repository/snapshots/record-index.ts";
+import type { Shard } from "../../repository/snapshots/shard.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { StreamReader } from "../../source/stream-reader.ts";
 import { compareEnd } from "./continue-stream.ts";
 import { findLoss } from "./find-loss.ts";

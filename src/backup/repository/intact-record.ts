@@ -1,7 +1,7 @@
-import { isOutOfReach } from "../../repository/latest-entries.ts";
-import type { PiecePlace } from "../../repository/pack-writer.ts";
+import type { PiecePlace } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { decodeRecord, type StreamRecord } from "../../repository/stream-record.ts";
+import { isOutOfReach } from "../../repository/snapshots/latest-entries.ts";
+import { decodeRecord, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
 
 export interface IntactRecord {
   readonly record: StreamRecord;

@@ -1,7 +1,7 @@
-import type { Difference } from "../../repository/differences.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import type { EarlierStream } from "../../repository/stream-record.ts";
-import { timeText } from "../../text.ts";
+import type { Difference } from "../../repository/reports/differences.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
+import { timeText } from "../../text/text.ts";
 import type { CheckedBackup, LastBackup } from "./check-backup.ts";
 import { checkRestores, type SeenAfterRestore } from "./check-restores.ts";
 import { findLoss, type Loss, newBranch } from "./find-loss.ts";

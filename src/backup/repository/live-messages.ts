@@ -5,7 +5,7 @@ import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
-import type { StreamRecord } from "../../repository/stream-record.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { type MessageSink, readFromSequence } from "./read-messages.ts";
 
 /** The maximum number of passes if messages vanish before they are read. Each pass is shorter than the last. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import type { Segment } from "../../repository/stream-record.ts";
+import type { Segment } from "../../repository/snapshots/stream-record.ts";
 import { planMerges } from "./merge-levels.ts";
 
 const mib = 1024 * 1024;

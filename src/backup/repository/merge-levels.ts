@@ -1,5 +1,5 @@
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import type { Segment } from "../../repository/stream-record.ts";
+import type { Segment } from "../../repository/snapshots/stream-record.ts";
 
 const kib = 1024;
 const mib = 1024 * kib;

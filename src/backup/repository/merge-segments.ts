@@ -1,5 +1,5 @@
 import { isRelightError } from "../../errors.ts";
-import type { Segment, StreamRecord } from "../../repository/stream-record.ts";
+import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { hasLimits, writeAgain } from "./compact-segments.ts";
 import { SegmentComparer } from "./compare-segments.ts";
 import { liveShare, planMerges } from "./merge-levels.ts";

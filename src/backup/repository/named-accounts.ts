@@ -2,11 +2,11 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import { asRelightError, RelightError } from "../../errors.ts";
 import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { didYouMean } from "../../nearest-name.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { isInShard, type Shard } from "../../repository/shard.ts";
-import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";
+import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
+import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { isNamed } from "../../source/select-streams.ts";
+import { didYouMean } from "../../text/nearest-name.ts";
 import { accountName } from "./account-name.ts";
 import type { AccountStreams, BackupSelection, FailedStream } from "./account-streams.ts";
 

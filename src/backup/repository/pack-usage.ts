@@ -1,9 +1,9 @@
-import { latestEntries } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { Run } from "../../repository/run.ts";
-import { isInShard } from "../../repository/shard.ts";
-import { packsOf } from "../../repository/snapshot.ts";
-import type { Segment } from "../../repository/stream-record.ts";
+import type { Run } from "../../repository/runs/run.ts";
+import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
+import { isInShard } from "../../repository/snapshots/shard.ts";
+import { packsOf } from "../../repository/snapshots/snapshot.ts";
+import type { Segment } from "../../repository/snapshots/stream-record.ts";
 
 /** A segment or a pack is sparse if less than this share of it is needed. */
 export const sparseShare = 0.25;

@@ -1,13 +1,13 @@
 import { asRelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { inParallel } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { siteOf } from "../../jetstream/site-of.ts";
-import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { StreamEntry, Unexpected } from "../../repository/snapshot.ts";
-import type { UnreleasedLoss } from "../../repository/unreleased-losses.ts";
-import { damagedPacks } from "../../repository/verify-repository.ts";
+import type { UnreleasedLoss } from "../../repository/retention/unreleased-losses.ts";
+import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
+import { damagedPacks } from "../../repository/verify/verify-repository.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import {
   type AccountStreams,
   accountStreams,

@@ -1,7 +1,7 @@
-import { keyOf } from "../../repository/latest-entries.ts";
-import type { Run } from "../../repository/run.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import type { StreamRecord } from "../../repository/stream-record.ts";
+import type { Run } from "../../repository/runs/run.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 
 /** A checkpoint is written after this many bytes, or after this share of all bytes. */
 const leastStep = 2 * 1024 * 1024;

@@ -1,10 +1,10 @@
 import { isOtherSite } from "../../jetstream/site-of.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
-import { listReports, type ReportName } from "../../repository/reports.ts";
+import { listReports, type ReportName } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { type RestoreRecord, readRestores, restoresSince } from "../../repository/restore-records.ts";
-import { readUnderWay } from "../../repository/restores-under-way.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
+import { type RestoreRecord, readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
+import { readUnderWay } from "../../repository/restores/restores-under-way.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 
 type Named = Pick<StreamEntry, "account" | "stream">;
 

@@ -1,10 +1,10 @@
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { reuse } from "../../repository/build-area.ts";
-import type { PieceWriter } from "../../repository/catalogue.ts";
-import type { KeyedHash } from "../../repository/keyed-hash.ts";
-import { type CutSegment, SegmentCutter } from "../../repository/segment-cutter.ts";
-import type { MessageMark, Segment } from "../../repository/stream-record.ts";
+import { reuse } from "../../repository/snapshots/build-area.ts";
+import type { PieceWriter } from "../../repository/snapshots/catalogue.ts";
+import type { KeyedHash } from "../../repository/snapshots/keyed-hash.ts";
+import { type CutSegment, SegmentCutter } from "../../repository/snapshots/segment-cutter.ts";
+import type { MessageMark, Segment } from "../../repository/snapshots/stream-record.ts";
 import type { ProgressNotes } from "./progress-notes.ts";
 
 /** A smaller segment joins its neighbours when they are written. */

@@ -8,15 +8,15 @@ import { addStreams, backUpShards, shardsOf } from "../../../test/support/shard-
 import { copySnapshots } from "../../maintenance/copy/copy-snapshots.ts";
 import { FactReader } from "../../maintenance/overview/facts.ts";
 import { releaseStream } from "../../maintenance/release/release-stream.ts";
-import { forgetSnapshots } from "../../repository/forget.ts";
-import { exactEntries, latestEntries } from "../../repository/latest-entries.ts";
 import { newestEntries } from "../../repository/log/latest-followed.ts";
 import { listLog } from "../../repository/log/log-names.ts";
 import { mergeLog } from "../../repository/log/merge-log.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { isInShard } from "../../repository/shard.ts";
+import { forgetSnapshots } from "../../repository/retention/forget.ts";
+import { exactEntries, latestEntries } from "../../repository/snapshots/latest-entries.ts";
+import { isInShard } from "../../repository/snapshots/shard.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
-import { damagedPacks, verifyAndReport } from "../../repository/verify-repository.ts";
+import { damagedPacks, verifyAndReport } from "../../repository/verify/verify-repository.ts";
 import { followStreams } from "../follow/follow-streams.ts";
 
 const counts = async (repository: Repository): Promise<Record<string, number>> =>

@@ -1,15 +1,15 @@
 import { asRelightError, ignoring, isRelightError, RelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { accountIdentity, type SiteSurvey, splitIdentity, streamsOfSite } from "../../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import { serverTime } from "../../jetstream/server-times.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { isInShard } from "../../repository/shard.ts";
-import { nextSite, type RecordedSite, writeSiteRecord } from "../../repository/site-records.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import { countText, shortNameList } from "../../text.ts";
+import { nextSite, type RecordedSite, writeSiteRecord } from "../../repository/sites/site-records.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { isInShard } from "../../repository/snapshots/shard.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { inParallel } from "../../system/in-parallel.ts";
+import { countText, shortNameList } from "../../text/text.ts";
 import { type BackupSelection, isSelected } from "./account-streams.ts";
 import type { AccountsOfRun, AccountWork, FailedAccount, NamedSession, Visited } from "./named-accounts.ts";
 

@@ -1,8 +1,8 @@
 import { asRelightError } from "../../errors.ts";
-import { inParallel, inTurns, type Turns } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { inParallel, inTurns, type Turns } from "../../system/in-parallel.ts";
 import { type AccountStreams, accountStreams, type BackupSelection, type FailedStream } from "./account-streams.ts";
 import type { FollowedLosses } from "./followed-losses.ts";
 import type { StoreContext } from "./store-context.ts";

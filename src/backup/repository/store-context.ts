@@ -1,7 +1,7 @@
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { Run } from "../../repository/run.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
+import type { Run } from "../../repository/runs/run.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { MergeBudget } from "./merge-levels.ts";
 import type { PackUsage } from "./pack-usage.ts";
 import type { ProgressNotes } from "./progress-notes.ts";

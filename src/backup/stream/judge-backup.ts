@@ -2,7 +2,7 @@ import type { ArchiveReport } from "../../formats/archive/archive-inspector.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
-import { countText } from "../../text.ts";
+import { countText } from "../../text/text.ts";
 
 export interface BackupEvidence {
   readonly before: StreamInfo;

@@ -3,7 +3,7 @@ import type { ArchiveReport } from "../../formats/archive/archive-report.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { nameList } from "../../text.ts";
+import { nameList } from "../../text/text.ts";
 
 interface ConsumersWanted {
   readonly stream: string;

@@ -1,6 +1,6 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
-import { countText } from "../../text.ts";
+import { countText } from "../../text/text.ts";
 
 /**
  * A change to a stream during its backup. The server's documentation says that there is none, but configuration,

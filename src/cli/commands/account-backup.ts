@@ -1,10 +1,10 @@
 import { type Command, Option } from "commander";
 import type { StreamBackupEvent } from "../../backup/stream/backup-events.ts";
-import { formatSeconds } from "../../duration.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { type BackupResultJson, backupResultJson, configurationBackupJson } from "../../results/backup-result-json.ts";
-import { countText, formatBytes } from "../../text.ts";
+import { countText, formatBytes } from "../../text/text.ts";
+import { formatSeconds } from "../../time/duration.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { parsePositive, parseSize } from "../options/values.ts";
 import { backupReporter } from "../output/backup-report.ts";

@@ -5,7 +5,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { UpdateResult, UpdateSource } from "../../restore/update/update-streams.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { configurationResultJson, restoreResultJson, unreadableBackupJson } from "../../results/restore-result-json.ts";
-import { countText } from "../../text.ts";
+import { countText } from "../../text/text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { printMoments } from "../options/moments.ts";

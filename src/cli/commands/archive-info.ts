@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { archiveOverviewJson } from "../../results/archive-json.ts";
-import { visibleText } from "../../visible-text.ts";
+import { visibleText } from "../../text/visible-text.ts";
 import { readOneBackup } from "../open-one-backup.ts";
 import { renderOverview } from "../output/archive-overview.ts";
 import { readingProgress } from "../output/edit-report.ts";

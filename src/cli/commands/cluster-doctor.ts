@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import { ExitCode } from "../../errors.ts";
-import { groupDigits } from "../../text.ts";
+import { groupDigits } from "../../text/text.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/recovery-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
-import { formatSeconds } from "../../duration.ts";
 import { ExitCode } from "../../errors.ts";
 import { drillHistoryJson, restoreDrillJson } from "../../results/drill-json.ts";
 import { lateShardsJson } from "../../results/repository-json.ts";
-import { countText, groupDigits } from "../../text.ts";
+import { countText, groupDigits } from "../../text/text.ts";
+import { formatSeconds } from "../../time/duration.ts";
 import { snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";

@@ -1,14 +1,14 @@
 import { type Command, Option } from "commander";
 import type { StreamInRun } from "../../backup/repository/backup-to-repository.ts";
 import type { BackupPlan } from "../../backup/repository/plan-backup.ts";
-import { formatSeconds } from "../../duration.ts";
 import { type ExitCode, RelightError } from "../../errors.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
-import { isLoss } from "../../repository/snapshot.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { isLoss } from "../../repository/snapshots/snapshot.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
 import { runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
-import { countText, formatBytes, groupDigits } from "../../text.ts";
+import { countText, formatBytes, groupDigits } from "../../text/text.ts";
+import { formatSeconds } from "../../time/duration.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import type { AccountSessions } from "../open-session.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";

@@ -3,7 +3,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { addressForms } from "../../repository/store/store-kinds.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { copiedSnapshotJson } from "../../results/repository-json.ts";
-import { countText, formatBytes } from "../../text.ts";
+import { countText, formatBytes } from "../../text/text.ts";
 import { snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { addTargetStoreOptions, targetStoreSettings } from "../options/store-options.ts";

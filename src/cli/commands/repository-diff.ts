@@ -5,8 +5,8 @@ import type { EntryDifference } from "../../maintenance/inspect/compare-buckets.
 import type { StreamDifference } from "../../maintenance/inspect/diff-streams.ts";
 import { type BucketEntryJson, bucketEntryJson } from "../../results/message-json.ts";
 import type { StreamWarning, Summary } from "../../results/summary-json.ts";
-import { countText } from "../../text.ts";
-import { visibleJson } from "../../visible-text.ts";
+import { countText } from "../../text/text.ts";
+import { visibleJson } from "../../text/visible-text.ts";
 import { snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { streamInRepository } from "../options/values.ts";

@@ -1,13 +1,13 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { ExitCode } from "../../errors.ts";
 import { isStreamName } from "../../formats/directory/backup-json.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { FoundMessage } from "../../maintenance/inspect/find-everywhere.ts";
-import { beginsWithDate } from "../../moment.ts";
-import { timeIn } from "../../repository/times.ts";
+import { timeIn } from "../../repository/snapshots/times.ts";
 import { type MessageJson, messageJson } from "../../results/message-json.ts";
-import { shellCommand } from "../../shell-command.ts";
-import { countText } from "../../text.ts";
-import { visibleJson } from "../../visible-text.ts";
+import { countText } from "../../text/text.ts";
+import { visibleJson } from "../../text/visible-text.ts";
+import { beginsWithDate } from "../../time/moment.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
 import { parseMoment, snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository } from "../options/repository-options.ts";

@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
-import { exactEntries, keyOf } from "../../repository/latest-entries.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { timeIn } from "../../repository/times.ts";
+import { exactEntries, keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { timeIn } from "../../repository/snapshots/times.ts";
 import { releaseJson } from "../../results/repository-json.ts";
-import { shellCommand } from "../../shell-command.ts";
-import { countText } from "../../text.ts";
-import { shownName } from "../../visible-text.ts";
+import { countText } from "../../text/text.ts";
+import { shownName } from "../../text/visible-text.ts";
 import { printMoments, snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { passSiteOptions } from "../options/site-options.ts";
@@ -26,7 +26,7 @@ export function registerHold(parent: Command): void {
     .addHelpText("after", examples("hold latest -r /backups/nats", "hold 20261218T1736", "hold 2026-12-18T18:00:00Z"));
   command.action(async (wanted: string, { dryRun = false, json, ...flags }: Flags) => {
     await runCommand(command, {}, async () => {
-      const { holdSnapshot, idsToHold } = await import("../../repository/holds.ts");
+      const { holdSnapshot, idsToHold } = await import("../../repository/retention/holds.ts");
       const repository = await openRepository(flags);
       const ids = await Array.fromAsync(await idsToHold(repository, wanted), (id) =>
         holdSnapshot(repository, id, { dryRun }),
@@ -64,7 +64,7 @@ export function registerRelease(parent: Command): void {
       if (await isSnapshot(repository, wanted)) {
         const snapshot = snapshotName(wanted);
         printMoments();
-        const { heldSnapshots, idsToHold, releaseSnapshot } = await import("../../repository/holds.ts");
+        const { heldSnapshots, idsToHold, releaseSnapshot } = await import("../../repository/retention/holds.ts");
         const held = await heldSnapshots(repository);
         const named = (await idsToHold(repository, snapshot)).filter((id) => held.has(id));
         const ids = await Array.fromAsync(named.length > 0 ? named : [snapshot], (id) =>

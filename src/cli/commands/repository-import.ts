@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { importedSetJson } from "../../results/repository-json.ts";
-import { countText, formatBytes } from "../../text.ts";
+import { countText, formatBytes } from "../../text/text.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { printJson, printSummary, printText } from "../output/print-text.ts";
 import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { ExitCode, isRelightError } from "../../errors.ts";
-import type { KeyHolder } from "../../repository/keys.ts";
+import type { KeyHolder } from "../../repository/packs/keys.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isConfigured } from "../options/configured-options.ts";
 import {
@@ -127,7 +127,7 @@ export function registerKey(parent: Command): void {
       const holder = flags.recipient?.length
         ? { recipients: flags.recipient }
         : await newPassword({ passwordFile: flags.newPasswordFile });
-      const { encrypterFor } = await import("../../repository/keys.ts");
+      const { encrypterFor } = await import("../../repository/packs/keys.ts");
       await encrypterFor(holder);
       const id = dryRun ? null : await keyRing.add(holder, { messages: !flags.writeOnly });
       if (flags.json) printSummary("key add", ExitCode.ok, { dry_run: dryRun, id });
@@ -142,7 +142,7 @@ export function registerKey(parent: Command): void {
   list.addHelpText("after", examples("key list -r /backups/nats"));
   list.action(async (flags: KeyFlags) => {
     await runCommand(list, {}, async () => {
-      const { listKeys } = await import("../../repository/key-ring.ts");
+      const { listKeys } = await import("../../repository/keys/key-ring.ts");
       const keys = await listKeys(await storeOf(flags));
       if (flags.json) printSummary("key list", ExitCode.ok, { keys });
       else
@@ -164,7 +164,7 @@ export function registerKey(parent: Command): void {
   remove.action(async (id: string, flags: KeyFlags) => {
     await runCommand(remove, {}, async () => {
       const { dryRun = false } = flags;
-      const { refuseLosingKeys } = await import("../../repository/key-ring.ts");
+      const { refuseLosingKeys } = await import("../../repository/keys/key-ring.ts");
       const repository = await openRepository(flags);
       await refuseLosingKeys(repository);
       await repository.keyRing.remove(id, { dryRun });

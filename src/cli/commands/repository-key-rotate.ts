@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
-import { countText } from "../../text.ts";
+import { countText } from "../../text/text.ts";
 import {
   addRepositoryOptions,
   examples,
@@ -48,7 +48,7 @@ export function registerKeyRotate(parent: Command): void {
         });
       }
       keyRing.checkReads();
-      const { refuseLosingKeys } = await import("../../repository/key-ring.ts");
+      const { refuseLosingKeys } = await import("../../repository/keys/key-ring.ts");
       await refuseLosingKeys(repository);
       const others = await keyRing.others();
       if (others.length > 0 && !flags.removeOthers && !dryRun) {

@@ -4,7 +4,7 @@ import { RelightError } from "../../errors.ts";
 import type { StreamWarning } from "../../results/summary-json.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 
-import { countText } from "../../text.ts";
+import { countText } from "../../text/text.ts";
 import { collectSooner, keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { salvageHelp } from "../options/edit-options.ts";

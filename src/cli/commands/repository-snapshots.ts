@@ -1,21 +1,21 @@
 import { type Command, Option } from "commander";
-import { ambiguousUnit, durationWords, spanText } from "../../duration.ts";
 import { ExitCode, ignoring, RelightError } from "../../errors.ts";
-import { localTimeText } from "../../moment.ts";
-import { readDifferences } from "../../repository/differences.ts";
-import { findSnapshot } from "../../repository/find-snapshot.ts";
-import { lateShards } from "../../repository/late-shards.ts";
-import { keyOf, latestEntries, readableSnapshots } from "../../repository/latest-entries.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { logExtent } from "../../repository/log/log-names.ts";
-import { readRestores, restoresSince } from "../../repository/restore-records.ts";
-import { shardText } from "../../repository/shard.ts";
+import { readDifferences } from "../../repository/reports/differences.ts";
+import { readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
+import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
+import { lateShards } from "../../repository/runs/late-shards.ts";
+import { findSnapshot } from "../../repository/snapshots/find-snapshot.ts";
+import { keyOf, latestEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
+import { shardText } from "../../repository/snapshots/shard.ts";
+import { timeIn } from "../../repository/snapshots/times.ts";
 import { emptiedHint } from "../../repository/store/store-as-of.ts";
-import { timeIn } from "../../repository/times.ts";
-import { unreleasedLosses } from "../../repository/unreleased-losses.ts";
 import { errorJson } from "../../results/error-json.ts";
 import { lateShardsJson, restoreRecordJson, unreleasedLossJson } from "../../results/repository-json.ts";
-import { shellCommand } from "../../shell-command.ts";
-import { countText, formatBytes, groupDigits } from "../../text.ts";
+import { countText, formatBytes, groupDigits } from "../../text/text.ts";
+import { ambiguousUnit, durationWords, spanText } from "../../time/duration.ts";
+import { localTimeText } from "../../time/moment.ts";
 import { parseMoment, snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { passSiteOptions } from "../options/site-options.ts";
@@ -211,7 +211,7 @@ export function registerForget(parent: Command): void {
   command.action(async (named: readonly string[], flags: ForgetFlags) => {
     await runCommand(command, { validate: () => validatePolicy(named, flags) }, async ({ signal }) => {
       if (flags.keepWithin !== undefined) await explainKeepWithin(flags.keepWithin, typedAge, flags, signal);
-      const { forgetSnapshots } = await import("../../repository/forget.ts");
+      const { forgetSnapshots } = await import("../../repository/retention/forget.ts");
       const repository = await openRepository(flags);
       const ids = await Promise.all(
         named.map(async (name) => (await findSnapshot(repository, name, { exactTime: true })).id),
@@ -292,7 +292,7 @@ export function registerPrune(parent: Command): void {
   command.addHelpText("after", examples("prune -r /backups/nats", "prune -r /backups/nats --dry-run"));
   command.action(async (flags: PruneFlags) => {
     await runCommand(command, {}, async () => {
-      const { pruneRepository } = await import("../../repository/prune.ts");
+      const { pruneRepository } = await import("../../repository/retention/prune.ts");
       const { grace: graceMs, dryRun } = flags;
       const repository = await openRepository(flags);
       using progress = showProgress(flags);

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import type { RepositoryStats } from "../../maintenance/inspect/repository-stats.ts";
 import { statsJson } from "../../results/repository-json.ts";
-import { countText, formatBytes, groupDigits } from "../../text.ts";
+import { countText, formatBytes, groupDigits } from "../../text/text.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { parsePositive } from "../options/values.ts";
 import { printSummary, printText } from "../output/print-text.ts";

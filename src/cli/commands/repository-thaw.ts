@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { ExitCode, ignoring } from "../../errors.ts";
-import type { ObjectCount } from "../../repository/archived-objects.ts";
-import { countText, formatBytes } from "../../text.ts";
+import type { ObjectCount } from "../../repository/verify/archived-objects.ts";
+import { countText, formatBytes } from "../../text/text.ts";
 import { snapshotName } from "../options/moments.ts";
 import {
   addRepositoryOptions,
@@ -39,7 +39,7 @@ export function registerThaw(parent: Command): void {
     .addHelpText("after", examples("thaw -r s3://backups/nats --dry-run", "thaw latest -r s3://backups/nats --days 3"));
   command.action(async (snapshot: string | undefined, flags: Flags) => {
     await runCommand(command, {}, async ({ signal }) => {
-      const { thawObjects } = await import("../../repository/archived-objects.ts");
+      const { thawObjects } = await import("../../repository/verify/archived-objects.ts");
       const { Repository } = await import("../../repository/repository.ts");
       const { days, dryRun = false } = flags;
       const store = await storeOf(flags);
@@ -71,7 +71,7 @@ const sizeOf = ({ objects, bytes }: ObjectCount): string => `${countText(objects
 /** A time between two backups needs both. */
 async function packsFor(snapshot: string, flags: Flags): Promise<ReadonlySet<string>> {
   const { statesOf } = await import("../../source/choose-state.ts");
-  const { packsOf } = await import("../../repository/snapshot.ts");
+  const { packsOf } = await import("../../repository/snapshots/snapshot.ts");
   const states = await statesOf(await openRepository(flags), { snapshot });
   return packsOf({ streams: [...states.values()].flatMap(({ entry, next }) => (next ? [entry, next] : [entry])) });
 }

@@ -1,13 +1,13 @@
 import type { Command } from "commander";
 import { catalogue, ExitCode, RelightError } from "../../errors.ts";
 import type { LiveStream } from "../../maintenance/verify/compare-live.ts";
-import { type Damage, findingsText } from "../../repository/findings.ts";
-import { lateShards } from "../../repository/late-shards.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { overlaps } from "../../repository/shard-cover.ts";
-import type { VerifiedRepository } from "../../repository/verify-repository.ts";
+import { lateShards } from "../../repository/runs/late-shards.ts";
+import { overlaps } from "../../repository/snapshots/shard-cover.ts";
+import { type Damage, findingsText } from "../../repository/verify/findings.ts";
+import type { VerifiedRepository } from "../../repository/verify/verify-repository.ts";
 import { lateShardsJson, liveStreamJson } from "../../results/repository-json.ts";
-import { countText, groupDigits, shortNameList } from "../../text.ts";
+import { countText, groupDigits, shortNameList } from "../../text/text.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
@@ -56,7 +56,7 @@ export function registerRepositoryVerify(parent: Command): void {
     );
   addSiteOptions(addConnectionOptions(command)).action(async (flags: Flags) => {
     await runCommand(command, { validate: () => validate(command, flags) }, async ({ signal }) => {
-      const { verifyAndReport } = await import("../../repository/verify-repository.ts");
+      const { verifyAndReport } = await import("../../repository/verify/verify-repository.ts");
       const share = flags.readData ? 1 : (flags.subset ?? 0);
       const repository = await openRepository(flags);
       using progress = showProgress(flags);

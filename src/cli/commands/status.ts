@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
-import { momentText } from "../../moment.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
 import { type Status, statusJson } from "../../results/status-json.ts";
-import { countText, foldByCause, shortNameList, timeText } from "../../text.ts";
+import { countText, foldByCause, shortNameList, timeText } from "../../text/text.ts";
+import { momentText } from "../../time/moment.ts";
 import type { AlarmRow, PageState } from "../../web/server/api.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { whereaboutsOf } from "../options/whereabouts.ts";

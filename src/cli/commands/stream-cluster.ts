@@ -3,7 +3,7 @@ import type { ClusterSession } from "../../cluster/apply/cluster-session.ts";
 import type { StreamChange } from "../../cluster/change/group-facts.ts";
 import { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { shownName } from "../../visible-text.ts";
+import { shownName } from "../../text/visible-text.ts";
 import { addConnectionOptions, addSystemOptions } from "../options/connection-options.ts";
 import { addChangeOutputOptions, type ChangeFlags, runChange } from "../run-change.ts";
 import { tool } from "../version.ts";

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
-import { formatBytes, groupDigits, shortNameList } from "../../text.ts";
+import { formatBytes, groupDigits, shortNameList } from "../../text/text.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { streamName } from "../options/values.ts";
 import type { Column } from "../output/fit-columns.ts";

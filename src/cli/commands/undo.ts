@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { optionWords } from "../../hints/suggested-commands.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { PendingRestoresOptions } from "../../restore/pending/pending-restores.ts";
-import { shellCommand } from "../../shell-command.ts";
-import { optionWords } from "../../suggested-commands.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { parseMoment } from "../options/moments.ts";

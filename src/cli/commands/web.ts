@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
+import { connectionWords, optionWords, repositoryWords } from "../../hints/suggested-commands.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
 import { storeFlagsOf } from "../../repository/store/store-kinds.ts";
-import { connectionWords, optionWords, repositoryWords } from "../../suggested-commands.ts";
 import type { AccessFiles } from "../../web/server/access/access-settings.ts";
 import type { Servers } from "../../web/server/changes/servers.ts";
 import { askSecret } from "../ask-secret.ts";

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { visibleText } from "../../visible-text.ts";
+import { visibleText } from "../../text/visible-text.ts";
 import { connectionFlags } from "../options/connection-options.ts";
 import { candidatesFor } from "./candidates.ts";
 

@@ -1,6 +1,6 @@
 import { type Command, CommanderError } from "commander";
 import { RelightError } from "../../errors.ts";
-import { shellCommand } from "../../shell-command.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { buildProgram, everyCommand } from "../build-program.ts";
 import { commandPath, subcommand } from "../command-path.ts";
 import { isSnapshotName } from "../options/moments.ts";

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import type { AccountSettings } from "../../agent/configuration/accounts.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
-import { shellCommand } from "../../shell-command.ts";
-import { optionWords } from "../../suggested-commands.ts";
-import { nameList } from "../../text.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { optionWords } from "../../hints/suggested-commands.ts";
+import { nameList } from "../../text/text.ts";
 import { hasOption } from "./configured-options.ts";
 import { connectionFlags } from "./connection-options.ts";
 import { openRepository } from "./repository-options.ts";

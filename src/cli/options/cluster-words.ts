@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { optionWords, repositoryWords } from "../../suggested-commands.ts";
+import { optionWords, repositoryWords } from "../../hints/suggested-commands.ts";
 import { withoutConfigured } from "./configured-options.ts";
 import { connectionFlags } from "./connection-options.ts";
 

@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from "commander";
-import { type Moment, momentExamples, momentText, readMoment, requireMoment } from "../../moment.ts";
-import { isIdPart, timeIn } from "../../repository/times.ts";
+import { isIdPart, timeIn } from "../../repository/snapshots/times.ts";
+import { type Moment, momentExamples, momentText, readMoment, requireMoment } from "../../time/moment.ts";
 import { printMessage } from "../output/print-text.ts";
 
 /** The times on the command line, by their text. Each is read once, so the time that is printed is the one that is used. */

@@ -2,12 +2,12 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import type { Command } from "commander";
 import { isRelightError, RelightError } from "../../errors.ts";
+import { writingCommands } from "../../hints/suggested-commands.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
-import type { KeyHolder, Unlock } from "../../repository/keys.ts";
+import type { KeyHolder, Unlock } from "../../repository/packs/keys.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Store } from "../../repository/store/store.ts";
 import { addressForms, openStore, type StoreSettings } from "../../repository/store/store-kinds.ts";
-import { writingCommands } from "../../suggested-commands.ts";
 import { readSecretText } from "../../system/files/read-limited.ts";
 import { askSecret } from "../ask-secret.ts";
 import { commandPath } from "../command-path.ts";
@@ -87,7 +87,7 @@ interface Opening extends Pick<Unlock, "meanwhile"> {
 /** Throws REPOSITORY_NOT_FOUND, WRONG_KEY. */
 export async function openRepository(flags: RepositoryFlags, opening: Opening = {}): Promise<Repository> {
   const repository = await unlockRepository(flags, opening);
-  const { readAccountNames } = await import("../../repository/site-records.ts");
+  const { readAccountNames } = await import("../../repository/sites/site-records.ts");
   showNames(shownNames().with(await readAccountNames(repository)));
   return repository;
 }
@@ -144,7 +144,7 @@ export async function givenUnlock(flags: RepositoryFlags, variable?: string): Pr
 }
 
 async function takesPassword(store: Store): Promise<boolean> {
-  const { listKeys } = await import("../../repository/key-ring.ts");
+  const { listKeys } = await import("../../repository/keys/key-ring.ts");
   return (await listKeys(store)).some(({ opens }) => opens === "password" || opens === "unknown: not readable");
 }
 

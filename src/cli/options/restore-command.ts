@@ -1,10 +1,10 @@
 import { resolve } from "node:path";
 import type { Command, Option } from "commander";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { type Environment, expandPath } from "../../jetstream/connection/file-reference.ts";
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
 import { storeOptions } from "../../repository/store/store-kinds.ts";
 import { type RestoredFrom, restoreWords } from "../../restore/pending/pending-restore.ts";
-import { shellCommand } from "../../shell-command.ts";
 import { isConfigured } from "./configured-options.ts";
 import { connectionHeading, connectionVariables } from "./connection-options.ts";
 import { fixedTime } from "./moments.ts";

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { mostShards, parseShard, type Shard } from "../../repository/shard.ts";
+import { mostShards, parseShard, type Shard } from "../../repository/snapshots/shard.ts";
 import { durationOption } from "./values.ts";
 
 export interface ShardFlags {

@@ -1,8 +1,8 @@
 import { InvalidArgumentError, Option } from "commander";
-import { ambiguousUnit, dayMs, durationWords, parseWrittenDuration } from "../../duration.ts";
 import { isStreamName } from "../../formats/directory/backup-json.ts";
-import { sizeIn } from "../../size.ts";
-import { shownName } from "../../visible-text.ts";
+import { sizeIn } from "../../text/size.ts";
+import { shownName } from "../../text/visible-text.ts";
+import { ambiguousUnit, dayMs, durationWords, parseWrittenDuration } from "../../time/duration.ts";
 
 /**
  * Parses a size as the `nats` CLI takes it: "131072", "128K", "128KB", "128KiB", "1M". All units are binary.

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
+import { connectionWords, optionWords, repositoryWords, type Whereabouts } from "../../hints/suggested-commands.ts";
 import { storeFlagsOf } from "../../repository/store/store-kinds.ts";
-import { connectionWords, optionWords, repositoryWords, type Whereabouts } from "../../suggested-commands.ts";
 import { clusterWords } from "./cluster-words.ts";
 import { withoutConfigured } from "./configured-options.ts";
 import { accountFlags, connectionFlags, systemFlags } from "./connection-options.ts";

@@ -3,7 +3,7 @@ import { type Gap, type GapReason, gapReasons, type ReasonCounts } from "../../a
 import type { StoredStream } from "../../archive/read-backup.ts";
 import { isoTime } from "../../formats/directory/archive-facts.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import { countText, formatBytes, groupDigits } from "../../text.ts";
+import { countText, formatBytes, groupDigits } from "../../text/text.ts";
 import { configRows, type Row, renderSections } from "./stream-details.ts";
 
 const shownSubjects = 20;

@@ -1,8 +1,8 @@
 import type { StreamBackupEvent } from "../../backup/stream/backup-events.ts";
 import type { StreamBackupResult } from "../../backup/stream/backup-stream.ts";
-import { formatSeconds } from "../../duration.ts";
 import { ExitCode } from "../../errors.ts";
-import { countText, formatBytes } from "../../text.ts";
+import { countText, formatBytes } from "../../text/text.ts";
+import { formatSeconds } from "../../time/duration.ts";
 import { jsonEvents } from "./json-events.ts";
 import { printMessage } from "./print-text.ts";
 import type { ProgressLine } from "./progress-line.ts";

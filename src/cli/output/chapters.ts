@@ -1,5 +1,5 @@
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
-import { countText } from "../../text.ts";
+import { countText } from "../../text/text.ts";
 import { paint } from "./print-text.ts";
 
 /** Prints lines under headings. */

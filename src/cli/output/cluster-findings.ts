@@ -1,7 +1,7 @@
 import type { Examination } from "../../cluster/doctor/examine.ts";
 import type { Finding, Severity } from "../../cluster/doctor/finding.ts";
 import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
-import { countText } from "../../text.ts";
+import { countText } from "../../text/text.ts";
 import { paint } from "./print-text.ts";
 import { readableTimes } from "./step-names.ts";
 

@@ -1,7 +1,7 @@
 import type { ClusterPlan, Outlook, PlanStep, StepState } from "../../cluster/plan/cluster-plan.ts";
 import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
-import { formatSeconds } from "../../duration.ts";
-import { shortNameList } from "../../text.ts";
+import { shortNameList } from "../../text/text.ts";
+import { formatSeconds } from "../../time/duration.ts";
 import { notSeenLines } from "./cluster-findings.ts";
 import { paint } from "./print-text.ts";
 import { decisionLines, readableTimes, stepName, targetOf, verbOf } from "./step-names.ts";

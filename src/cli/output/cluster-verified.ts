@@ -9,8 +9,8 @@ import {
   type VerifiedStream,
 } from "../../cluster/verify/verified-stream.ts";
 import type { VerifiedCluster } from "../../cluster/verify/verify-cluster.ts";
-import { formatSeconds } from "../../duration.ts";
-import { countText, groupDigits } from "../../text.ts";
+import { countText, groupDigits } from "../../text/text.ts";
+import { formatSeconds } from "../../time/duration.ts";
 import { notSeenLines } from "./cluster-findings.ts";
 import type { StatusView } from "./cluster-status.ts";
 import { paint } from "./print-text.ts";

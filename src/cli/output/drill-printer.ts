@@ -1,6 +1,6 @@
 import type { DrillEvent, DrillReport, DrillStep, LostReplica } from "../../drill/cluster/drill-report.ts";
-import { formatSeconds } from "../../duration.ts";
-import { countText, formatBytes, groupDigits, nameList } from "../../text.ts";
+import { countText, formatBytes, groupDigits, nameList } from "../../text/text.ts";
+import { formatSeconds } from "../../time/duration.ts";
 import { Chapters } from "./chapters.ts";
 
 /** Prints a drill while it runs. */

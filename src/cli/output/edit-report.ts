@@ -9,7 +9,7 @@ import type { ExtractedStream } from "../../restore/extract/extract-streams.ts";
 import { convertedStreamJson, editResultJson, extractedStreamJson } from "../../results/edit-result-json.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { isIncomplete, salvageJson } from "../../results/salvage-json.ts";
-import { countText, formatBytes, groupDigits } from "../../text.ts";
+import { countText, formatBytes, groupDigits } from "../../text/text.ts";
 import { printJson, printSummary, printText, reportError } from "./print-text.ts";
 import type { ProgressLine } from "./progress-line.ts";
 

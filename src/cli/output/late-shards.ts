@@ -1,11 +1,11 @@
-import type { Catalogue } from "../../repository/catalogue.ts";
-import { findSnapshot } from "../../repository/find-snapshot.ts";
-import { type LateShard, lateShardText } from "../../repository/late-shards.ts";
-import { type Shard, shardText } from "../../repository/shard.ts";
-import { timeIn } from "../../repository/times.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { type LateShard, lateShardText } from "../../repository/runs/late-shards.ts";
+import type { Catalogue } from "../../repository/snapshots/catalogue.ts";
+import { findSnapshot } from "../../repository/snapshots/find-snapshot.ts";
+import { type Shard, shardText } from "../../repository/snapshots/shard.ts";
+import { timeIn } from "../../repository/snapshots/times.ts";
 import type { ShardJson } from "../../results/summary-json.ts";
-import { shellCommand } from "../../shell-command.ts";
-import { countText, shortNameList } from "../../text.ts";
+import { countText, shortNameList } from "../../text/text.ts";
 import { printMessage } from "./print-text.ts";
 import { suggest } from "./suggest.ts";
 

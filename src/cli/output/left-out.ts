@@ -1,8 +1,8 @@
 import { ExitCode } from "../../errors.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { LostJson } from "../../results/summary-json.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
-import { countText, nameList } from "../../text.ts";
+import { countText, nameList } from "../../text/text.ts";
 import { printMessage, printText } from "./print-text.ts";
 
 export const exitCodeOfSalvage = (lost: readonly LostMessages[]): ExitCode =>

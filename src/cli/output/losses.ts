@@ -1,10 +1,10 @@
-import { keyOf } from "../../repository/latest-entries.ts";
-import type { RestoreRecord } from "../../repository/restore-records.ts";
-import { restoreText } from "../../repository/restore-text.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import type { UnreleasedLoss } from "../../repository/unreleased-losses.ts";
-import { shellCommand } from "../../shell-command.ts";
-import { countText, shortNameList, timeText } from "../../text.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
+import { restoreText } from "../../repository/restores/restore-text.ts";
+import type { UnreleasedLoss } from "../../repository/retention/unreleased-losses.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { countText, shortNameList, timeText } from "../../text/text.ts";
 import { printText } from "./print-text.ts";
 import { suggest } from "./suggest.ts";
 

@@ -3,8 +3,8 @@ import type { BucketKey } from "../../archive/read/key-list.ts";
 import type { ArchivedMessage } from "../../archive/read/message-source.ts";
 import { isoTime } from "../../formats/directory/archive-facts.ts";
 import { decodeText } from "../../results/message-json.ts";
-import { formatBytes } from "../../text.ts";
-import { visibleText } from "../../visible-text.ts";
+import { formatBytes } from "../../text/text.ts";
+import { visibleText } from "../../text/visible-text.ts";
 import { renderPages } from "./table.ts";
 
 const previewBytes = 200;

@@ -6,7 +6,7 @@ import type { ExitCode, RelightError } from "../../errors.ts";
 import type { JsonDocument } from "../../results/documents.ts";
 import { type StreamWarning, type SummaryCommand, summaryJson } from "../../results/summary-json.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
-import { visibleJson, visibleLines, visibleText } from "../../visible-text.ts";
+import { visibleJson, visibleLines, visibleText } from "../../text/visible-text.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { shownNames } from "./shown-names.ts";
 import { suggest } from "./suggest.ts";

@@ -1,7 +1,7 @@
-import { formatSeconds } from "../../duration.ts";
 import { type Clock, systemClock } from "../../system/clock.ts";
-import { formatBytes, groupDigits } from "../../text.ts";
-import { visibleText } from "../../visible-text.ts";
+import { formatBytes, groupDigits } from "../../text/text.ts";
+import { visibleText } from "../../text/visible-text.ts";
+import { formatSeconds } from "../../time/duration.ts";
 
 export interface ProgressState {
   readonly label: string;

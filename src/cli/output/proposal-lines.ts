@@ -1,7 +1,7 @@
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { isLasting, type Proposal } from "../../cluster/watch/watch-request.ts";
-import { shellCommand } from "../../shell-command.ts";
-import { shortTextList } from "../../text.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { shortTextList } from "../../text/text.ts";
 import { decisionFlags, readableTimes, stepName } from "./step-names.ts";
 import { suggestForSite } from "./suggest.ts";
 

@@ -1,8 +1,8 @@
 import { type RecoveryOutcome, warningMark } from "../../cluster/apply/recovery-request.ts";
 import { recoveryPlaces } from "../../cluster/ledger/find-ledger-path.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
-import { shellCommand } from "../../shell-command.ts";
-import { timeText } from "../../text.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { timeText } from "../../text/text.ts";
 import { paint } from "./print-text.ts";
 import { decisionLines, readableTimes, targetOf } from "./step-names.ts";
 

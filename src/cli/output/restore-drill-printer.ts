@@ -1,6 +1,6 @@
-import { formatSeconds } from "../../duration.ts";
 import type { RestoreDrillEvent, RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
-import { countText, formatBytes } from "../../text.ts";
+import { countText, formatBytes } from "../../text/text.ts";
+import { formatSeconds } from "../../time/duration.ts";
 import { Chapters } from "./chapters.ts";
 import { printText, useColor } from "./print-text.ts";
 

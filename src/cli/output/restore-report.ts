@@ -1,4 +1,4 @@
-import { formatSeconds } from "../../duration.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { KeysPlan } from "../../restore/plan/keys-plan.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
@@ -7,8 +7,8 @@ import { mergePlanText, mergeResultText } from "../../restore/undo/merge-report.
 import type { ConfigurationRestoreResult } from "../../restore/update/restore-configuration.ts";
 import type { UpdateResult } from "../../restore/update/update-streams.ts";
 import { configurationResultJson } from "../../results/restore-result-json.ts";
-import { shellCommand } from "../../shell-command.ts";
-import { countText, groupDigits } from "../../text.ts";
+import { countText, groupDigits } from "../../text/text.ts";
+import { formatSeconds } from "../../time/duration.ts";
 import { jsonEvents } from "./json-events.ts";
 import { printJson, printMessage, printText, reportError } from "./print-text.ts";
 import type { ProgressLine } from "./progress-line.ts";

@@ -1,6 +1,6 @@
 import type { SalvageDamage, SalvageReport } from "../../formats/salvage/salvage-report.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { countText, formatBytes, groupDigits } from "../../text.ts";
+import { countText, formatBytes, groupDigits } from "../../text/text.ts";
 
 const shownRanges = 10;
 const shownDamages = 5;

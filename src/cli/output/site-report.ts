@@ -1,10 +1,10 @@
 import { claimsOf } from "../../jetstream/accounts/account-jwt.ts";
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { accountIdentity, type SiteServer, streamsOfSite } from "../../jetstream/accounts/site.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
-import type { SiteRecord } from "../../repository/site-records.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import { countText, formatBytes, groupDigits, shortNameList, timeText } from "../../text.ts";
+import type { SiteRecord } from "../../repository/sites/site-records.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { countText, formatBytes, groupDigits, shortNameList, timeText } from "../../text/text.ts";
 import { printText, writeStdout } from "./print-text.ts";
 import { renderPages } from "./table.ts";
 

@@ -1,4 +1,3 @@
-import { formatSeconds } from "../../duration.ts";
 import type { RestoredSite } from "../../restore/site/restore-site.ts";
 import {
   type DomainRoom,
@@ -8,7 +7,8 @@ import {
   type Remainder,
   type SitePlan,
 } from "../../restore/site/site-plan.ts";
-import { countText, formatBytes, groupDigits, shortCommaList, timeText } from "../../text.ts";
+import { countText, formatBytes, groupDigits, shortCommaList, timeText } from "../../text/text.ts";
+import { formatSeconds } from "../../time/duration.ts";
 import { suggest } from "./suggest.ts";
 import { renderTable } from "./table.ts";
 

@@ -3,7 +3,7 @@ import type { StreamState } from "../../cluster/diagnose/diagnose-stream.ts";
 import type { ClusterPlan, PlanStep, StepKind } from "../../cluster/plan/cluster-plan.ts";
 import type { ClusterState } from "../../cluster/state/cluster-state.ts";
 import { findStream, type Ledger, streamKey } from "../../cluster/state/ledger.ts";
-import { countText, nameList, shortNameList } from "../../text.ts";
+import { countText, nameList, shortNameList } from "../../text/text.ts";
 
 export interface SituationView {
   readonly plan: ClusterPlan;

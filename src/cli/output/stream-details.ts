@@ -1,7 +1,7 @@
 import stringWidth from "fast-string-width";
-import { formatDuration } from "../../duration.ts";
 import type { StreamConfig, StreamInfo, StreamState } from "../../jetstream/api-types.ts";
-import { formatBytes, groupDigits } from "../../text.ts";
+import { formatBytes, groupDigits } from "../../text/text.ts";
+import { formatDuration } from "../../time/duration.ts";
 import { cellText, terminalWidth } from "./print-text.ts";
 import { wrapWords } from "./wrap-text.ts";
 

@@ -1,9 +1,9 @@
 import { ExitCode } from "../../errors.ts";
-import type { RestoreRecord } from "../../repository/restore-records.ts";
-import { unreleasedLosses } from "../../repository/unreleased-losses.ts";
+import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
+import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { restoreRecordJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import type { StreamState } from "../../source/choose-state.ts";
-import { groupDigits } from "../../text.ts";
+import { groupDigits } from "../../text/text.ts";
 import { printMessage, printSummary, printText } from "./print-text.ts";
 import { shownNames } from "./shown-names.ts";
 import { renderTable } from "./table.ts";

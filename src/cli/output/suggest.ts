@@ -1,4 +1,4 @@
-import { nowhere, type Whereabouts, withWhereabouts } from "../../suggested-commands.ts";
+import { nowhere, type Whereabouts, withWhereabouts } from "../../hints/suggested-commands.ts";
 
 let typed = nowhere;
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { shellCommand } from "../../shell-command.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { paint, terminalText } from "./print-text.ts";
 import { ProgressLine } from "./progress-line.ts";
 import { renderTable } from "./table.ts";

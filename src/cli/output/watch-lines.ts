@@ -1,7 +1,7 @@
 import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
 import type { WatchedChange } from "../../cluster/watch/watched-things.ts";
-import { formatSeconds } from "../../duration.ts";
-import { countText } from "../../text.ts";
+import { countText } from "../../text/text.ts";
+import { formatSeconds } from "../../time/duration.ts";
 import { lightMarks } from "./cluster-status.ts";
 import { type ProposalView, proposalLines } from "./proposal-lines.ts";
 import { readableTimes, targetOf } from "./step-names.ts";

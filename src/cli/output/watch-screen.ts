@@ -1,6 +1,6 @@
 import { isKnown } from "../../cluster/state/known.ts";
 import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
-import { formatSeconds } from "../../duration.ts";
+import { formatSeconds } from "../../time/duration.ts";
 import { renderClusterStatus } from "./cluster-status.ts";
 import { terminalText } from "./print-text.ts";
 import { type ProposalView, proposalLines } from "./proposal-lines.ts";

@@ -2,7 +2,7 @@ import { open } from "node:fs/promises";
 import { dirname } from "node:path";
 import { fileSystemError } from "../../system/files/file-system-error.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
-import { visibleJson } from "../../visible-text.ts";
+import { visibleJson } from "../../text/visible-text.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 
 /** One line of the audit log. */

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { RelightError } from "../../errors.ts";
-import { shortTextList } from "../../text.ts";
+import { shortTextList } from "../../text/text.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import type { PlanRequest } from "../plan/plan-request.ts";
 import { type View, viewOf } from "../plan/view.ts";

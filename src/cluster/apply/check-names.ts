@@ -1,5 +1,5 @@
 import { RelightError } from "../../errors.ts";
-import { nameList } from "../../text.ts";
+import { nameList } from "../../text/text.ts";
 import type { OperatorWords } from "../plan/plan-request.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";

@@ -1,11 +1,11 @@
-import { inParallel } from "../../in-parallel.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
-import { isDamage, keyOf } from "../../repository/latest-entries.ts";
 import { followedBeforeLosses, newestEntries } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import type { StreamRecord } from "../../repository/stream-record.ts";
+import { isDamage, keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import { settingsOf } from "../observe/describe-stream.ts";
 import type { UsableBackup } from "../plan/plan-request.ts";
 

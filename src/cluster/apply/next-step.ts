@@ -1,4 +1,4 @@
-import { shortTextList } from "../../text.ts";
+import { shortTextList } from "../../text/text.ts";
 import { removedHint } from "../diagnose/diagnose-server.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { LeftOver } from "./recovery-request.ts";

@@ -1,4 +1,4 @@
-import { shortNameList } from "../../text.ts";
+import { shortNameList } from "../../text/text.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { MissingStream } from "../plan/missing-streams.ts";
 import type { View } from "../plan/view.ts";

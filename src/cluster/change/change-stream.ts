@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { FileLock } from "../../system/files/file-lock.ts";
-import { nameList } from "../../text.ts";
+import { nameList } from "../../text/text.ts";
 import { AuditLog } from "../apply/audit-log.ts";
 import { ClusterObserver } from "../apply/cluster-observer.ts";
 import { performStep } from "../apply/perform-step.ts";

@@ -1,5 +1,5 @@
 import { RelightError } from "../../errors.ts";
-import { nameList } from "../../text.ts";
+import { nameList } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { candidates } from "../plan/candidates.ts";
 import type { Blocker, PlanStep } from "../plan/cluster-plan.ts";

@@ -1,7 +1,7 @@
 import { RelightError } from "../../errors.ts";
-import { didYouMean } from "../../nearest-name.ts";
-import { shellCommand } from "../../shell-command.ts";
-import { nameList } from "../../text.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { didYouMean } from "../../text/nearest-name.ts";
+import { nameList } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker } from "../plan/cluster-plan.ts";
 import { condition, makeStep, oneMetaLeader, verifications } from "../plan/make-step.ts";

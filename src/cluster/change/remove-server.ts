@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
 import { RelightError } from "../../errors.ts";
-import { shellCommand } from "../../shell-command.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { FileLock } from "../../system/files/file-lock.ts";
-import { shortNameList } from "../../text.ts";
+import { shortNameList } from "../../text/text.ts";
 import { AuditLog } from "../apply/audit-log.ts";
 import { ClusterObserver } from "../apply/cluster-observer.ts";
 import { findBackups } from "../apply/find-backups.ts";

@@ -1,5 +1,5 @@
-import { shellCommand } from "../../shell-command.ts";
-import { nameList } from "../../text.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { nameList } from "../../text/text.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import { candidates } from "../plan/candidates.ts";
 import type { Blocker, ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";

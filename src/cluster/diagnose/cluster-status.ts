@@ -1,5 +1,5 @@
-import { shellCommand } from "../../shell-command.ts";
-import { nameList } from "../../text.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { nameList } from "../../text/text.ts";
 import { type BlindSpot, blindSpots } from "../state/blind-spots.ts";
 import { allStreams, type ClusterState, clusterStateOf, type Probe, streamIn } from "../state/cluster-state.ts";
 import { deletedStreams } from "../state/deleted-streams.ts";

@@ -1,4 +1,4 @@
-import { timeText } from "../../text.ts";
+import { timeText } from "../../text/text.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import { isKnown, isUnknown } from "../state/known.ts";
 import type { Ledger } from "../state/ledger.ts";

@@ -1,4 +1,4 @@
-import { nameList } from "../../text.ts";
+import { nameList } from "../../text/text.ts";
 import type { ClusterState, Probe } from "../state/cluster-state.ts";
 import { isKnown, isUnknown, knownOr, type UnknownReason } from "../state/known.ts";
 import type { ObservedPeer } from "../state/observed-server.ts";

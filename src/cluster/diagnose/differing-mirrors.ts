@@ -1,4 +1,4 @@
-import { shellCommand } from "../../shell-command.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { allStreams, type ClusterState, type ObservedStream, type Probe, streamIn } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 

@@ -1,4 +1,4 @@
-import { nameList } from "../../text.ts";
+import { nameList } from "../../text/text.ts";
 import type { ClusterState, ObservedMeta, Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";

@@ -1,4 +1,4 @@
-import { shortCommaList } from "../../text.ts";
+import { shortCommaList } from "../../text/text.ts";
 import { livingPeers } from "../diagnose/diagnose-stream.ts";
 import { candidates } from "../plan/candidates.ts";
 import { bareView, serversOfKind, type View } from "../plan/view.ts";

@@ -1,5 +1,5 @@
 import type { NatsConnection } from "@nats-io/nats-core";
-import { listReports, readReport, writeReport } from "../../repository/reports.ts";
+import { listReports, readReport, writeReport } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Ledger } from "../state/ledger.ts";
 import { pendingStreams } from "../state/pending-work.ts";

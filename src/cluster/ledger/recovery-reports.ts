@@ -1,7 +1,7 @@
 import { basename, join } from "node:path";
 import { isRelightError } from "../../errors.ts";
-import type { Attachment } from "../../repository/attachments.ts";
-import { listReports, readReport } from "../../repository/reports.ts";
+import type { Attachment } from "../../repository/reports/attachments.ts";
+import { listReports, readReport } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isWithheld } from "../../repository/store/store.ts";
 import type { Ledger, LedgerStream, SharedMark } from "../state/ledger.ts";

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 import { before, remembered, rememberingServer } from "../../../test/support/sketch-situation.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
 import { RelightError } from "../../errors.ts";
-import { newKeyPair } from "../../repository/keys.ts";
+import { newKeyPair } from "../../repository/packs/keys.ts";
 import { Repository } from "../../repository/repository.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 import { findStream, type Ledger, type LedgerStream, withStream } from "../state/ledger.ts";

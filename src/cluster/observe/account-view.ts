@@ -1,10 +1,10 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { isRelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { askEach } from "../../jetstream/read-list.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import { type Known, knownOr, type Unknown } from "../state/known.ts";
 import type { StreamAnswer } from "../state/observed-stream.ts";
 import { whyUnknown } from "./ask-servers.ts";

@@ -1,5 +1,5 @@
 import type { StreamList } from "../../jetstream/jetstream-api.ts";
-import { nameList } from "../../text.ts";
+import { nameList } from "../../text/text.ts";
 import { laggards } from "../state/observed-stream.ts";
 import { describeStream } from "./describe-stream.ts";
 

@@ -1,7 +1,7 @@
-import { inParallel } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { nameList } from "../../text.ts";
+import { inParallel } from "../../system/in-parallel.ts";
+import { nameList } from "../../text/text.ts";
 import { nameless, type ObservedAccount, type UnopenedAccount } from "../state/cluster-state.ts";
 import { isKnown, isUnknown, type Known, knownOr } from "../state/known.ts";
 import type { ObservedStream } from "../state/observed-stream.ts";

@@ -1,6 +1,6 @@
-import { inParallel } from "../../in-parallel.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import { isKnown, isUnknown, type Known, type Unknown } from "../state/known.ts";
 import type { ObservedConsumer, StreamSettings } from "../state/observed-stream.ts";
 import { askConsumer, consumerNames } from "./account-view.ts";

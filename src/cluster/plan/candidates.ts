@@ -1,4 +1,4 @@
-import { groupDigits, nameList } from "../../text.ts";
+import { groupDigits, nameList } from "../../text/text.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown, knownOr } from "../state/known.ts";

@@ -1,6 +1,6 @@
-import { spanText } from "../../duration.ts";
-import { shellCommand } from "../../shell-command.ts";
-import { groupDigits, timeText } from "../../text.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { groupDigits, timeText } from "../../text/text.ts";
+import { spanText } from "../../time/duration.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { StreamCounters } from "../state/cluster-state.ts";
 import { type LedgerStream, streamKey } from "../state/ledger.ts";

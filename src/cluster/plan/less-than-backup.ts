@@ -1,5 +1,5 @@
 import { isAmong } from "../../jetstream/server-times.ts";
-import { timeText } from "../../text.ts";
+import { timeText } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { ObservedStream } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";

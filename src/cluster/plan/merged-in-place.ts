@@ -1,6 +1,6 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
-import { countText } from "../../text.ts";
+import { countText } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { knownOr } from "../state/known.ts";
 import { creationTimes, knownTimes } from "../state/stream-identity.ts";

@@ -1,5 +1,5 @@
-import { spanText } from "../../duration.ts";
-import { groupDigits, shortCommaList } from "../../text.ts";
+import { groupDigits, shortCommaList } from "../../text/text.ts";
+import { spanText } from "../../time/duration.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown } from "../state/known.ts";

@@ -1,4 +1,4 @@
-import { shellCommand } from "../../shell-command.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { streamKey } from "../state/ledger.ts";
 import { isRestored, pendingText } from "../state/pending-restores.ts";
 import { coverageOf } from "./coverage.ts";

@@ -1,5 +1,5 @@
-import { shellCommand } from "../../shell-command.ts";
-import { shortNameList, timeText } from "../../text.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { shortNameList, timeText } from "../../text/text.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr, type UnknownReason } from "../state/known.ts";
 import { versionHazards } from "../state/version-hazards.ts";

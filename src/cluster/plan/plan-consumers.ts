@@ -1,5 +1,5 @@
-import { shellCommand } from "../../shell-command.ts";
-import { nameList } from "../../text.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { nameList } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { streamIn } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";

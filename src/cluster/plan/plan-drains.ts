@@ -1,4 +1,4 @@
-import { shellCommand } from "../../shell-command.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { candidates } from "./candidates.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";

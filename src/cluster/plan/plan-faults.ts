@@ -1,5 +1,5 @@
-import { shellCommand } from "../../shell-command.ts";
-import { nameList, shortNameList } from "../../text.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { nameList, shortNameList } from "../../text/text.ts";
 import { removedHint } from "../diagnose/diagnose-server.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";

@@ -1,4 +1,4 @@
-import { nameList } from "../../text.ts";
+import { nameList } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { coverageOf } from "./coverage.ts";

@@ -1,4 +1,4 @@
-import { shortNameList } from "../../text.ts";
+import { shortNameList } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { streamIn } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";

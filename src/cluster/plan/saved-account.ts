@@ -1,4 +1,4 @@
-import { timeText } from "../../text.ts";
+import { timeText } from "../../text/text.ts";
 import { isUnknown } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
 import type { GivenUpStream } from "../state/pending-restores.ts";

@@ -1,4 +1,4 @@
-import { shortNameList } from "../../text.ts";
+import { shortNameList } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { coverageOf } from "./coverage.ts";

@@ -1,5 +1,5 @@
 import { RelightError } from "../../errors.ts";
-import { nameList } from "../../text.ts";
+import { nameList } from "../../text/text.ts";
 import type { Probe } from "./cluster-state.ts";
 import { isKnown } from "./known.ts";
 import { acceptStream, type Ledger, streamKey } from "./ledger.ts";

@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { groupDigits, timeText } from "../../text.ts";
+import { groupDigits, timeText } from "../../text/text.ts";
 import type { StreamCounters } from "./cluster-state.ts";
 import { type Ledger, type LedgerStream, type PendingRestore, streamKey, withEntry, withStream } from "./ledger.ts";
 

@@ -1,8 +1,8 @@
 import { isRelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
 import { differingSequence } from "../../jetstream/copies/compare-mirror.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import {
   aheadText,
   type DifferingMirror,

@@ -1,5 +1,5 @@
-import { shellCommand } from "../../shell-command.ts";
-import { nameList } from "../../text.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { nameList } from "../../text/text.ts";
 import { candidates } from "../plan/candidates.ts";
 import { bareView } from "../plan/view.ts";
 import {

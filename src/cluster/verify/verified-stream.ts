@@ -1,4 +1,4 @@
-import { groupDigits } from "../../text.ts";
+import { groupDigits } from "../../text/text.ts";
 /** The result of verifying one stream: plain JSON data. Both ends of a range belong to it. */
 export interface VerifiedStream {
   readonly account: string;

@@ -1,7 +1,7 @@
 import { isRelightError, RelightError } from "../../errors.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { didYouMean } from "../../nearest-name.ts";
-import { shellCommand } from "../../shell-command.ts";
+import { didYouMean } from "../../text/nearest-name.ts";
 import { allStreams, byAccount, type ClusterState, type ObservedStream, type Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { compareCounters } from "./compare-counters.ts";

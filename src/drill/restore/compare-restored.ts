@@ -3,8 +3,8 @@ import { compareOutlines, type Outline } from "../../formats/compare-outlines.ts
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
-import type { KeyedHash } from "../../repository/keyed-hash.ts";
-import { countText } from "../../text.ts";
+import type { KeyedHash } from "../../repository/snapshots/keyed-hash.ts";
+import { countText } from "../../text/text.ts";
 import { comparePositions, notCompared, readContent, unreadable } from "../compare-content.ts";
 import { outlinerFor } from "./drill-route.ts";
 import type { RestoredStream } from "./drilled-backup.ts";

@@ -11,12 +11,12 @@ import {
   restoreDrill,
   type StreamComparison,
 } from "../../maintenance/overview/restore-drill-report.ts";
-import { type LateShard, lateShards, lateShardText, shardsLateFor } from "../../repository/late-shards.ts";
-import { writeReport } from "../../repository/reports.ts";
+import { writeReport } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { isInShard, type Shard } from "../../repository/shard.ts";
-import { overlaps } from "../../repository/shard-cover.ts";
-import { timeIn } from "../../repository/times.ts";
+import { type LateShard, lateShards, lateShardText, shardsLateFor } from "../../repository/runs/late-shards.ts";
+import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
+import { overlaps } from "../../repository/snapshots/shard-cover.ts";
+import { timeIn } from "../../repository/snapshots/times.ts";
 import { originNames } from "../../restore/plan/schedule.ts";
 import { findStreams, type StreamSelection } from "../../source/select-streams.ts";
 import { secondsSince } from "../cluster/prepare-drill.ts";

@@ -1,9 +1,9 @@
 import { statfs } from "node:fs/promises";
 import { RelightError } from "../../errors.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
-import { sizeIn } from "../../size.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
-import { formatBytes, shortNameList } from "../../text.ts";
+import { sizeIn } from "../../text/size.ts";
+import { formatBytes, shortNameList } from "../../text/text.ts";
 import type { DrillPlan } from "./plan-drill.ts";
 
 /** What a drill may use, in bytes. */

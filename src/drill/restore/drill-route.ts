@@ -1,7 +1,7 @@
 import { factsOfState } from "../../formats/directory/archive-facts.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
-import type { KeyedHash } from "../../repository/keyed-hash.ts";
-import type { StreamRecord } from "../../repository/stream-record.ts";
+import type { KeyedHash } from "../../repository/snapshots/keyed-hash.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { unlimitedAccount } from "../../restore/plan/account-limits.ts";
 import { messageRoute } from "../../restore/plan/plan-by-message.ts";
 import { messageOutliner, type Outliner, segmentOutliner } from "../outliner.ts";

@@ -1,7 +1,7 @@
 import { asRelightError, type RelightError } from "../../errors.ts";
 import type { Outline } from "../../formats/compare-outlines.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
-import type { KeyedHash } from "../../repository/keyed-hash.ts";
+import type { KeyedHash } from "../../repository/snapshots/keyed-hash.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
 import { drillRoute, type MessageRoute, outlinerFor } from "./drill-route.ts";

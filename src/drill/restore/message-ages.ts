@@ -2,7 +2,7 @@ import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { checkAges } from "../../restore/plan/plan-checks.ts";
 import { expiredBefore } from "../../restore/plan/prepare-restore.ts";
-import { countText } from "../../text.ts";
+import { countText } from "../../text/text.ts";
 
 /** The oldest messages of a stream in steady use expire between any backup and its drill. */
 const usualShare = 0.1;

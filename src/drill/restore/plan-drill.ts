@@ -1,6 +1,6 @@
 import { isAtLeast, parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { StreamRecord } from "../../repository/stream-record.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 
 export interface PlannedStream {

@@ -2,7 +2,7 @@ import { timingSafeEqual } from "node:crypto";
 import { RelightError } from "../../errors.ts";
 import type { RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
 import { restoreDrill } from "../../maintenance/overview/restore-drill-report.ts";
-import { listReports, readReport } from "../../repository/reports.ts";
+import { listReports, readReport } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 
 /** A drill that a repository remembers. */

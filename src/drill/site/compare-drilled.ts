@@ -5,7 +5,7 @@ import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { DrilledStream } from "../../maintenance/overview/restore-drill-report.ts";
-import { isInShard, type Shard } from "../../repository/shard.ts";
+import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
 import type { RestoredSite, RestoreSiteOptions } from "../../restore/site/restore-site.ts";
 import type { SiteBackup } from "../../restore/site/select-site.ts";
 import { SiteRun } from "../../restore/site/site-run.ts";

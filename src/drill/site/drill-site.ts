@@ -6,11 +6,11 @@ import { SiteAccess, type SiteAccessOptions } from "../../jetstream/accounts/sit
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import { reportOf } from "../../maintenance/overview/facts.ts";
 import type { RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
-import { ifWritable } from "../../repository/reports.ts";
+import { ifWritable } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { isInShard } from "../../repository/shard.ts";
-import { readSiteRecord, type SiteRecord } from "../../repository/site-records.ts";
+import { readSiteRecord, type SiteRecord } from "../../repository/sites/site-records.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { isInShard } from "../../repository/snapshots/shard.ts";
 import { type RestoreSiteOptions, restoreSite } from "../../restore/site/restore-site.ts";
 import { lackingBackups, type SiteBackup, selectSite } from "../../restore/site/select-site.ts";
 import { secondsSince } from "../cluster/prepare-drill.ts";

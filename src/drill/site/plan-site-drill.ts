@@ -1,6 +1,6 @@
-import { keyOf } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { isInShard, type Shard } from "../../repository/shard.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
 import { originsOf } from "../../restore/plan/copying-rules.ts";
 import { OriginFinder } from "../../restore/site/find-origins.ts";
 import type { SiteBackup } from "../../restore/site/select-site.ts";

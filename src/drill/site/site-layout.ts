@@ -1,6 +1,6 @@
 import { claimsOf } from "../../jetstream/accounts/account-jwt.ts";
 import { type Site, splitIdentity } from "../../jetstream/accounts/site.ts";
-import type { StreamRecord } from "../../repository/stream-record.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 
 /** One JetStream of a drill. */
 export interface DrillDomain {

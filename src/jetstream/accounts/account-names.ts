@@ -1,5 +1,5 @@
 import { RelightError } from "../../errors.ts";
-import { shellCommand } from "../../shell-command.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { accountIdentity, type SiteAccount, splitIdentity } from "./site.ts";
 
 /** A key that stands for its account. One in a path, in a stream's name or after the word "key" does not. */

@@ -1,5 +1,5 @@
 import { ignoring } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import { claimsOf, isExpiredJwt, isOlderJwt } from "./account-jwt.ts";
 import type { ServerSurvey } from "./survey-server.ts";
 import { answerIn, askOne, gather, type SystemLink } from "./system-requests.ts";

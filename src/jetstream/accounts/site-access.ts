@@ -1,6 +1,6 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import { connectedAs } from "../connected-as.ts";
 import { announcedServers } from "../connection/announced-servers.ts";
 import { connect, openSettingsSession } from "../connection/connect.ts";

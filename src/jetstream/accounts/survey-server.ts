@@ -1,6 +1,6 @@
 import { RelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
-import { redactUrl } from "../../redact-url.ts";
+import { inParallel } from "../../system/in-parallel.ts";
+import { redactUrl } from "../../text/redact-url.ts";
 import type { SiteServer } from "./site.ts";
 import { askOne, type SystemLink } from "./system-requests.ts";
 

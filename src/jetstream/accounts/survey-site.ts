@@ -1,5 +1,5 @@
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import { claimsOf } from "./account-jwt.ts";
 import { readJwts } from "./read-jwts.ts";
 import type { SiteAccount, SiteGap, SiteSurvey } from "./site.ts";

@@ -1,4 +1,4 @@
-import { inParallel } from "../../in-parallel.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import type { StreamInfo } from "../api-types.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import { linkLimit } from "../link-limit.ts";

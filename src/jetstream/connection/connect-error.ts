@@ -1,8 +1,8 @@
 import { isIP, type Socket, connect as tcpDial } from "node:net";
 import { connect as tlsDial } from "node:tls";
-import { formatDuration } from "../../duration.ts";
 import { RelightError, type RelightErrorOptions } from "../../errors.ts";
-import { shellCommand } from "../../shell-command.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { formatDuration } from "../../time/duration.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
 import type { LoadedCredentials } from "./load-credentials.ts";
 import { isWebSocket, type ServerAddress } from "./server-url.ts";

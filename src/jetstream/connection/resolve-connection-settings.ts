@@ -1,5 +1,5 @@
-import { requireDuration } from "../../duration.ts";
 import { RelightError } from "../../errors.ts";
+import { requireDuration } from "../../time/duration.ts";
 import { chooseCredentials } from "./choose-credentials.ts";
 import type { ConnectionSettings, TlsSettings } from "./connection-settings.ts";
 import type { Environment, Sourced } from "./file-reference.ts";

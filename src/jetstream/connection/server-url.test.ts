@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { isRelightError, type RelightError } from "../../errors.ts";
-import { redactUrl } from "../../redact-url.ts";
+import { redactUrl } from "../../text/redact-url.ts";
 import { parseServers, type ServerAddress } from "./server-url.ts";
 
 /** As JSON, which leaves out what is undefined. */

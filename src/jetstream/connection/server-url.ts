@@ -1,5 +1,5 @@
 import { RelightError } from "../../errors.ts";
-import { redactUrl } from "../../redact-url.ts";
+import { redactUrl } from "../../text/redact-url.ts";
 
 export type ServerScheme = "nats" | "tls" | "ws" | "wss";
 

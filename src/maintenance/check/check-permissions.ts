@@ -1,11 +1,11 @@
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
 import { requestError } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { captureHeaders, planCapture } from "../../jetstream/capture/capture-stream.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { mayListDeleted } from "../../jetstream/stream-with-deleted.ts";
 import { hasSnapshots } from "../../jetstream/version-rules.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 
 /** How many requests go to the server in parallel. */
 const atOnce = 8;

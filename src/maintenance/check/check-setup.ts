@@ -11,7 +11,7 @@ import type { Session } from "../../jetstream/session.ts";
 import { hasSnapshots } from "../../jetstream/version-rules.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { probeStore } from "../../repository/store/probe-store.ts";
-import { groupDigits } from "../../text.ts";
+import { groupDigits } from "../../text/text.ts";
 import { checkPermissions } from "./check-permissions.ts";
 
 export interface SetupCheck {

@@ -1,7 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import { streamsOfSite } from "../../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
-import { countText, shortNameList } from "../../text.ts";
+import { countText, shortNameList } from "../../text/text.ts";
 import type { OpenAccounts } from "./check-setup.ts";
 
 /** Opens each account that has streams, as a backup of all accounts would. Throws what a survey throws. */

@@ -1,13 +1,13 @@
 import { randomBytes } from "node:crypto";
 import { ignoring } from "../../errors.ts";
-import type { SnapshotName } from "../../repository/catalogue.ts";
-import { isOutOfReach, keyOf } from "../../repository/latest-entries.ts";
-import { listOwn } from "../../repository/object-names.ts";
-import { type PiecePlace, placeOf } from "../../repository/pack-writer.ts";
-import { pendingPrefix } from "../../repository/prune-notes.ts";
+import { type PiecePlace, placeOf } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { packsOf } from "../../repository/snapshot.ts";
-import type { IndexPage, Segment } from "../../repository/stream-record.ts";
+import { pendingPrefix } from "../../repository/runs/prune-notes.ts";
+import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
+import { isOutOfReach, keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { packsOf } from "../../repository/snapshots/snapshot.ts";
+import type { IndexPage, Segment } from "../../repository/snapshots/stream-record.ts";
+import { listOwn } from "../../repository/store/object-names.ts";
 
 export interface CopiedRecord {
   readonly record: PiecePlace;

@@ -1,12 +1,12 @@
 import type { RelightError } from "../../errors.ts";
-import { markOf } from "../../repository/keyed-hash.ts";
-import { isDamage } from "../../repository/latest-entries.ts";
 import type { Change } from "../../repository/log/change.ts";
 import { type LogName, listLog } from "../../repository/log/log-names.ts";
 import { type LogSegment, loadChanges, putLog, readLog, sealLog } from "../../repository/log/log-object.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { SegmentReader } from "../../repository/segment-reader.ts";
-import type { MessageMark } from "../../repository/stream-record.ts";
+import { markOf } from "../../repository/snapshots/keyed-hash.ts";
+import { isDamage } from "../../repository/snapshots/latest-entries.ts";
+import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
+import type { MessageMark } from "../../repository/snapshots/stream-record.ts";
 
 export interface CopyLogOptions {
   /** Objects from before this time are left out, in ms. */

@@ -5,10 +5,10 @@ import { describe, it } from "node:test";
 import { assertSameStream } from "../../../test/support/compare-streams.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
-import { newKeyPair } from "../../repository/keys.ts";
+import { newKeyPair } from "../../repository/packs/keys.ts";
 import { Repository } from "../../repository/repository.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
-import { verifyRepository } from "../../repository/verify-repository.ts";
+import { verifyRepository } from "../../repository/verify/verify-repository.ts";
 import { copySnapshots } from "./copy-snapshots.ts";
 
 const tool = "relight test";

@@ -1,14 +1,14 @@
 import { RelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
-import { markOf } from "../../repository/keyed-hash.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
-import { type PiecePlace, placeOf } from "../../repository/pack-writer.ts";
-import { storeRecord } from "../../repository/record-index.ts";
+import { type PiecePlace, placeOf } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { Run } from "../../repository/run.ts";
-import { SegmentReader } from "../../repository/segment-reader.ts";
-import type { Snapshot, StreamEntry } from "../../repository/snapshot.ts";
-import type { MessageMark, Segment, StreamRecord } from "../../repository/stream-record.ts";
+import type { Run } from "../../repository/runs/run.ts";
+import { markOf } from "../../repository/snapshots/keyed-hash.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { storeRecord } from "../../repository/snapshots/record-index.ts";
+import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
+import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { MessageMark, Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import type { CopiedPieces, CopiedRecord } from "./copied-pieces.ts";
 
 /** The pieces of a snapshot that the target lacks. */

@@ -2,14 +2,14 @@ import { isDeepStrictEqual } from "node:util";
 import { RelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { compareSettings, type SettingsChanges } from "../../jetstream/compare-settings.ts";
-import { didYouMean } from "../../nearest-name.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { withAccountKeys } from "../../repository/site-records.ts";
-import { isOtherBranch } from "../../repository/stream-record.ts";
+import { withAccountKeys } from "../../repository/sites/site-records.ts";
+import { isOtherBranch } from "../../repository/snapshots/stream-record.ts";
 import { type StreamState, statesOf } from "../../source/choose-state.ts";
 import { restoreWarnings } from "../../source/moment-warnings.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { StreamReader } from "../../source/stream-reader.ts";
+import { didYouMean } from "../../text/nearest-name.ts";
 
 /** How a stream differs between two moments. */
 export interface StreamDifference extends SettingsChanges {

@@ -1,21 +1,21 @@
 import { type ArchivedMessage, archivedMessages } from "../../archive/read/message-source.ts";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { MessageFilter, type MessageSelection } from "../../formats/edit/message-filter.ts";
-import { readAhead } from "../../in-parallel.ts";
-import { didYouMean } from "../../nearest-name.ts";
-import type { SnapshotName } from "../../repository/catalogue.ts";
-import { isDamage, keyOf, readableSnapshots } from "../../repository/latest-entries.ts";
 import type { Change } from "../../repository/log/change.ts";
 import { type LogName, listLog } from "../../repository/log/log-names.ts";
 import { readLog } from "../../repository/log/log-object.ts";
-import { type PiecePlace, placeOf } from "../../repository/pack-writer.ts";
+import { type PiecePlace, placeOf } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { SegmentReader } from "../../repository/segment-reader.ts";
-import { withAccountKeys } from "../../repository/site-records.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import type { Segment, StreamRecord } from "../../repository/stream-record.ts";
+import { withAccountKeys } from "../../repository/sites/site-records.ts";
+import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
+import { isDamage, keyOf, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
+import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { damagedSegment } from "../../source/stream-reader.ts";
+import { readAhead } from "../../system/in-parallel.ts";
+import { didYouMean } from "../../text/nearest-name.ts";
 
 export interface FoundMessage {
   /** "APP/ORDERS". */

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { publishAll } from "../../../test/support/publish.ts";
 import { openShop, orders, user } from "../../../test/support/shop.ts";
-import { forgetSnapshots } from "../../repository/forget.ts";
-import { packsOf } from "../../repository/snapshot.ts";
+import { forgetSnapshots } from "../../repository/retention/forget.ts";
+import { packsOf } from "../../repository/snapshots/snapshot.ts";
 import { repositoryStats } from "./repository-stats.ts";
 
 describe("repository statistics", () => {

@@ -1,11 +1,11 @@
-import { dayMs } from "../../duration.ts";
-import { keyOf, latestEntries, readableSnapshots } from "../../repository/latest-entries.ts";
 import { type LogExtent, logExtent } from "../../repository/log/log-names.ts";
-import { byPlace, type PiecePlace, placeOf } from "../../repository/pack-writer.ts";
-import { splitPacks } from "../../repository/prune.ts";
-import { withSegments } from "../../repository/record-index.ts";
+import { byPlace, type PiecePlace, placeOf } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { decodeRecord, type Segment } from "../../repository/stream-record.ts";
+import { splitPacks } from "../../repository/retention/prune.ts";
+import { keyOf, latestEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
+import { withSegments } from "../../repository/snapshots/record-index.ts";
+import { decodeRecord, type Segment } from "../../repository/snapshots/stream-record.ts";
+import { dayMs } from "../../time/duration.ts";
 
 export interface StreamStats {
   /** "APP/ORDERS". */

@@ -1,11 +1,11 @@
-import { spanText } from "../../duration.ts";
+import { nowhere, type Whereabouts, withWhereabouts } from "../../hints/suggested-commands.ts";
 import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
-import { newestTime } from "../../newest-time.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
-import { type Targets, targetFinder } from "../../repository/targets.ts";
-import { ageOf, isInFuture } from "../../repository/times.ts";
-import { nowhere, type Whereabouts, withWhereabouts } from "../../suggested-commands.ts";
-import { timeText } from "../../text.ts";
+import { type Targets, targetFinder } from "../../repository/reports/targets.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { ageOf, isInFuture } from "../../repository/snapshots/times.ts";
+import { timeText } from "../../text/text.ts";
+import { spanText } from "../../time/duration.ts";
+import { newestTime } from "../../time/newest-time.ts";
 import { type Alarm, type AlarmChanges, causedBy, overdue, overdueSince, type RaisedAlarm } from "./alarm.ts";
 import type { NewStream, RepositoryFacts } from "./facts.ts";
 import { contentAlarms, historyAlarms, mergeAlarms } from "./history-alarms.ts";

@@ -1,7 +1,7 @@
-import { keyOf } from "../../repository/latest-entries.ts";
-import type { Shard } from "../../repository/shard.ts";
-import { shardWord } from "../../repository/shard-lease.ts";
-import { timeText } from "../../text.ts";
+import { shardWord } from "../../repository/leases/shard-lease.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { Shard } from "../../repository/snapshots/shard.ts";
+import { timeText } from "../../text/text.ts";
 import type { Failure } from "./alarm.ts";
 import type { DrillAttempt, RepositoryFacts } from "./facts.ts";
 

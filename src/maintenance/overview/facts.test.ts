@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { MemoryStore } from "../../../test/support/memory-store.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
-import { writeReport } from "../../repository/reports.ts";
+import { writeReport } from "../../repository/reports/reports.ts";
 import { Repository } from "../../repository/repository.ts";
 import { FactReader, reportOf } from "./facts.ts";
 import { restoreDrill } from "./restore-drill-report.ts";

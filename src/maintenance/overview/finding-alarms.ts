@@ -1,7 +1,7 @@
 import { catalogue } from "../../errors.ts";
-import type { Damage, Unavailable } from "../../repository/findings.ts";
-import type { VerifiedRepository } from "../../repository/verify-repository.ts";
-import { countText, shortNameList } from "../../text.ts";
+import type { Damage, Unavailable } from "../../repository/verify/findings.ts";
+import type { VerifiedRepository } from "../../repository/verify/verify-repository.ts";
+import { countText, shortNameList } from "../../text/text.ts";
 import { type Alarm, causedBy } from "./alarm.ts";
 import type { Reported } from "./facts.ts";
 

@@ -1,9 +1,9 @@
-import { keyOf } from "../../repository/latest-entries.ts";
 import { readConfirmations } from "../../repository/log/confirmations.ts";
 import { withFollowed } from "../../repository/log/latest-followed.ts";
+import { followedBelowMs, strictestLossMs, type Targets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import { followedBelowMs, strictestLossMs, type Targets } from "../../repository/targets.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 
 /** What followers add to the last backups. The keys are "ACCOUNT/STREAM". */
 export interface FollowedFacts {

@@ -1,10 +1,10 @@
-import { dayMs } from "../../duration.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
-import { noticeValidMs } from "../../repository/restores-under-way.ts";
-import { isLoss } from "../../repository/snapshot.ts";
-import { type UnreleasedLoss, unreleasedLosses } from "../../repository/unreleased-losses.ts";
-import { shellCommand } from "../../shell-command.ts";
-import { timeText } from "../../text.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { noticeValidMs } from "../../repository/restores/restores-under-way.ts";
+import { type UnreleasedLoss, unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { isLoss } from "../../repository/snapshots/snapshot.ts";
+import { timeText } from "../../text/text.ts";
+import { dayMs } from "../../time/duration.ts";
 import type { Alarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { curesOfLostTogether } from "./lost-together.ts";

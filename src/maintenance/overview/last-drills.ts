@@ -1,6 +1,6 @@
-import { keyOf } from "../../repository/latest-entries.ts";
-import { listReports, type ReportName, readIntactReport } from "../../repository/reports.ts";
+import { listReports, type ReportName, readIntactReport } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { entriesOf } from "../../source/choose-state.ts";
 import type { DrilledStream, RestoreDrillReport } from "./restore-drill-report.ts";
 import { restoreDrill } from "./restore-drill-report.ts";

@@ -1,8 +1,8 @@
-import { spanText } from "../../duration.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
-import { shardOf } from "../../repository/shard.ts";
-import { targetFinder } from "../../repository/targets.ts";
-import { countText, shortNameList } from "../../text.ts";
+import { targetFinder } from "../../repository/reports/targets.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { shardOf } from "../../repository/snapshots/shard.ts";
+import { countText, shortNameList } from "../../text/text.ts";
+import { spanText } from "../../time/duration.ts";
 import { overdueSince } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { streamsWithoutBackup } from "./new-streams.ts";

@@ -1,6 +1,6 @@
-import { keyOf } from "../../repository/latest-entries.ts";
-import type { Unexpected } from "../../repository/snapshot.ts";
-import { shellCommand } from "../../shell-command.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { Unexpected } from "../../repository/snapshots/snapshot.ts";
 
 export interface FoundLoss extends Pick<Unexpected, "account" | "stream"> {
   readonly code: string;

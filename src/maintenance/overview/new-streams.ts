@@ -1,5 +1,5 @@
-import { keyOf } from "../../repository/latest-entries.ts";
-import { coverage } from "../../repository/targets.ts";
+import { coverage } from "../../repository/reports/targets.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { NewStream, RepositoryFacts } from "./facts.ts";
 
 /** Covered streams that the agent has seen on a server, and that have no backup yet. Pure. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import type { Targets } from "../../repository/targets.ts";
+import type { Targets } from "../../repository/reports/targets.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { alarmChanges, alarmsOf } from "./alarms.ts";
 import { type CopyReport, copyReport, noFacts, type RepositoryFacts } from "./facts.ts";
 import { overviewOf } from "./overview.ts";

@@ -1,7 +1,7 @@
-import { keyOf } from "../../repository/latest-entries.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import { coverage, type StreamTarget, targetFinder } from "../../repository/targets.ts";
-import { isInFuture } from "../../repository/times.ts";
+import { coverage, type StreamTarget, targetFinder } from "../../repository/reports/targets.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { isInFuture } from "../../repository/snapshots/times.ts";
 import type { RepositoryFacts, StreamDrills } from "./facts.ts";
 
 /** What would happen to one stream if it were lost now. */

@@ -1,9 +1,9 @@
-import { inParallel } from "../../in-parallel.ts";
-import { newestTime } from "../../newest-time.ts";
-import { LeaseObjects, lastsMs } from "../../repository/lease-objects.ts";
-import type { Shard } from "../../repository/shard.ts";
-import { shardLeaseStore, shardWord } from "../../repository/shard-lease.ts";
+import { LeaseObjects, lastsMs } from "../../repository/leases/lease-objects.ts";
+import { shardLeaseStore, shardWord } from "../../repository/leases/shard-lease.ts";
+import type { Shard } from "../../repository/snapshots/shard.ts";
 import { isWithheld, type Store } from "../../repository/store/store.ts";
+import { inParallel } from "../../system/in-parallel.ts";
+import { newestTime } from "../../time/newest-time.ts";
 import type { Failure } from "./alarm.ts";
 
 /** What the agent of a shard tells the others. It writes a new report when something in it changes. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { shardOf } from "../../repository/shard.ts";
-import type { Targets } from "../../repository/targets.ts";
+import type { Targets } from "../../repository/reports/targets.ts";
+import { shardOf } from "../../repository/snapshots/shard.ts";
 import { alarmsOf } from "./alarms.ts";
 import { noFacts, type RepositoryFacts } from "./facts.ts";
 import { overviewOf } from "./overview.ts";

@@ -1,10 +1,10 @@
-import { type LateShard, lateShardText } from "../../repository/late-shards.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
-import { shardOf, shardText } from "../../repository/shard.ts";
-import { strictestLossMs } from "../../repository/targets.ts";
-import { ageOf } from "../../repository/times.ts";
-import { shellCommand } from "../../shell-command.ts";
-import { timeText } from "../../text.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { strictestLossMs } from "../../repository/reports/targets.ts";
+import { type LateShard, lateShardText } from "../../repository/runs/late-shards.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { shardOf, shardText } from "../../repository/snapshots/shard.ts";
+import { ageOf } from "../../repository/snapshots/times.ts";
+import { timeText } from "../../text/text.ts";
 import { type Alarm, causedBy, type Failure, overdue, overdueSince } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { type LateStream, lateSince, lateText, untriedStreams } from "./late-streams.ts";

@@ -1,7 +1,7 @@
-import { keyOf } from "../../repository/latest-entries.ts";
-import { coverage } from "../../repository/targets.ts";
-import { ageOf } from "../../repository/times.ts";
-import { countText, shortNameList } from "../../text.ts";
+import { coverage } from "../../repository/reports/targets.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { ageOf } from "../../repository/snapshots/times.ts";
+import { countText, shortNameList } from "../../text/text.ts";
 import { type Alarm, causedBy } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { streamsWithoutBackup } from "./new-streams.ts";

@@ -1,11 +1,11 @@
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { accountIdentity, type Site } from "../../jetstream/accounts/site.ts";
-import { isUnreadable, keyOf } from "../../repository/latest-entries.ts";
+import { coverage, streamMatcher, type Targets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { newestCover } from "../../repository/shard-cover.ts";
-import { type RecordedAccount, readSiteRecord } from "../../repository/site-records.ts";
-import type { Snapshot } from "../../repository/snapshot.ts";
-import { coverage, streamMatcher, type Targets } from "../../repository/targets.ts";
+import { type RecordedAccount, readSiteRecord } from "../../repository/sites/site-records.ts";
+import { isUnreadable, keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { newestCover } from "../../repository/snapshots/shard-cover.ts";
+import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
 import type { Failure } from "./alarm.ts";
 
 /** What the system account has seen last, as far as an overview needs it. */

@@ -1,8 +1,8 @@
-import { spanText } from "../../duration.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
-import { ageOf } from "../../repository/times.ts";
-import { shellCommand } from "../../shell-command.ts";
-import { countText, shortNameList, timeText } from "../../text.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { ageOf } from "../../repository/snapshots/times.ts";
+import { countText, shortNameList, timeText } from "../../text/text.ts";
+import { spanText } from "../../time/duration.ts";
 import { type Alarm, causedBy, overdue, overdueSince } from "./alarm.ts";
 import { unfinishedDrills, unfinishedFailure } from "./drill-attempts.ts";
 import { copyReport, type RepositoryFacts } from "./facts.ts";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
-import { holdSnapshot, releaseSnapshot } from "../../repository/holds.ts";
-import { verifyRepository } from "../../repository/verify-repository.ts";
+import { holdSnapshot, releaseSnapshot } from "../../repository/retention/holds.ts";
+import { verifyRepository } from "../../repository/verify/verify-repository.ts";
 import { selectStreams } from "../../source/select-streams.ts";
 import { planRelease, releaseStream } from "./release-stream.ts";
 

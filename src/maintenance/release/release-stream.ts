@@ -1,14 +1,14 @@
 import { RelightError } from "../../errors.ts";
-import { didYouMean } from "../../nearest-name.ts";
-import { lastBackups } from "../../repository/forget.ts";
-import { keyOf, latestEntries } from "../../repository/latest-entries.ts";
-import { storeRecord } from "../../repository/record-index.ts";
-import { isReleased, readReleases, writeRelease } from "../../repository/releases.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { Run } from "../../repository/run.ts";
-import { withAccountKeys } from "../../repository/site-records.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
+import { lastBackups } from "../../repository/retention/forget.ts";
+import { isReleased, readReleases, writeRelease } from "../../repository/retention/releases.ts";
+import { Run } from "../../repository/runs/run.ts";
+import { withAccountKeys } from "../../repository/sites/site-records.ts";
+import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
+import { storeRecord } from "../../repository/snapshots/record-index.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { isNamed as hasName } from "../../source/select-streams.ts";
+import { didYouMean } from "../../text/nearest-name.ts";
 
 /** The last backup of a stream that the account no longer has. */
 export interface KeptStream {

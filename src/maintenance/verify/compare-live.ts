@@ -2,17 +2,17 @@ import { accountName } from "../../backup/repository/account-name.ts";
 import type { AccountWork, NamedSession } from "../../backup/repository/named-accounts.ts";
 import { SiteAccounts, type SiteSource } from "../../backup/repository/site-accounts.ts";
 import { asRelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { reportSuspects } from "../../repository/differences.ts";
-import { keyOf, lastRuns, mergeEntries } from "../../repository/latest-entries.ts";
-import { ifWritable } from "../../repository/reports.ts";
+import { reportSuspects } from "../../repository/reports/differences.ts";
+import { ifWritable } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { inShard, isInShard, type Shard } from "../../repository/shard.ts";
-import { withAccountKeys } from "../../repository/site-records.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
+import { withAccountKeys } from "../../repository/sites/site-records.ts";
+import { keyOf, lastRuns, mergeEntries } from "../../repository/snapshots/latest-entries.ts";
+import { inShard, isInShard, type Shard } from "../../repository/snapshots/shard.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { isNamed } from "../../source/select-streams.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import { compareLiveStream, type LiveStreamOptions, noFindings, type StreamFindings } from "./live-stream.ts";
 
 /** A running stream, and what its last backup lacks. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { describe, it } from "node:test";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
-import { verifyAndReport, verifyRepository } from "../../repository/verify-repository.ts";
+import { verifyAndReport, verifyRepository } from "../../repository/verify/verify-repository.ts";
 
 describe("a backup after damage", () => {
   it("RP-31: stores the data of damaged packs and damaged records again", async () => {

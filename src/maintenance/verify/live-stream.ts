@@ -12,8 +12,8 @@ import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { compareSettings, type SettingsChanges } from "../../jetstream/compare-settings.ts";
 import { linkLimit, unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
-import type { StreamRecord } from "../../repository/stream-record.ts";
-import { groupDigits } from "../../text.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { groupDigits } from "../../text/text.ts";
 
 /** How a running stream differs from its last backup. Consumers are listed only if they moved back. */
 export interface StreamFindings extends SettingsChanges {

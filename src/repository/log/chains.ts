@@ -1,6 +1,6 @@
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import type { Segment, StoredConsumer, StreamRecord } from "../stream-record.ts";
+import type { Segment, StoredConsumer, StreamRecord } from "../snapshots/stream-record.ts";
 import { type Change, isSeen, marginMs, type SeenChange } from "./change.ts";
 
 /** A backup. `takenAt` is that of its entry, which is later than the record's if the stream was found unchanged. */

@@ -1,8 +1,8 @@
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig, StreamState } from "../../jetstream/api-types.ts";
-import { keyOf } from "../latest-entries.ts";
-import type { StreamEntry } from "../snapshot.ts";
-import type { MessageMark, Segment, StoredConsumer } from "../stream-record.ts";
+import { keyOf } from "../snapshots/latest-entries.ts";
+import type { StreamEntry } from "../snapshots/snapshot.ts";
+import type { MessageMark, Segment, StoredConsumer } from "../snapshots/stream-record.ts";
 
 /** A state of a stream, as its leader reported it. */
 export interface SeenState {

@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
-import { unlessUnreadable } from "../latest-entries.ts";
-import { listOwn } from "../object-names.ts";
 import type { Repository } from "../repository.ts";
-import type { StreamEntry } from "../snapshot.ts";
+import { unlessUnreadable } from "../snapshots/latest-entries.ts";
+import type { StreamEntry } from "../snapshots/snapshot.ts";
+import { listOwn } from "../store/object-names.ts";
 import { putBrief } from "../store/store.ts";
 import { stamp } from "./log-names.ts";
 

@@ -1,8 +1,8 @@
-import { dayMs } from "../../duration.ts";
-import type { Catalogue, SnapshotName } from "../catalogue.ts";
-import { isDamage } from "../latest-entries.ts";
-import { overlaps, ShardCover, shardKey } from "../shard-cover.ts";
-import type { StreamEntry } from "../snapshot.ts";
+import { dayMs } from "../../time/duration.ts";
+import type { Catalogue, SnapshotName } from "../snapshots/catalogue.ts";
+import { isDamage } from "../snapshots/latest-entries.ts";
+import { overlaps, ShardCover, shardKey } from "../snapshots/shard-cover.ts";
+import type { StreamEntry } from "../snapshots/snapshot.ts";
 import { type Change, isOutrun, marginMs } from "./change.ts";
 import { type LogName, listLog } from "./log-names.ts";
 

@@ -1,10 +1,10 @@
 import { systemClock } from "../../system/clock.ts";
-import { markOf } from "../keyed-hash.ts";
-import { keyOf, unlessUnreadable } from "../latest-entries.ts";
 import type { Repository } from "../repository.ts";
-import { SegmentReader } from "../segment-reader.ts";
-import type { Snapshot } from "../snapshot.ts";
-import type { MessageMark, StreamRecord } from "../stream-record.ts";
+import { markOf } from "../snapshots/keyed-hash.ts";
+import { keyOf, unlessUnreadable } from "../snapshots/latest-entries.ts";
+import { SegmentReader } from "../snapshots/segment-reader.ts";
+import type { Snapshot } from "../snapshots/snapshot.ts";
+import type { MessageMark, StreamRecord } from "../snapshots/stream-record.ts";
 import { type Change, marginMs } from "./change.ts";
 
 /** Within this time after a snapshot, the follower has stored a later state of each busy stream. */

@@ -1,11 +1,11 @@
-import { inParallel } from "../../in-parallel.ts";
-import { shortNameList } from "../../text.ts";
-import { isUnreadable, keyOf, latestEntries, unlessUnreadable } from "../latest-entries.ts";
+import { inParallel } from "../../system/in-parallel.ts";
+import { shortNameList } from "../../text/text.ts";
 import type { Repository } from "../repository.ts";
-import type { Shard } from "../shard.ts";
-import { overlaps } from "../shard-cover.ts";
-import type { StreamEntry } from "../snapshot.ts";
-import { backupsBeforeLosses } from "../stream-record.ts";
+import { isUnreadable, keyOf, latestEntries, unlessUnreadable } from "../snapshots/latest-entries.ts";
+import type { Shard } from "../snapshots/shard.ts";
+import { overlaps } from "../snapshots/shard-cover.ts";
+import type { StreamEntry } from "../snapshots/snapshot.ts";
+import { backupsBeforeLosses } from "../snapshots/stream-record.ts";
 import { type Continuation, continuation } from "./chains.ts";
 import { marginMs } from "./change.ts";
 import type { LogName } from "./log-names.ts";

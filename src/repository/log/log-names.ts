@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
-import { listOwn, listOwnEnds } from "../object-names.ts";
-import { type Shard, shardOfId } from "../shard.ts";
-import { timeOf } from "../snapshot.ts";
+import { type Shard, shardOfId } from "../snapshots/shard.ts";
+import { timeOf } from "../snapshots/snapshot.ts";
+import { listOwn, listOwnEnds } from "../store/object-names.ts";
 import { isWithheld, type Store, type StoredObject } from "../store/store.ts";
 
 export const logPrefix = "logs/";

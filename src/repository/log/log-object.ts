@@ -2,14 +2,14 @@ import { setImmediate } from "node:timers/promises";
 import { ignoring, RelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { freeMemory } from "../../system/free-memory.ts";
-import { compress } from "../compress.ts";
-import { compressNow } from "../compress-now.ts";
-import type { KeyRing } from "../key-ring.ts";
-import type { KeyedHash } from "../keyed-hash.ts";
-import type { KeyPair } from "../keys.ts";
-import { ObjectReader, ObjectWriter } from "../sealed-object.ts";
+import type { KeyRing } from "../keys/key-ring.ts";
+import { compress } from "../packs/compress.ts";
+import { compressNow } from "../packs/compress-now.ts";
+import type { KeyPair } from "../packs/keys.ts";
+import { ObjectReader, ObjectWriter } from "../packs/sealed-object.ts";
+import type { KeyedHash } from "../snapshots/keyed-hash.ts";
+import type { Segment } from "../snapshots/stream-record.ts";
 import type { Store, StoredObject } from "../store/store.ts";
-import type { Segment } from "../stream-record.ts";
 import type { Change } from "./change.ts";
 
 /** A segment that has no place yet. */

@@ -1,8 +1,8 @@
-import { readAhead } from "../../in-parallel.ts";
-import { keyOf, unlessUnreadable } from "../latest-entries.ts";
+import { readAhead } from "../../system/in-parallel.ts";
 import type { Repository } from "../repository.ts";
-import { isWithin, overlaps } from "../shard-cover.ts";
-import { type Snapshot, timeOf } from "../snapshot.ts";
+import { keyOf, unlessUnreadable } from "../snapshots/latest-entries.ts";
+import { isWithin, overlaps } from "../snapshots/shard-cover.ts";
+import { type Snapshot, timeOf } from "../snapshots/snapshot.ts";
 import { type Change, isOutrun } from "./change.ts";
 import { heldChains } from "./held-chains.ts";
 import { type LogName, listLog, mergedName } from "./log-names.ts";

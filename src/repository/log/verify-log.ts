@@ -1,8 +1,8 @@
 import { RelightError } from "../../errors.ts";
-import { latestEntries } from "../latest-entries.ts";
 import type { Repository } from "../repository.ts";
-import { isInShard, type Shard } from "../shard.ts";
-import { overlaps } from "../shard-cover.ts";
+import { latestEntries } from "../snapshots/latest-entries.ts";
+import { isInShard, type Shard } from "../snapshots/shard.ts";
+import { overlaps } from "../snapshots/shard-cover.ts";
 import { type ConfirmationNote, lastConfirmations } from "./confirmations.ts";
 import { latestStates } from "./latest-followed.ts";
 import { type LogName, listLog, logPrefix, placeOf } from "./log-names.ts";

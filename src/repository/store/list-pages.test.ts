@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { pagesOf } from "../../../test/support/paged-store.ts";
-import { snapshotId } from "../snapshot.ts";
+import { snapshotId } from "../snapshots/snapshot.ts";
 import { PagedListing } from "./list-pages.ts";
 import type { StoredObject } from "./store.ts";
 

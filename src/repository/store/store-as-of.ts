@@ -1,5 +1,5 @@
 import { ignoring, RelightError } from "../../errors.ts";
-import { shellCommand } from "../../shell-command.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { type ObjectVersion, objectMissing, type Store } from "./store.ts";
 import { folderOf, originalOf } from "./versions.ts";
 

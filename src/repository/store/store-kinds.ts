@@ -1,5 +1,5 @@
 import { RelightError } from "../../errors.ts";
-import { hasUserInfo, redactUrl } from "../../redact-url.ts";
+import { hasUserInfo, redactUrl } from "../../text/redact-url.ts";
 import { azureKind } from "./azure/azure-kind.ts";
 import type { AzureSettings } from "./azure/azure-settings.ts";
 import { diskKind } from "./disk/disk-kind.ts";

@@ -1,8 +1,8 @@
 import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
-import { shellCommand } from "../../shell-command.ts";
 import { checkAges, checkCopying, checkTtl, type Findings, type PlanChecks } from "../plan/plan-checks.ts";
 import type { ExtractPlan, ExtractPlanOptions, ExtractSource, Self, StoreState } from "./extract-plan.ts";
 import { fieldsNewerThan29 } from "./extracted-config.ts";

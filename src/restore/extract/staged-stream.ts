@@ -1,9 +1,9 @@
 import { chmod, chown, lstat, mkdir, open, readdir, rename, rm, rmdir } from "node:fs/promises";
 import { basename, dirname, join, relative, sep } from "node:path";
 import { RelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
 import { partialName, removeDeadLeftovers } from "../../system/files/dead-leftovers.ts";
 import { fileSystemError, syncDirectory } from "../../system/files/staged-directory.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import type { Owner } from "./extract-plan.ts";
 
 /**

@@ -1,6 +1,6 @@
 import { asRelightError, RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { countText, groupDigits } from "../../text.ts";
+import { countText, groupDigits } from "../../text/text.ts";
 import { byKey, entryWord, type KeysOutcome, type KeysPlan, type LeftKey } from "../plan/keys-plan.ts";
 import { BucketWriter } from "./bucket-writer.ts";
 import type { KeysRun } from "./keys-run.ts";

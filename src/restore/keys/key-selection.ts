@@ -1,7 +1,7 @@
 import type { BucketKind } from "../../archive/read/bucket-content.ts";
 import { RelightError } from "../../errors.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
-import { shortNameList } from "../../text.ts";
+import { shortNameList } from "../../text/text.ts";
 import { entryWord } from "../plan/keys-plan.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 

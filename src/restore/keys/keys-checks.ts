@@ -1,7 +1,7 @@
 import { type BucketKind, bucketKind } from "../../archive/read/bucket-content.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
-import { formatBytes, shortNameList } from "../../text.ts";
+import { formatBytes, shortNameList } from "../../text/text.ts";
 import { entryWord } from "../plan/keys-plan.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import type { BucketContents } from "./bucket-contents.ts";

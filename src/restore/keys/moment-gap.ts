@@ -1,6 +1,6 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
-import { countText, timeText } from "../../text.ts";
+import { countText, timeText } from "../../text/text.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 
 /** Writes that may be older than the moment, and that neither a backup nor the live history has. */

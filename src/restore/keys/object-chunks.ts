@@ -3,7 +3,7 @@ import { isRelightError } from "../../errors.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { countText } from "../../text.ts";
+import { countText } from "../../text/text.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 import { chunkPrefix } from "./bucket-entry.ts";
 

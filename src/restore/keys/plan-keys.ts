@@ -4,7 +4,7 @@ import type { HeaderField } from "../../formats/header-block.ts";
 import { isText } from "../../formats/subjects/subject-text.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
-import { groupDigits } from "../../text.ts";
+import { groupDigits } from "../../text/text.ts";
 import { byKey, isWrite, type KeysPlan, type PlannedKey } from "../plan/keys-plan.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import type { BucketContents } from "./bucket-contents.ts";

@@ -3,7 +3,6 @@ import type { ReadOptions } from "../../archive/read/message-source.ts";
 import { type Message, messagesOf } from "../../formats/message-batches.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import { subjectText } from "../../formats/subjects/subject-text.ts";
-import { readAhead } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { CaptureSink } from "../../jetstream/capture/capture-sink.ts";
 import { type CaptureOptions, captureHeaders, captureStream } from "../../jetstream/capture/capture-stream.ts";
@@ -12,6 +11,7 @@ import { getMessage } from "../../jetstream/capture/read-by-message-get.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
+import { readAhead } from "../../system/in-parallel.ts";
 import { BucketContents } from "./bucket-contents.ts";
 import { nuidOf } from "./bucket-entry.ts";
 

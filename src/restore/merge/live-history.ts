@@ -19,7 +19,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { History } from "../../source/merge/history.ts";
 import { openHistory } from "../../source/merge/history.ts";
-import { nameList } from "../../text.ts";
+import { nameList } from "../../text/text.ts";
 
 export interface LiveHistory extends History {
   readonly info: StreamInfo;

@@ -1,8 +1,8 @@
 import { RelightError } from "../../errors.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { shellCommand } from "../../shell-command.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { align } from "../../source/merge/align.ts";
 import { copiedAgain } from "../../source/merge/copied-again.ts";
@@ -11,7 +11,7 @@ import { renumberedMirror, renumberedSources } from "../../source/merge/follow-r
 import { firstFrom, type History, openHistory } from "../../source/merge/history.ts";
 import { applyMerge, findMerge, type Merge, type MergeOptions } from "../../source/merge/merge-histories.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
-import { countText } from "../../text.ts";
+import { countText } from "../../text/text.ts";
 import { unlessCancelled } from "../plan/live-copies.ts";
 import { highestSeen } from "../plan/plan-copies.ts";
 import type { LiveHistory } from "./live-history.ts";

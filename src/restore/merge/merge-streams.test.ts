@@ -13,7 +13,7 @@ import { backupToRepository } from "../../backup/repository/backup-to-repository
 import { RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { heldSnapshots } from "../../repository/holds.ts";
+import { heldSnapshots } from "../../repository/retention/holds.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 import { repositorySources } from "../../source/repository-source.ts";
 import { selectStreams } from "../../source/select-streams.ts";

@@ -1,9 +1,9 @@
 import { asRelightError, RelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
 import { leftoversOf, originOf } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { verifyMerge } from "../../source/merge/merge-histories.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
 import { JobMeter } from "../job-meter.ts";
 import type { PendingRestores } from "../pending/pending-restores.ts";

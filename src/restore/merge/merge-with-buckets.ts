@@ -1,9 +1,9 @@
 import { bucketKind, isBucketName } from "../../archive/read/bucket-content.ts";
 import { RelightError } from "../../errors.ts";
-import { readAhead } from "../../in-parallel.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
+import { readAhead } from "../../system/in-parallel.ts";
 import { executeKeys, impossibleKeys, keysRefusal, keysShortfall } from "../keys/execute-keys.ts";
 import { subjectsOfKeys } from "../keys/prepare-keys.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";

@@ -1,7 +1,7 @@
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { History } from "../../source/merge/history.ts";
-import { nameList } from "../../text.ts";
+import { nameList } from "../../text/text.ts";
 import { setCopyStarts, wakeCopies } from "../copies/continue-copies.ts";
 import { copiesNow, copyName, type LiveCopy } from "../plan/live-copies.ts";
 import { copyText, keepsCreated, planCopies } from "../plan/plan-copies.ts";

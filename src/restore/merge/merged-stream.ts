@@ -1,5 +1,5 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { restoredState } from "../../repository/restore-records.ts";
+import { restoredState } from "../../repository/restores/restore-records.ts";
 import type { LoggedStream } from "../restore-log.ts";
 import { sourceText } from "../restored-stream.ts";
 import type { MergeSafety } from "./merge-safety.ts";

@@ -1,11 +1,11 @@
 import { RelightError } from "../../errors.ts";
-import { readAhead } from "../../in-parallel.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
 import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
+import { readAhead } from "../../system/in-parallel.ts";
 import { originsOf } from "../plan/copying-rules.ts";
 import { withCopiesElsewhere } from "../plan/elsewhere.ts";
 import { copyName, type LiveCopy, liveCopies } from "../plan/live-copies.ts";

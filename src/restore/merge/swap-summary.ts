@@ -1,6 +1,6 @@
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Merged } from "../../source/merge/merge-histories.ts";
-import { countText } from "../../text.ts";
+import { countText } from "../../text/text.ts";
 import type { MergePlan } from "../plan/restore-plan.ts";
 import { overtakenNotes } from "../publish/recreate-consumers.ts";
 import type { SavedStream } from "./merge-safety.ts";

@@ -1,9 +1,9 @@
 import { RelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { holdSnapshot } from "../../repository/holds.ts";
-import { restoredState } from "../../repository/restore-records.ts";
+import { restoredState } from "../../repository/restores/restore-records.ts";
+import { holdSnapshot } from "../../repository/retention/holds.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
 import { executeKeys, keysShortfall } from "../keys/execute-keys.ts";
 import type { KeysOutcome } from "../plan/keys-plan.ts";

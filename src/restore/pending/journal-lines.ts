@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { settleConfig } from "../send/read-back.ts";
 import { isStub } from "../send/remove-half-made.ts";

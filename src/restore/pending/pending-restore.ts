@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { ServerMark } from "../../jetstream/connected-as.ts";
-import { visibleJson, visibleText } from "../../visible-text.ts";
+import { visibleJson, visibleText } from "../../text/visible-text.ts";
 
 /**
  * A note that a stream is missing or half-made while a restore replaces or creates it. It is written before the stream

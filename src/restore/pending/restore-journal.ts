@@ -7,7 +7,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { connectedAs, isSameServer, type ServerMark } from "../../jetstream/connected-as.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { ageOf } from "../../repository/times.ts";
+import { ageOf } from "../../repository/snapshots/times.ts";
 import { hostMark } from "../../system/files/dead-leftovers.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import {

@@ -1,4 +1,4 @@
-import { shortNameList } from "../../text.ts";
+import { shortNameList } from "../../text/text.ts";
 
 /** `consumer "a"`, or `consumers "a", "b" and 7 more`. */
 export function consumerNames(consumers: readonly { readonly name: string }[]): string {

@@ -3,7 +3,6 @@ import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import { isKeyMarker } from "../../formats/header-block.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { subjectText } from "../../formats/subjects/subject-text.ts";
-import { inParallel } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { lastStoredBy } from "../../jetstream/capture/last-stored-by.ts";
@@ -11,6 +10,7 @@ import { readOutlines } from "../../jetstream/capture/read-outlines.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 
 /** What a stream holds that is to be replaced, in terms of sequences. */
 export interface LiveContent {

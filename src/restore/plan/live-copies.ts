@@ -1,9 +1,9 @@
 import { isRelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
 import type { StreamInfo, StreamSource } from "../../jetstream/api-types.ts";
 import { withAllSources } from "../../jetstream/copies/detach-sources.ts";
 import { type SourcePosition, sourceKey, sourcePositions } from "../../jetstream/copies/source-positions.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 
 /** A mirror, or one source of a stream, that copies from a stream while that is restored. */
 export interface LiveCopy extends SourcePosition {

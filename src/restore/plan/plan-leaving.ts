@@ -1,5 +1,5 @@
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { countText, groupDigits, shortNameList } from "../../text.ts";
+import { countText, groupDigits, shortNameList } from "../../text/text.ts";
 import type { LiveContent } from "./live-content.ts";
 import type { Leaving } from "./restore-plan.ts";
 

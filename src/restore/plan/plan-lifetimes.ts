@@ -1,7 +1,7 @@
-import { spanText } from "../../duration.ts";
 import type { ArchiveFacts, ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
-import { shellCommand } from "../../shell-command.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { spanText } from "../../time/duration.ts";
 import { consumerNames } from "./consumer-names.ts";
 
 /**

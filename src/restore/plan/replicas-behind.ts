@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterInfo, ConsumerInfo, ReplicaInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { keepsUp } from "../../jetstream/keeps-up.ts";
-import { nameList } from "../../text.ts";
+import { nameList } from "../../text/text.ts";
 import { consumerNames } from "./consumer-names.ts";
 
 /** How long to wait for replicas, in ms. All streams of a run share it, so that hundreds of waits do not add up. */

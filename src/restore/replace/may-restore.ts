@@ -6,7 +6,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { interimNames, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import { formatBytes } from "../../text.ts";
+import { formatBytes } from "../../text/text.ts";
 import { unpackedBytes } from "../plan/choose-route.ts";
 import { configToSend, lateConsumers } from "../plan/interest-last.ts";
 import { serverOf } from "../plan/observe-target.ts";

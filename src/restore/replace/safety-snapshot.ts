@@ -2,7 +2,7 @@ import { backupToRepository } from "../../backup/repository/backup-to-repository
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { type History, openHistory, readOnly } from "../../source/merge/history.ts";
 import { drain } from "../../source/read-edited.ts";
 import { RepositorySource } from "../../source/repository-source.ts";

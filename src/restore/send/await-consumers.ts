@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 
 export interface ConsumerWait {
   /** The wait ends if no consumer gets ready for so many ms. */

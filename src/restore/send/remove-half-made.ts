@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError, RelightError } from "../../errors.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { isUnusedName } from "../../jetstream/unused-name.ts";
-import { shellCommand } from "../../shell-command.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 
 /** A server gives up a restore after 5 s without data. Only then is it clear what is left. */

@@ -1,7 +1,6 @@
 import { nuid } from "@nats-io/nats-core";
 import { asRelightError, ignoring, isRelightError, RelightError } from "../../errors.ts";
 import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
-import { inParallel } from "../../in-parallel.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
 import { isLed } from "../../jetstream/is-led.ts";
@@ -9,7 +8,8 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
-import { nameList } from "../../text.ts";
+import { inParallel } from "../../system/in-parallel.ts";
+import { nameList } from "../../text/text.ts";
 import { limitRefusals } from "../plan/account-limits.ts";
 import { lateConsumers } from "../plan/interest-last.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";

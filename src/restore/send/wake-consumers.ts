@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError } from "../../errors.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { shellCommand } from "../../shell-command.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
 
 /** How often to change the leader of a consumer, and how long each election may take. */

@@ -1,8 +1,8 @@
-import { durationWords } from "../../duration.ts";
 import { RelightError } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { shardText } from "../../repository/shard.ts";
+import { shardText } from "../../repository/snapshots/shard.ts";
 import { systemClock } from "../../system/clock.ts";
+import { durationWords } from "../../time/duration.ts";
 import type { PlannedPart } from "./plan-parts.ts";
 import { listProgress, type ReadyStream, readProgress, type ShardState } from "./shard-progress.ts";
 

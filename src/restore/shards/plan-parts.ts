@@ -1,11 +1,11 @@
-import { inParallel } from "../../in-parallel.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import { isOutOfReach, keyOf } from "../../repository/latest-entries.ts";
-import { byPlace } from "../../repository/pack-writer.ts";
+import { byPlace } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import { decodeRecord } from "../../repository/stream-record.ts";
+import { isOutOfReach, keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { decodeRecord } from "../../repository/snapshots/stream-record.ts";
 import type { StreamState } from "../../source/choose-state.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import { originNames } from "../plan/schedule.ts";
 import { type SizedStream, splitStreams } from "./split-streams.ts";
 

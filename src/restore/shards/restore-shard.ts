@@ -1,11 +1,11 @@
 import { ExitCode, isRelightError, RelightError } from "../../errors.ts";
-import { readAhead } from "../../in-parallel.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
-import { listOwn } from "../../repository/object-names.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { Shard } from "../../repository/shard.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { Shard } from "../../repository/snapshots/shard.ts";
+import { listOwn } from "../../repository/store/object-names.ts";
 import { isRefusal } from "../../repository/store/store.ts";
+import { readAhead } from "../../system/in-parallel.ts";
 import type { StreamRestoreResult } from "../restore-run.ts";
 import { AwaitedOrigins, type WaitOptions } from "./awaited-origins.ts";
 import type { PlannedPart } from "./plan-parts.ts";

@@ -1,7 +1,7 @@
-import { inParallel } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import {
   awaitTransfers,
   finishedLine,

@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
-import { readAhead } from "../../in-parallel.ts";
-import { isUnreadable } from "../../repository/latest-entries.ts";
-import { listOwn } from "../../repository/object-names.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { isUnreadable } from "../../repository/snapshots/latest-entries.ts";
+import { listOwn } from "../../repository/store/object-names.ts";
 import type { StoredObject } from "../../repository/store/store.ts";
+import { readAhead } from "../../system/in-parallel.ts";
 import type { JournalLine } from "../pending/journal-lines.ts";
 
 /** "stopped": another try may succeed. "failed": it cannot, until a person has changed something. */

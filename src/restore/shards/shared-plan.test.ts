@@ -3,12 +3,12 @@ import { mkdtempSync, rmSync, utimesSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
-import { dayMs, hourMs } from "../../duration.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { pruneRepository } from "../../repository/prune.ts";
 import { Repository } from "../../repository/repository.ts";
+import { pruneRepository } from "../../repository/retention/prune.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 import type { StreamState } from "../../source/choose-state.ts";
+import { dayMs, hourMs } from "../../time/duration.ts";
 import { type JoinOptions, RestoreShard } from "./restore-shard.ts";
 
 /** A repository, and servers that are only a set of names. The facts of a plan count how many were made. */

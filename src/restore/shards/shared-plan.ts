@@ -1,16 +1,16 @@
 import { createHash, randomBytes } from "node:crypto";
-import { dayMs, hourMs } from "../../duration.ts";
 import { ignoring, RelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isOtherSite } from "../../jetstream/site-of.ts";
-import { claimName, openClaims, winClaim, withdrawClaim } from "../../repository/claims.ts";
-import { isDamage } from "../../repository/latest-entries.ts";
-import { listOwn } from "../../repository/object-names.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { restorePrefix } from "../../repository/restore-objects.ts";
+import { restorePrefix } from "../../repository/restores/restore-objects.ts";
+import { isDamage } from "../../repository/snapshots/latest-entries.ts";
+import { claimName, openClaims, winClaim, withdrawClaim } from "../../repository/store/claims.ts";
+import { listOwn } from "../../repository/store/object-names.ts";
 import type { StoredObject } from "../../repository/store/store.ts";
 import { systemClock } from "../../system/clock.ts";
+import { inParallel } from "../../system/in-parallel.ts";
+import { dayMs, hourMs } from "../../time/duration.ts";
 import { type PlannedPart, planParts, revivedState, type SizedState } from "./plan-parts.ts";
 import { type OnServer, progressNames, type ReadyStream, readProgress } from "./shard-progress.ts";
 

@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { bucketKind } from "../../archive/read/bucket-content.ts";
 import { asRelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
 import { isOlderJwt } from "../../jetstream/accounts/account-jwt.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
@@ -11,7 +10,8 @@ import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
-import { countText, nameList, shortNameList } from "../../text.ts";
+import { inParallel } from "../../system/in-parallel.ts";
+import { countText, nameList, shortNameList } from "../../text/text.ts";
 import { unlessCancelled } from "../plan/live-copies.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";

@@ -1,9 +1,9 @@
-import { inParallel } from "../../in-parallel.ts";
 import type { StreamSource } from "../../jetstream/api-types.ts";
 import { originInHeaders, sourceKey } from "../../jetstream/copies/source-positions.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { highestCopiedOfEach, lastCopied } from "../../source/merge/copied-again.ts";
 import { openHistory } from "../../source/merge/history.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import { unlessCancelled } from "../plan/live-copies.ts";
 import type { Link, SiteStream, SiteStreamsOptions } from "./site-streams.ts";
 

@@ -1,7 +1,7 @@
 import { claimsOf } from "../../jetstream/accounts/account-jwt.ts";
 import { accountIdentity, splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { StreamSource } from "../../jetstream/api-types.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 
 /** An import in an account's JWT. Source: github.com/nats-io/jwt `imports.go`. */
 interface Import {

@@ -1,6 +1,6 @@
-import { inParallel } from "../../in-parallel.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StreamState } from "../../source/choose-state.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import type { SiteRun } from "./site-run.ts";
 import type { SiteStream } from "./site-streams.ts";
 

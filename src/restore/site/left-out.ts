@@ -1,10 +1,10 @@
+import { shellCommand } from "../../hints/shell-command.ts";
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
-import { newestTime } from "../../newest-time.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
-import { unreleasedLosses } from "../../repository/unreleased-losses.ts";
-import { shellCommand } from "../../shell-command.ts";
+import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamState } from "../../source/choose-state.ts";
+import { newestTime } from "../../time/newest-time.ts";
 import { movedStreams } from "./lost-with-site.ts";
 import type { AccountMap } from "./map-accounts.ts";
 import type { Remainder, SitePlan } from "./site-plan.ts";

@@ -1,5 +1,5 @@
+import { shellCommand } from "../../hints/shell-command.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
-import { shellCommand } from "../../shell-command.ts";
 import type { SiteComparison } from "./compare-site.ts";
 import { each, type Finding } from "./left-out.ts";
 import type { PlannedSite } from "./plan-site.ts";

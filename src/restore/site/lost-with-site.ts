@@ -1,13 +1,13 @@
-import { dayMs } from "../../duration.ts";
 import { ignoring } from "../../errors.ts";
-import { readAhead } from "../../in-parallel.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
-import { newestTime } from "../../newest-time.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { type RestoreRecord, readRestores } from "../../repository/restore-records.ts";
-import type { RecordedAccount } from "../../repository/site-records.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
+import { type RestoreRecord, readRestores } from "../../repository/restores/restore-records.ts";
+import type { RecordedAccount } from "../../repository/sites/site-records.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { readAhead } from "../../system/in-parallel.ts";
+import { dayMs } from "../../time/duration.ts";
+import { newestTime } from "../../time/newest-time.ts";
 
 type Entry = Pick<StreamEntry, "account" | "stream" | "takenAt" | "vanishedAt" | "beforeLosses">;
 

@@ -1,7 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { accountIdentity, type SiteAccount, splitIdentity } from "../../jetstream/accounts/site.ts";
-import { shortNameList } from "../../text.ts";
+import { shortNameList } from "../../text/text.ts";
 
 type Accounts = readonly Pick<SiteAccount, "id" | "name">[];
 

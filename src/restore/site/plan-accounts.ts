@@ -2,7 +2,7 @@ import { claimsOf, isOlderJwt } from "../../jetstream/accounts/account-jwt.ts";
 import type { SiteSurvey } from "../../jetstream/accounts/site.ts";
 import { originsFirst } from "../../jetstream/origins-first.ts";
 
-import { timeText } from "../../text.ts";
+import { timeText } from "../../text/text.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { importsIn } from "./find-origins.ts";
 import type { AccountMap } from "./map-accounts.ts";

@@ -1,6 +1,6 @@
 import { answerIn, gather, type SystemLink } from "../../jetstream/accounts/system-requests.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import { countText, formatBytes, nameList } from "../../text.ts";
+import { countText, formatBytes, nameList } from "../../text/text.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import type { DomainRoom } from "./site-plan.ts";
 

@@ -1,9 +1,9 @@
-import { readAhead } from "../../in-parallel.ts";
 import { type SiteSurvey, splitIdentity, streamsOfSite } from "../../jetstream/accounts/site.ts";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
+import { readAhead } from "../../system/in-parallel.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { continueAfterCopies, startAfterCopied } from "./continue-after-copies.ts";
 import { pinToHomeClusters } from "./home-clusters.ts";

@@ -2,7 +2,7 @@ import { asRelightError } from "../../errors.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { restoresSince } from "../../repository/restore-records.ts";
+import { restoresSince } from "../../repository/restores/restore-records.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { unlimitedAccount, withStream } from "../plan/account-limits.ts";
 import { unlessCancelled } from "../plan/live-copies.ts";

@@ -1,8 +1,8 @@
 import { ignoring, RelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
 import { isOlderJwt } from "../../jetstream/accounts/account-jwt.ts";
 import { readJwt } from "../../jetstream/accounts/read-jwts.ts";
 import { answerIn, gather, type SystemLink } from "../../jetstream/accounts/system-requests.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 
 interface Answer<Data> {
   readonly server?: { readonly id?: string; readonly name?: string };

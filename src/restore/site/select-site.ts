@@ -1,14 +1,14 @@
 import { RelightError } from "../../errors.ts";
 import { accountIdentity, splitIdentity } from "../../jetstream/accounts/site.ts";
-import { newestTime } from "../../newest-time.ts";
-import { exactEntries, keyOf } from "../../repository/latest-entries.ts";
+import { coverage, readTargets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { type RecordedAccount, readSiteRecord, type SiteRecord } from "../../repository/site-records.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import { coverage, readTargets } from "../../repository/targets.ts";
-import { timeIn } from "../../repository/times.ts";
+import { type RecordedAccount, readSiteRecord, type SiteRecord } from "../../repository/sites/site-records.ts";
+import { exactEntries, keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { timeIn } from "../../repository/snapshots/times.ts";
 import { type Moment, type StreamState, statesOf } from "../../source/choose-state.ts";
 import { findStreams } from "../../source/select-streams.ts";
+import { newestTime } from "../../time/newest-time.ts";
 import { accountsLostWith, lostWithSite } from "./lost-with-site.ts";
 
 /** A site as its backups have it at one moment. */

@@ -3,7 +3,7 @@ import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { timeIn } from "../../repository/times.ts";
+import { timeIn } from "../../repository/snapshots/times.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { latestTime } from "../../source/latest-time.ts";
 import { originsOf } from "../plan/copying-rules.ts";

@@ -1,11 +1,11 @@
 import { asRelightError, type RelightError } from "../../errors.ts";
-import { inParallel } from "../../in-parallel.ts";
 import type { StreamConfig, StreamSource } from "../../jetstream/api-types.ts";
 import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import { originsOf } from "../plan/copying-rules.ts";
 import { unlessCancelled } from "../plan/live-copies.ts";
 import { OriginFinder } from "./find-origins.ts";

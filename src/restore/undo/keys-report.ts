@@ -1,7 +1,7 @@
-import { formatSeconds } from "../../duration.ts";
 import { entryWord, isWrite, type KeysOutcome, type KeysPlan, type PlannedKey } from "../../restore/plan/keys-plan.ts";
-import { countText, formatBytes, groupDigits, nameList, shortNameList, timeText } from "../../text.ts";
-import { visibleText } from "../../visible-text.ts";
+import { countText, formatBytes, groupDigits, nameList, shortNameList, timeText } from "../../text/text.ts";
+import { visibleText } from "../../text/visible-text.ts";
+import { formatSeconds } from "../../time/duration.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 

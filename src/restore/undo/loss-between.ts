@@ -4,7 +4,7 @@ import { evicted } from "../../backup/repository/find-loss-evicted.ts";
 
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
-import type { StreamRecord } from "../../repository/stream-record.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { oldest } from "../../source/apply-limits.ts";
 import { unseenAfter, wereConsumed } from "../merge/were-consumed.ts";
 

@@ -1,10 +1,10 @@
-import { keyOf } from "../../repository/latest-entries.ts";
 import { continuation, followedRecord } from "../../repository/log/chains.ts";
 import { type Change, marginMs, type SeenChange } from "../../repository/log/change.ts";
 import { followedEntry, type LogPart } from "../../repository/log/log-reader.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { StreamEntry } from "../../repository/snapshot.ts";
-import type { Segment, StreamRecord } from "../../repository/stream-record.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { type LaterStream, laterIn, lossBetween } from "./loss-between.ts";
 
 /** The log is searched this far back for a loss that the snapshots do not show. */

@@ -1,5 +1,5 @@
-import { formatSeconds, spanText } from "../../duration.ts";
-import { countText, groupDigits, timeText } from "../../text.ts";
+import { countText, groupDigits, timeText } from "../../text/text.ts";
+import { formatSeconds, spanText } from "../../time/duration.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
 import type { MergePlan, MessageSpan, RestorePlan } from "../plan/restore-plan.ts";
 import type { Accident } from "./find-accidents.ts";

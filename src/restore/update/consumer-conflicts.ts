@@ -1,7 +1,7 @@
 import { SubjectPattern, subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { ConsumerConfig, StreamConfig } from "../../jetstream/api-types.ts";
 import { subjectsOf } from "../../jetstream/consumer-filters.ts";
-import { shellCommand } from "../../shell-command.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import type { ConsumerUpdate, LiveStream } from "./update-plan.ts";
 

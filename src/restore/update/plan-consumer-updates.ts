@@ -1,9 +1,9 @@
+import { shellCommand } from "../../hints/shell-command.ts";
 import { adaptConsumer, withFields } from "../../jetstream/adapt-consumer.ts";
 import type { ConsumerConfig, ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import { comparedConsumer, describeFields, differingFields } from "../../jetstream/compared-config.ts";
 import { subjectsOf } from "../../jetstream/consumer-filters.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
-import { shellCommand } from "../../shell-command.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { startNote, startWithin, withExistingStart } from "../publish/start-within.ts";
 import { uncovered } from "./consumer-conflicts.ts";

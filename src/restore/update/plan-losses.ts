@@ -1,6 +1,6 @@
 import type { ConsumerConfig, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { isAtLeast, type ServerVersion } from "../../jetstream/server-version.ts";
-import { countText, groupDigits } from "../../text.ts";
+import { countText, groupDigits } from "../../text/text.ts";
 import { uncovered } from "./consumer-conflicts.ts";
 import type { MeasuredLosses } from "./measure-losses.ts";
 import type { LiveStream, Loss, WantedStream } from "./update-plan.ts";

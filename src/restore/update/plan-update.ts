@@ -1,7 +1,7 @@
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { comparedStream, describeFields, differingFields } from "../../jetstream/compared-config.ts";
 import { isAtLeast, type ServerVersion } from "../../jetstream/server-version.ts";
-import { shellCommand } from "../../shell-command.ts";
 import { limitRefusals } from "../plan/account-limits.ts";
 import { configRefusals, sourceRefusals } from "../plan/config-refusals.ts";
 import { planConfig } from "../plan/plan-config.ts";

@@ -1,9 +1,9 @@
 import type { StoredConfiguration } from "../../archive/read-configuration.ts";
 import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
-import { shellCommand } from "../../shell-command.ts";
 import { directorySources } from "../../source/directory-source.ts";
 import type { PendingRestores } from "../pending/pending-restores.ts";
 import { configRefusals, sourceRefusals } from "../plan/config-refusals.ts";

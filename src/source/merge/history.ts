@@ -7,7 +7,7 @@ import type { Kernels } from "../../formats/kernels/kernels.ts";
 import { messagesOf } from "../../formats/message-batches.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
-import { onlySequences } from "../../repository/segment-reader.ts";
+import { onlySequences } from "../../repository/snapshots/segment-reader.ts";
 import type { BackupDescription, BackupSource } from "../backup-source.ts";
 import { borrowKernels, drain } from "../read-edited.ts";
 

@@ -1,10 +1,10 @@
-import { dayMs } from "../../duration.ts";
 import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
 import { type ConsumerState, pendingAcks, redelivered } from "../../formats/filestore/consumer-state.ts";
 import { PendingColumns } from "../../formats/filestore/pending-columns.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { filtersOf } from "../../jetstream/consumer-filters.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
+import { dayMs } from "../../time/duration.ts";
 import type { Alignment } from "./align.ts";
 import type { ConsumerPast, History } from "./history.ts";
 

@@ -11,7 +11,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { inParallel } from "../../in-parallel.ts";
+import { inParallel } from "../in-parallel.ts";
 import { partialName } from "./dead-leftovers.ts";
 import { syncDirectory } from "./staged-directory.ts";
 

@@ -1,6 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import { isStreamName } from "../../formats/directory/backup-json.ts";
-import { requireMoment } from "../../moment.ts";
+import { requireMoment } from "../../time/moment.ts";
 import type { Change } from "./access/access-settings.ts";
 import type { AgentDocument, ClusterDocument, JobDocument, RestorePlanDocument, RestoreRequest } from "./api.ts";
 import type { Route } from "./http/routes.ts";

@@ -1,8 +1,8 @@
 import type { RepositoryView } from "../../agent/repository-view.ts";
 import type { RelightError } from "../../errors.ts";
 import { failureOf } from "../../maintenance/overview/alarm.ts";
-import { newestTime } from "../../newest-time.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { newestTime } from "../../time/newest-time.ts";
 import type { OverviewDocument, SessionDocument } from "./api.ts";
 import { PastBackups } from "./documents/backups-document.ts";
 import { PastDrills } from "./documents/drills-document.ts";

@@ -1,10 +1,10 @@
 import type { PageAgent } from "../../agent/agent-host.ts";
 import { signatureOf } from "../../drill/restore/sign-report.ts";
 import { RelightError } from "../../errors.ts";
-import { requireMoment } from "../../moment.ts";
-import { keyOf } from "../../repository/latest-entries.ts";
-import { readRestores } from "../../repository/restore-records.ts";
-import { followedBelowMs, strictestLossMs } from "../../repository/targets.ts";
+import { followedBelowMs, strictestLossMs } from "../../repository/reports/targets.ts";
+import { readRestores } from "../../repository/restores/restore-records.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { requireMoment } from "../../time/moment.ts";
 import type {
   AgentDocument,
   BackupsDocument,

@@ -1,13 +1,13 @@
-import { hourMs } from "../../duration.ts";
-import type { SnapshotName } from "../../repository/catalogue.ts";
-import { isUnreadable, keyOf, readableSnapshots } from "../../repository/latest-entries.ts";
-import { byPlace, type PiecePlace } from "../../repository/pack-writer.ts";
-import { storedBytesOf } from "../../repository/record-index.ts";
+import { byPlace, type PiecePlace } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { isInShard } from "../../repository/shard.ts";
-import { shardKey } from "../../repository/shard-cover.ts";
-import { isLoss, type Snapshot, type Unexpected } from "../../repository/snapshot.ts";
-import { decodeRecord } from "../../repository/stream-record.ts";
+import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
+import { isUnreadable, keyOf, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
+import { storedBytesOf } from "../../repository/snapshots/record-index.ts";
+import { isInShard } from "../../repository/snapshots/shard.ts";
+import { shardKey } from "../../repository/snapshots/shard-cover.ts";
+import { isLoss, type Snapshot, type Unexpected } from "../../repository/snapshots/snapshot.ts";
+import { decodeRecord } from "../../repository/snapshots/stream-record.ts";
+import { hourMs } from "../../time/duration.ts";
 import type { BackupPoint } from "./api.ts";
 
 interface StreamHistory {

@@ -7,7 +7,7 @@ import { createStream } from "../../../test/support/stream-setup.ts";
 import { isLong } from "../../../test/support/tested-versions.ts";
 import { reportOf } from "../../maintenance/overview/facts.ts";
 import { restoreDrill } from "../../maintenance/overview/restore-drill-report.ts";
-import { writeReport } from "../../repository/reports.ts";
+import { writeReport } from "../../repository/reports/reports.ts";
 import type { RestorePlanDocument, StreamDocument } from "./api.ts";
 import { StreamHistories } from "./stream-histories.ts";
 

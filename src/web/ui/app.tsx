@@ -1,5 +1,5 @@
 import { useEffect, useRef } from "preact/hooks";
-import { visibleText } from "../../visible-text.ts";
+import { visibleText } from "../../text/visible-text.ts";
 import { problemsOf, unreadableTitle } from "../problems.ts";
 import type { OverviewDocument } from "../server/api.ts";
 import { BackupList } from "./backups/backup-list.tsx";

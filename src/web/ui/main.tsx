@@ -1,5 +1,5 @@
 import { type ComponentChildren, options, render } from "preact";
-import { visibleText } from "../../visible-text.ts";
+import { visibleText } from "../../text/visible-text.ts";
 import { App } from "./app.tsx";
 
 // A name could turn the direction of the text around it, or look like another name. All text passes here.

@@ -1,4 +1,4 @@
-import { spanText } from "../../duration.ts";
+import { spanText } from "../../time/duration.ts";
 
 /** A span for a table, as the headline counts it: "40 s", "4 min", "5 h". */
 export const tableSpan = (ms: number): string => spanText(ms, { roundUp: true });

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { LocalCluster } from "../../../src/drill/servers/local-cluster.ts";
 import { LocalServer } from "../../../src/drill/servers/local-server.ts";
-import { inParallel } from "../../../src/in-parallel.ts";
+import { inParallel } from "../../../src/system/in-parallel.ts";
 import { nameSetting } from "../histories/history.ts";
 import { inTemporaryDirectory } from "../temporary-directory.ts";
 import type { Round } from "./plan-round.ts";

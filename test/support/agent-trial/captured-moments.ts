@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { mkdir, rm } from "node:fs/promises";
 import { readBackup } from "../../../src/archive/read-backup.ts";
-import type { SnapshotName } from "../../../src/repository/catalogue.ts";
 import type { Repository } from "../../../src/repository/repository.ts";
+import type { SnapshotName } from "../../../src/repository/snapshots/catalogue.ts";
 import { restoreStreams } from "../../../src/restore/restore-streams.ts";
 import { directorySources } from "../../../src/source/directory-source.ts";
 import { exportStream } from "../../../src/source/export-stream.ts";

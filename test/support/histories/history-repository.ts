@@ -3,10 +3,10 @@ import { backupToRepository } from "../../../src/backup/repository/backup-to-rep
 import { openSettingsSession } from "../../../src/jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../../../src/jetstream/connection/resolve-connection-settings.ts";
 import type { Session } from "../../../src/jetstream/session.ts";
-import { newKeyPair } from "../../../src/repository/keys.ts";
+import { newKeyPair } from "../../../src/repository/packs/keys.ts";
 import { Repository } from "../../../src/repository/repository.ts";
 import { DiskStore } from "../../../src/repository/store/disk/disk-store.ts";
-import { verifyAndReport } from "../../../src/repository/verify-repository.ts";
+import { verifyAndReport } from "../../../src/repository/verify/verify-repository.ts";
 import type { RestoreOptions } from "../../../src/restore/plan/restore-plan.ts";
 import { restoreStreams } from "../../../src/restore/restore-streams.ts";
 import { exitCodeOfRun } from "../../../src/results/exit-code-of.ts";

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { inParallel } from "../../../src/in-parallel.ts";
+import { inParallel } from "../../../src/system/in-parallel.ts";
 import type { NatsCli } from "../nats-cli.ts";
 import { inTemporaryDirectory } from "../temporary-directory.ts";
 import { type History, nameSetting } from "./history.ts";

@@ -10,7 +10,7 @@ import type { MergePlan, RestoreTarget } from "../../../restore/plan/restore-pla
 import type { RestoreStreamsOptions, StreamRestoreResult } from "../../../restore/restore-streams.ts";
 import { restoreStreams } from "../../../restore/restore-streams.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
-import { countText, groupDigits } from "../../../text.ts";
+import { countText, groupDigits } from "../../../text/text.ts";
 import { mergeBegan, notePendingRestores, pendingBackup, withAbsolutePath } from "../../state/pending-restores.ts";
 import { warningMark } from "../recovery-request.ts";
 import { copiesElsewhere, noteOriginsElsewhere } from "./other-accounts.ts";

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { RelightError } from "../../../errors.ts";
-import { inParallel } from "../../../in-parallel.ts";
+import { inParallel } from "../../../system/in-parallel.ts";
 import type { RenewedLocks } from "../store.ts";
 import type { RemoteBucket } from "./remote-bucket.ts";
 import type { RemoteVersion } from "./remote-history.ts";

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 import { inTemporaryDirectory } from "../../../../test/support/temporary-directory.ts";
 import { SleeplessClock } from "../../../../test/support/test-clock.ts";
 import { s3Error, UnrulyS3 } from "../../../../test/support/unruly-s3.ts";
-import { thawObjects } from "../../archived-objects.ts";
+import { thawObjects } from "../../verify/archived-objects.ts";
 import { limitedStore } from "../limited-store.ts";
 import type { RenewedLocks, Store } from "../store.ts";
 import { emptiedHint, storeAsOf } from "../store-as-of.ts";

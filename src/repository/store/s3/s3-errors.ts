@@ -1,6 +1,6 @@
 import type { S3ServiceException } from "@aws-sdk/client-s3";
 import { RelightError, type RelightErrorOptions } from "../../../errors.ts";
-import { redactUrl } from "../../../redact-url.ts";
+import { redactUrl } from "../../../text/redact-url.ts";
 import { ProxyFailure } from "../network.ts";
 import { objectArchived, objectExists, objectMissing } from "../store.ts";
 

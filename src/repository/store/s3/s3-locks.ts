@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
 import type { ObjectLockRetention } from "@aws-sdk/client-s3";
 import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
-import { inParallel } from "../../../in-parallel.ts";
-import { countText } from "../../../text.ts";
+import { inParallel } from "../../../system/in-parallel.ts";
+import { countText } from "../../../text/text.ts";
 import type { RenewedLocks, Store, StoredObject } from "../store.ts";
 import { withOriginals } from "../versions.ts";
 import type { S3Connection } from "./s3-connection.ts";

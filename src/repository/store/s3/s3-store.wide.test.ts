@@ -13,9 +13,9 @@ import { RepositoryStory } from "../../../../test/support/repository-story.ts";
 import { S3Server, testedS3 } from "../../../../test/support/s3-server.ts";
 import { itIsAStore } from "../../../../test/support/store-tests.ts";
 import { createStream } from "../../../../test/support/stream-setup.ts";
-import { forgetSnapshots } from "../../forget.ts";
-import { pruneRepository } from "../../prune.ts";
-import { packsOf } from "../../snapshot.ts";
+import { forgetSnapshots } from "../../retention/forget.ts";
+import { pruneRepository } from "../../retention/prune.ts";
+import { packsOf } from "../../snapshots/snapshot.ts";
 import { limitedStore } from "../limited-store.ts";
 import { S3Store } from "./s3-store.ts";
 

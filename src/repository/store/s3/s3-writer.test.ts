@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { s3Error } from "../../../../test/support/amazon-bucket.ts";
 import { TestClock } from "../../../../test/support/test-clock.ts";
 import { UnrulyS3 } from "../../../../test/support/unruly-s3.ts";
-import { Lease, renewEveryMs } from "../../lease.ts";
+import { Lease, renewEveryMs } from "../../leases/lease.ts";
 import { S3Store } from "./s3-store.ts";
 
 describe("writing to S3", () => {

@@ -7,8 +7,8 @@ import { itIsAStore } from "../../../../test/support/store-tests.ts";
 import { createStream } from "../../../../test/support/stream-setup.ts";
 import { SleeplessClock, TestClock } from "../../../../test/support/test-clock.ts";
 import { type S3Fault, type S3Request, s3Error, UnrulyS3 } from "../../../../test/support/unruly-s3.ts";
-import { forgetSnapshots } from "../../forget.ts";
-import { pruneRepository } from "../../prune.ts";
+import { forgetSnapshots } from "../../retention/forget.ts";
+import { pruneRepository } from "../../retention/prune.ts";
 import { S3Store } from "./s3-store.ts";
 
 /** Returns the fault to inject into a request, if any. */

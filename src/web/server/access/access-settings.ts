@@ -2,8 +2,8 @@ import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { RelightError } from "../../../errors.ts";
 import { savedText } from "../../../formats/json/read-edited-json.ts";
-import { hasUserInfo, redactUrl } from "../../../redact-url.ts";
 import { type LimitedFile, readLimited } from "../../../system/files/read-limited.ts";
+import { hasUserInfo, redactUrl } from "../../../text/redact-url.ts";
 import { readUsers } from "./passwords.ts";
 
 /** What a person can do on the page besides reading. */

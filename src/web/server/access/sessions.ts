@@ -1,8 +1,8 @@
 import { createHash, randomBytes } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { setTimeout as wait } from "node:timers/promises";
-import { hourMs, spanText } from "../../../duration.ts";
 import { RelightError } from "../../../errors.ts";
+import { hourMs, spanText } from "../../../time/duration.ts";
 import type { AccessSettings } from "./access-settings.ts";
 import { FailedSignIns } from "./failed-sign-ins.ts";
 import { isPassword } from "./passwords.ts";

@@ -1,4 +1,4 @@
-import { changeKind, listReports, readReport, writeReport } from "../../../repository/reports.ts";
+import { changeKind, listReports, readReport, writeReport } from "../../../repository/reports/reports.ts";
 import type { Repository } from "../../../repository/repository.ts";
 
 /** Something that a person began on the page, or how it ended. */

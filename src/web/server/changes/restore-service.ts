@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { isRelightError, RelightError } from "../../../errors.ts";
+import { shellCommand } from "../../../hints/shell-command.ts";
 import type { Session } from "../../../jetstream/session.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import { defaultNotesDirectory } from "../../../restore/pending/note-files.ts";
@@ -13,11 +14,10 @@ import {
 } from "../../../restore/restore-streams.ts";
 import { Accidents, isBetweenBackups, withLosses } from "../../../restore/undo/find-accidents.ts";
 import { accidentText } from "../../../restore/undo/merge-report.ts";
-import { shellCommand } from "../../../shell-command.ts";
 import type { StreamState } from "../../../source/choose-state.ts";
 import { repositorySources } from "../../../source/repository-source.ts";
 import { findStreams } from "../../../source/select-streams.ts";
-import { countText, nameList, shortNameList, timeText } from "../../../text.ts";
+import { countText, nameList, shortNameList, timeText } from "../../../text/text.ts";
 import type { JobDocument, RestoreOrder, RestorePlanDocument, RestoreRequest } from "../api.ts";
 import type { JobOrder, Jobs, RunningJob } from "./jobs.ts";
 import { jobSteps, planSteps, planWarnings, resultText, showEvent } from "./restore-steps.ts";

@@ -2,7 +2,7 @@ import type { ExecutedRestore } from "../../../restore/execute-restore.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../../../restore/plan/restore-plan.ts";
 import { keysPlanText, keysResultText } from "../../../restore/undo/keys-report.ts";
 import { mergePlanText, mergeResultText } from "../../../restore/undo/merge-report.ts";
-import { countText } from "../../../text.ts";
+import { countText } from "../../../text/text.ts";
 import type { RunningJob } from "./jobs.ts";
 
 const linesOf = (text: string): readonly string[] => text.replaceAll(", which --json lists", "").trim().split(/\n */);

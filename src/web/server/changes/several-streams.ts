@@ -1,7 +1,7 @@
 import { RelightError } from "../../../errors.ts";
 import type { RestorePlan } from "../../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
-import { countText, shortNameList } from "../../../text.ts";
+import { countText, shortNameList } from "../../../text/text.ts";
 import type { ClusterStep, RestorePlanDocument } from "../api.ts";
 import type { RunningJob } from "./jobs.ts";
 import { planSteps, planWarnings, resultText } from "./restore-steps.ts";

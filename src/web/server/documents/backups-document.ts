@@ -1,8 +1,8 @@
-import type { SnapshotName } from "../../../repository/catalogue.ts";
-import { heldSnapshots } from "../../../repository/holds.ts";
-import { isUnreadable, keyOf, readableSnapshots } from "../../../repository/latest-entries.ts";
 import type { Repository } from "../../../repository/repository.ts";
-import type { Snapshot } from "../../../repository/snapshot.ts";
+import { heldSnapshots } from "../../../repository/retention/holds.ts";
+import type { SnapshotName } from "../../../repository/snapshots/catalogue.ts";
+import { isUnreadable, keyOf, readableSnapshots } from "../../../repository/snapshots/latest-entries.ts";
+import type { Snapshot } from "../../../repository/snapshots/snapshot.ts";
 import type { BackupRow, BackupsDocument } from "../api.ts";
 
 const atOnce = 25;

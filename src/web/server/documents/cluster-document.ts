@@ -7,7 +7,7 @@ import type { ClusterState } from "../../../cluster/state/cluster-state.ts";
 import { isKnown } from "../../../cluster/state/known.ts";
 import type { Ledger } from "../../../cluster/state/ledger.ts";
 import type { Light } from "../../../cluster/state/light.ts";
-import { timeText } from "../../../text.ts";
+import { timeText } from "../../../text/text.ts";
 import type { ClusterDocument, ClusterStep, PageState } from "../api.ts";
 
 export interface ClusterSource {

@@ -1,8 +1,8 @@
 import type { PastDrillReport } from "../../../drill/restore/sign-report.ts";
 import { type RestoreDrillReport, restoreDrill } from "../../../maintenance/overview/restore-drill-report.ts";
-import { keyOf } from "../../../repository/latest-entries.ts";
-import { listReports, type ReportName, readIntactReport } from "../../../repository/reports.ts";
+import { listReports, type ReportName, readIntactReport } from "../../../repository/reports/reports.ts";
 import type { Repository } from "../../../repository/repository.ts";
+import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
 import type { DrillDocument, DrillRow } from "../api.ts";
 
 /** Pure. */

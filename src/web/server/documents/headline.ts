@@ -1,7 +1,7 @@
-import { dayWords, spanText } from "../../../duration.ts";
 import type { Alarm } from "../../../maintenance/overview/alarm.ts";
 import type { OverviewTotal } from "../../../maintenance/overview/overview.ts";
-import { groupDigits, shortNameList } from "../../../text.ts";
+import { groupDigits, shortNameList } from "../../../text/text.ts";
+import { dayWords, spanText } from "../../../time/duration.ts";
 import { titleOf, unreadableTitle } from "../../problems.ts";
 import type { ShardRow } from "../api.ts";
 

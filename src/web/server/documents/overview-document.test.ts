@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { RelightError } from "../../../errors.ts";
 import type { RaisedAlarm } from "../../../maintenance/overview/alarm.ts";
 import { noFacts } from "../../../maintenance/overview/facts.ts";
-import type { Targets } from "../../../repository/targets.ts";
+import type { Targets } from "../../../repository/reports/targets.ts";
 import { overviewDocument } from "./overview-document.ts";
 
 it("shows each alarm once, also one about the cluster", () => {

@@ -1,5 +1,5 @@
-import { dayMs, hourMs } from "../../../duration.ts";
 import type { RelightError } from "../../../errors.ts";
+import type { Whereabouts } from "../../../hints/suggested-commands.ts";
 import type { AlarmKind, RaisedAlarm } from "../../../maintenance/overview/alarm.ts";
 import { alarmChanges, alarmsOf } from "../../../maintenance/overview/alarms.ts";
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
@@ -7,10 +7,10 @@ import { streamsWithoutBackup } from "../../../maintenance/overview/new-streams.
 import { overviewOf, type RepositoryOverview } from "../../../maintenance/overview/overview.ts";
 import { sharedAlarms } from "../../../maintenance/overview/shared-alarms.ts";
 import { siteFaults, streamsLeftOut } from "../../../maintenance/overview/site-alarms.ts";
-import { newestTime } from "../../../newest-time.ts";
-import { keyOf } from "../../../repository/latest-entries.ts";
-import { shardText } from "../../../repository/shard.ts";
-import type { Whereabouts } from "../../../suggested-commands.ts";
+import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
+import { shardText } from "../../../repository/snapshots/shard.ts";
+import { dayMs, hourMs } from "../../../time/duration.ts";
+import { newestTime } from "../../../time/newest-time.ts";
 import type { AlarmRow, BackupPoint, OverviewDocument, PageState, SessionDocument, StreamRow } from "../api.ts";
 import { headline } from "./headline.ts";
 import { shardRows } from "./shard-rows.ts";

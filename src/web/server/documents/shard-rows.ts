@@ -2,7 +2,7 @@ import type { Alarm } from "../../../maintenance/overview/alarm.ts";
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
 import { streamsWithoutBackup } from "../../../maintenance/overview/new-streams.ts";
 import type { RepositoryOverview } from "../../../maintenance/overview/overview.ts";
-import { shardOf, shardText } from "../../../repository/shard.ts";
+import { shardOf, shardText } from "../../../repository/snapshots/shard.ts";
 import type { ShardRow } from "../api.ts";
 
 /** A row for each shard of agents. Pure. */

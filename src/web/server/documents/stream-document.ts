@@ -1,17 +1,17 @@
 import { bucketKind } from "../../../archive/read/bucket-content.ts";
 import type { PastDrillReport } from "../../../drill/restore/sign-report.ts";
-import { spanText } from "../../../duration.ts";
-import { inParallel } from "../../../in-parallel.ts";
 import type { RaisedAlarm } from "../../../maintenance/overview/alarm.ts";
 import type { AgentReports } from "../../../maintenance/overview/facts.ts";
-import { keyOf } from "../../../repository/latest-entries.ts";
-import { listReports, readIntactReport } from "../../../repository/reports.ts";
+import { listReports, readIntactReport } from "../../../repository/reports/reports.ts";
 import type { Repository } from "../../../repository/repository.ts";
-import type { RestoreRecord } from "../../../repository/restore-records.ts";
-import { restoreText } from "../../../repository/restore-text.ts";
-import type { Unexpected } from "../../../repository/snapshot.ts";
-import type { StreamRecord } from "../../../repository/stream-record.ts";
-import { countText } from "../../../text.ts";
+import type { RestoreRecord } from "../../../repository/restores/restore-records.ts";
+import { restoreText } from "../../../repository/restores/restore-text.ts";
+import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
+import type { Unexpected } from "../../../repository/snapshots/snapshot.ts";
+import type { StreamRecord } from "../../../repository/snapshots/stream-record.ts";
+import { inParallel } from "../../../system/in-parallel.ts";
+import { countText } from "../../../text/text.ts";
+import { spanText } from "../../../time/duration.ts";
 import type { BackupPoint, StreamDocument, StreamEvent, StreamRow } from "../api.ts";
 import type { PastSurprise } from "../stream-histories.ts";
 

@@ -1,4 +1,4 @@
-import { formatBytes, groupDigits } from "../../../text.ts";
+import { formatBytes, groupDigits } from "../../../text/text.ts";
 import type { AgentDocument, BackupRow, BackupsDocument } from "../../server/api.ts";
 import { Mark, Pending, Time, TroubleNote } from "../parts/mark.tsx";
 import { linkTo, place } from "../place.ts";

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { countText } from "../../../text.ts";
+import { countText } from "../../../text/text.ts";
 import type { RestorePlanDocument, RestoreRequest, StreamRow } from "../../server/api.ts";
 import { accountsOf } from "../account-list.ts";
 import { Mark, Time, TroubleNote } from "../parts/mark.tsx";

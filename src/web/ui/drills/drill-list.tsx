@@ -1,5 +1,5 @@
-import { formatSeconds } from "../../../duration.ts";
-import { groupDigits } from "../../../text.ts";
+import { groupDigits } from "../../../text/text.ts";
+import { formatSeconds } from "../../../time/duration.ts";
 import type { DrillsDocument } from "../../server/api.ts";
 import { Command } from "../parts/command.tsx";
 import { Mark, Pending, Time } from "../parts/mark.tsx";

@@ -1,5 +1,5 @@
-import { formatSeconds } from "../../../duration.ts";
-import { countText, groupDigits } from "../../../text.ts";
+import { countText, groupDigits } from "../../../text/text.ts";
+import { formatSeconds } from "../../../time/duration.ts";
 import type { DrillDocument } from "../../server/api.ts";
 import { Mark, Pending, Time } from "../parts/mark.tsx";
 import { sentence, zoneName } from "../texts.ts";

@@ -1,4 +1,4 @@
-import { groupDigits } from "../../../text.ts";
+import { groupDigits } from "../../../text/text.ts";
 import type { ShardRow } from "../../server/api.ts";
 import { Mark, Time } from "../parts/mark.tsx";
 

@@ -1,5 +1,5 @@
-import { dayWords } from "../../../duration.ts";
-import { formatBytes, groupDigits } from "../../../text.ts";
+import { formatBytes, groupDigits } from "../../../text/text.ts";
+import { dayWords } from "../../../time/duration.ts";
 import type { StreamRow } from "../../server/api.ts";
 import { Mark, Time } from "../parts/mark.tsx";
 import { Loss, Target } from "../parts/target.tsx";

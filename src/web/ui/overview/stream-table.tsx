@@ -1,6 +1,6 @@
 import type { RefObject } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { groupDigits } from "../../../text.ts";
+import { groupDigits } from "../../../text/text.ts";
 import type { PageState, StreamRow } from "../../server/api.ts";
 import { accountsOf } from "../account-list.ts";
 import { stateNames } from "../parts/mark.tsx";

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { groupDigits } from "../../../text.ts";
+import { groupDigits } from "../../../text/text.ts";
 import type { ConsumerRow } from "../../server/api.ts";
 
 const shownAtFirst = 10;

@@ -1,5 +1,5 @@
 import { useEffect, useState } from "preact/hooks";
-import { formatBytes } from "../../../text.ts";
+import { formatBytes } from "../../../text/text.ts";
 import type { MessageDocument, MessagesDocument, StreamDocument } from "../../server/api.ts";
 import { Time, TroubleNote } from "../parts/mark.tsx";
 import { ask } from "../server.ts";

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { clockText, momentExamples, momentText, readMoment } from "../../../moment.ts";
+import { clockText, momentExamples, momentText, readMoment } from "../../../time/moment.ts";
 import type { BackupPoint } from "../../server/api.ts";
 import { backupAfter, backupBefore } from "./moments.ts";
 

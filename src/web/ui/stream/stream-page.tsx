@@ -1,5 +1,5 @@
-import { dayWords } from "../../../duration.ts";
-import { formatBytes, groupDigits } from "../../../text.ts";
+import { formatBytes, groupDigits } from "../../../text/text.ts";
+import { dayWords } from "../../../time/duration.ts";
 import { problemsOf } from "../../problems.ts";
 import type { AlarmRow, StreamDocument } from "../../server/api.ts";
 import { Mark, Pending, Time, TroubleNote } from "../parts/mark.tsx";

@@ -1,5 +1,5 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import { groupDigits } from "../../../text.ts";
+import { groupDigits } from "../../../text/text.ts";
 import type { BackupPoint, StreamEvent, StreamRow } from "../../server/api.ts";
 import { fullTimeText, inOwnZone } from "../texts.ts";
 import { eventKinds } from "./moments.ts";

@@ -1,0 +1,101 @@
+import { hiddenCharacters } from "../text/visible-text.ts";
+
+/**
+ * What is put into a command. A list gives several words. `undefined`, null and an empty list give none, and take the
+ * flag before them along. `typed` holds words as a person types them, with their flags.
+ */
+export type CommandValue =
+  | string
+  | number
+  | undefined
+  | null
+  | readonly string[]
+  | { readonly typed: readonly string[] };
+
+/** Flags whose values must not be printed. */
+const secret = /^--(?:system-)?(?:password|token|seed|jwt)$/;
+
+const takesUrl = /^(?:-s|--server|--[a-z0-9-]+-endpoint)=?$/;
+
+/**
+ * Builds a command, or some flags of one, that works when it is pasted into a POSIX shell, whatever the names hold:
+ *
+ *     shellCommand`relight stream backup ${stream} ./${stream}-before --context ${context}`
+ *
+ * The template's own text stays as it is, so it may hold a placeholder such as `<dir>`. Arguments come before flags.
+ * Add nothing to the result, because an argument that begins with a dash moves to its end, behind `--`.
+ * Passwords and seeds are replaced by dots, also those in URLs.
+ */
+export function shellCommand(template: TemplateStringsArray, ...values: readonly CommandValue[]): string {
+  const words = splitTemplate(template, values);
+  const first = words.findIndex((word) => "typed" in word || isFlag(word));
+  const [head, tail] = first < 0 ? [words, []] : [words.slice(0, first), words.slice(first)];
+  const flags = tail.flatMap((word, at) => flagWords(word, tail[at - 1], tail[at + 1]));
+  const isDashed = (word: Word): boolean => "values" in word && word.values.some(hasDash);
+  const cut = head.some(isDashed) ? head.findIndex(isDashed) : head.length;
+  const behind = head.slice(cut).flatMap(shown);
+  return [...head.slice(0, cut).flatMap(shown), ...flags, ...(behind.length > 0 ? ["--", ...behind] : [])].join(" ");
+}
+
+type Word = { readonly own: string } | { readonly values: readonly string[] } | { readonly typed: readonly string[] };
+
+const hasDash = (text: string): boolean => text.startsWith("-");
+const isFlag = (word: Word | undefined): word is { own: string } => !!word && "own" in word && hasDash(word.own);
+
+/** Splits at the template's own spaces. Text that touches a value becomes one word with it. */
+function splitTemplate(template: readonly string[], values: readonly CommandValue[]): readonly Word[] {
+  const slot = "\0";
+  const left = [...values];
+  const texts = template.join(slot).split(" ").filter(Boolean);
+  return texts.map((text): Word => {
+    if (!text.includes(slot)) return { own: text };
+    if (text !== slot) return { values: [text.replaceAll(slot, () => String(left.shift()))] };
+    const value = left.shift() ?? [];
+    if (typeof value !== "object") return { values: [String(value)] };
+    return "typed" in value ? value : { values: value };
+  });
+}
+
+function flagWords(word: Word, before: Word | undefined, after: Word | undefined): readonly string[] {
+  // A flag is written together with its values.
+  if (isFlag(word) && after && "values" in after) return [];
+  if (!isFlag(before) || !("values" in word)) return shown(word);
+  const { own: flag } = before;
+  // Without "=", a value with a dash would be read as the next flag.
+  if (flag.startsWith("--") && word.values.some(hasDash))
+    return shown({ typed: word.values.map((value) => `${flag}=${value}`) });
+  return word.values.length === 0 ? [] : shown({ typed: [flag, ...word.values] });
+}
+
+function shown(word: Word): readonly string[] {
+  if ("own" in word) return [word.own];
+  const texts = "typed" in word ? word.typed : word.values;
+  return texts.map((text, at) => {
+    const [flag = "", value] = text.split("=", 2);
+    if ("typed" in word && secret.test(texts[at - 1] ?? "")) return "...";
+    if ("typed" in word && value !== undefined && secret.test(flag)) return `${flag}=...`;
+    const [front = ""] = /^--[a-z-]+=(?=.)/.exec(text) ?? [];
+    return front + quoted(withoutUserInfo(text.slice(front.length), takesUrl.test(front || (texts[at - 1] ?? ""))));
+  });
+}
+
+/** A server may be written without a scheme, and a password may hold an @. */
+const withoutUserInfo = (text: string, isUrl: boolean): string =>
+  isUrl ? text.replace(/(^|,)(\s*[a-z]+:\/\/)?[^,]*@/gi, "$1$2...@") : text.replace(/(:\/\/)[^/]*@/g, "$1...@");
+
+function quoted(text: string): string {
+  // zsh expands a word that begins with "=".
+  if (/^[\w@%+:,./-][\w@%+=:,./-]*$/.test(text)) return text;
+  if (text.search(hiddenCharacters) < 0) return `'${text.replaceAll("'", "'\\''")}'`;
+  // Not $'...', which dash and fish do not know. Old versions of bash expand "!" even here.
+  // No argument can hold NUL, and without it the name would be another stream's. Relight reads its code.
+  const format = text
+    .replaceAll("\0", "\\x00")
+    .replace(/^-|[%\\'"!]/g, octal)
+    .replace(hiddenCharacters, octal);
+  return `"$(printf '${format}')"`;
+}
+
+function octal(character: string): string {
+  return [...new TextEncoder().encode(character)].map((byte) => `\\${byte.toString(8).padStart(3, "0")}`).join("");
+}

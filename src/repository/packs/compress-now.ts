@@ -1,0 +1,27 @@
+import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
+import { RelightError } from "../../errors.ts";
+import { freeMemory } from "../../system/free-memory.ts";
+
+/** Compresses a piece, and decodes it again: a fault in memory or in the library must not reach the repository. */
+export function compressNow(content: Uint8Array): Buffer {
+  const compressed = zstdCompressSync(content, { params: zstdParams, chunkSize: chunkFor(content.length / 2) });
+  const decoded = zstdDecompressSync(compressed, { chunkSize: chunkForAll(content) });
+  checkSame(decoded, content);
+  freeMemory(decoded);
+  return compressed;
+}
+
+/** A window of 128 KiB stays in the cache: 10 % faster, and 2 % larger. */
+export const zstdParams = { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_windowLog]: 17 };
+
+/** Node returns zstd's output in chunks of 16 KiB by default. For large data that costs more than zstd itself. */
+export const chunkFor = (expected: number): number =>
+  Math.min(Math.max(16 * 1024, Math.ceil(expected)), 2 * 1024 * 1024);
+
+/** The chunk size for output of known length. zstd decodes 1.5 times as fast if everything fits in one chunk. */
+export const chunkForAll = ({ length }: Pick<Uint8Array, "length">): number => Math.max(64, length + 1);
+
+export function checkSame(decoded: Buffer, content: Uint8Array): void {
+  if (decoded.equals(content)) return;
+  throw new RelightError("INTERNAL", "compressed data does not decompress to the original: the memory may be faulty");
+}

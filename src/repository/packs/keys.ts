@@ -1,0 +1,201 @@
+import { createCipheriv, createDecipheriv, randomBytes, scrypt } from "node:crypto";
+import { buffer } from "node:stream/consumers";
+import { promisify } from "node:util";
+import type { Decrypter, Encrypter, Identity, Recipient } from "age-encryption";
+import { RelightError } from "../../errors.ts";
+
+/** One age key. The public half encrypts; the secret half, `identity`, also decrypts. */
+export interface KeyPair {
+  readonly recipient: string;
+  readonly identity?: string | undefined;
+}
+
+/**
+ * The repository's keys, newest first. The first encrypts new data, and the others decrypt older data. A backup host
+ * needs only the catalogue's identity and the messages' recipient. It can then write and list backups, but cannot read
+ * messages.
+ */
+export interface RepositoryKeys {
+  readonly catalogue: readonly KeyPair[];
+  readonly messages: readonly KeyPair[];
+}
+
+/** The credentials for a file in `keys/`. */
+export interface Unlock {
+  readonly password?: string | undefined;
+  /** Secret age keys: "AGE-SECRET-KEY-1...". */
+  readonly identities?: readonly string[] | undefined;
+  /** Called while a key file is being opened. Deriving a key from a password takes a few tenths of a second. */
+  readonly meanwhile?: (() => void) | undefined;
+}
+
+/** The password or the public age keys that a new file in `keys/` is encrypted for. */
+export type KeyHolder = { readonly password: string } | { readonly recipients: readonly string[] };
+
+/** The scrypt cost, as log2. Each password guess takes 64 MiB and a few tenths of a second. */
+const workFactor = 16;
+
+const ageMagic = "age-encryption.org/v1\n";
+
+/** The library takes 50 ms to load. A lazy import overlaps that with the key derivation in another thread. */
+const age = (): Promise<typeof import("age-encryption")> => import("age-encryption");
+
+export async function newKeyPair(): Promise<KeyPair> {
+  const { generateX25519Identity, identityToRecipient } = await age();
+  const identity = await generateX25519Identity();
+  return { identity, recipient: await identityToRecipient(identity) };
+}
+
+/** Encrypts for a holder. Throws USAGE if a recipient is not a public age key. */
+export async function encrypterFor(holder: KeyHolder): Promise<Encrypter> {
+  const encrypter = new (await age()).Encrypter();
+  if ("password" in holder) {
+    encrypter.addRecipient(passwordRecipient(holder.password));
+    return encrypter;
+  }
+  for (const recipient of holder.recipients) {
+    try {
+      encrypter.addRecipient(recipient);
+    } catch (error) {
+      throw new RelightError("USAGE", `"${recipient}" is not a public age key`, {
+        cause: error,
+        hint: "It begins with age1. `age-keygen -y` prints the public key of a secret one.",
+      });
+    }
+  }
+  return encrypter;
+}
+
+/** Encodes a file for `keys/`. Without a holder it is not encrypted, so anybody can read the repository. */
+export async function lockKeys(keys: RepositoryKeys, holder: KeyHolder | undefined): Promise<Uint8Array> {
+  const text = JSON.stringify({ format: "relight-keys", formatVersion: 1, ...keys }, undefined, 2);
+  if (holder === undefined) return new TextEncoder().encode(text);
+  return await gathered((await encrypterFor(holder)).encrypt(streamed(Buffer.from(text))));
+}
+
+/** Returns undefined if the file is encrypted for somebody else. Throws REPOSITORY_DAMAGED. */
+export async function unlockKeys(file: Uint8Array, unlock: Unlock): Promise<RepositoryKeys | undefined> {
+  const begin = new TextDecoder().decode(file.subarray(0, 4096));
+  let text = begin;
+  if (begin.startsWith(ageMagic)) {
+    const byPassword = begin.includes("\n-> scrypt ");
+    const { password, identities = [] } = unlock;
+    const opening = !byPassword ? identities : password === undefined ? [] : [passwordIdentity(password, begin)];
+    if (opening.length === 0) return undefined;
+    unlock.meanwhile?.();
+    const decrypter = new (await age()).Decrypter();
+    for (const one of opening) decrypter.addIdentity(one);
+    try {
+      text = (await gathered(decrypter.decrypt(streamed(file)))).toString("utf8");
+    } catch {
+      return undefined;
+    }
+  }
+  try {
+    const { format, catalogue, messages } = JSON.parse(text) as RepositoryKeys & { readonly format: string };
+    if (format === "relight-keys" && catalogue.length > 0 && messages.length > 0) return { catalogue, messages };
+  } catch {
+    // Invalid JSON gets the same error as a file without keys.
+  }
+  throw new RelightError("REPOSITORY_DAMAGED", "a key file holds no keys");
+}
+
+/** The data key of an object, encrypted with age. */
+export async function wrapDataKey(key: Uint8Array, { recipient }: KeyPair): Promise<Uint8Array> {
+  const encrypter = new (await age()).Encrypter();
+  encrypter.addRecipient(recipient);
+  return await gathered(encrypter.encrypt(streamed(key)));
+}
+
+/** To take in a secret key costs as much as to use it, so each list of keys is taken in once. */
+const decrypters = new WeakMap<readonly KeyPair[], Decrypter>();
+
+async function decrypterFor(keys: readonly KeyPair[]): Promise<Decrypter> {
+  const known = decrypters.get(keys);
+  if (known) return known;
+  const decrypter = new (await age()).Decrypter();
+  for (const { identity } of keys) if (identity !== undefined) decrypter.addIdentity(identity);
+  decrypters.set(keys, decrypter);
+  return decrypter;
+}
+
+/** Throws WRONG_KEY if none of the keys can decrypt the data key. */
+export async function unwrapDataKey(wrapped: Uint8Array, keys: readonly KeyPair[]): Promise<Uint8Array> {
+  const decrypter = await decrypterFor(keys);
+  try {
+    return await gathered(decrypter.decrypt(streamed(wrapped)));
+  } catch (error) {
+    throw new RelightError("WRONG_KEY", "none of the available keys opens this part of the repository", {
+      cause: error,
+    });
+  }
+}
+
+/** Without streams the library loads Node's `fetch`, which takes 25 ms. */
+const streamed = (bytes: Uint8Array): ReadableStream<Uint8Array> =>
+  new ReadableStream({
+    start: (controller) => {
+      controller.enqueue(bytes);
+      controller.close();
+    },
+  });
+
+const gathered = async (stream: Promise<ReadableStream<Uint8Array>>): Promise<Buffer> => await buffer(await stream);
+
+/** Returns the kind of credential that a key file needs. This requires no secret. */
+export function keyKind(file: Uint8Array): "password" | "age key" | "nothing: not encrypted" {
+  const begin = new TextDecoder().decode(file.subarray(0, 4096));
+  if (!begin.startsWith(ageMagic)) return "nothing: not encrypted";
+  return begin.includes("\n-> scrypt ") ? "password" : "age key";
+}
+
+/** A higher scrypt cost would take unreasonably long. */
+const mostRounds = 22;
+
+/**
+ * The key that wraps the file key of an age file with a password. Node's scrypt is several times faster than the age
+ * library's, and runs in another thread.
+ * Source: the age format, "The scrypt recipient type" (c2sp.org/age).
+ */
+function wrappingKey(password: string, salt: Buffer, factor: number): Promise<Buffer> {
+  const salted = Buffer.concat([Buffer.from("age-encryption.org/v1/scrypt"), salt]);
+  const cost = { N: 2 ** factor, r: 8, p: 1, maxmem: 256 * 8 * 2 ** factor };
+  return promisify<string, Buffer, number, object, Buffer>(scrypt)(password, salted, 32, cost);
+}
+
+function passwordRecipient(password: string): Recipient {
+  return {
+    async wrapFileKey(fileKey) {
+      const salt = randomBytes(16);
+      const key = await wrappingKey(password, salt, workFactor);
+      const closing = createCipheriv("chacha20-poly1305", key, Buffer.alloc(12), { authTagLength: 16 });
+      const body = Buffer.concat([closing.update(fileKey), closing.final(), closing.getAuthTag()]);
+      const { Stanza } = await age();
+      return [new Stanza(["scrypt", salt.toString("base64").replaceAll("=", ""), `${workFactor}`], body)];
+    },
+  };
+}
+
+/** Opens an age file with a password, and starts to derive its key at once. `header` is the beginning of the file. */
+function passwordIdentity(password: string, header: string): Identity {
+  const [line, salt = "", factor = ""] = /(?<=\n-> )scrypt (\S+) ([1-9]\d?)(?=\n)/.exec(header) ?? [];
+  const isUsable = line !== undefined && Number(factor) <= mostRounds;
+  const deriving = isUsable && wrappingKey(password, Buffer.from(salt, "base64"), Number(factor));
+  // The error is thrown later, when the key is awaited.
+  if (deriving) deriving.catch(() => {});
+  return {
+    async unwrapFileKey(stanzas) {
+      const [stanza] = stanzas;
+      if (!deriving || stanza === undefined || stanzas.length > 1 || stanza.args.join(" ") !== line) return null;
+      const opening = createDecipheriv("chacha20-poly1305", await deriving, Buffer.alloc(12), { authTagLength: 16 });
+      opening.setAuthTag(stanza.body.subarray(-16));
+      const fileKey = opening.update(stanza.body.subarray(0, -16));
+      try {
+        opening.final();
+        return fileKey;
+      } catch {
+        return null;
+      }
+    },
+  };
+}

@@ -1,0 +1,18 @@
+import { inParallel } from "../../system/in-parallel.ts";
+import { dayMs } from "../../time/duration.ts";
+import { listOwn } from "../store/object-names.ts";
+import type { Store } from "../store/store.ts";
+
+/** The plans and the progress of restores in shards: see docs/design/shards.md. */
+export const restorePrefix = "restores/";
+
+const keptMs = 7 * dayMs;
+
+/** Deletes the objects of restores in which nothing has happened for a week. Throws the store's errors. */
+export async function deleteOldRestores(store: Pick<Store, "list" | "delete">, now: Date): Promise<void> {
+  const byRestore = Map.groupBy(await listOwn(store, restorePrefix), ({ name }) => name.split("-", 2).join());
+  const old = [...byRestore.values()].filter((own) => own.every(({ modified }) => +now - +modified > keptMs));
+  // A plan goes first, so that no shard joins what is half deleted.
+  for (const some of [true, false].map((isPlan) => old.flat().filter(({ name }) => name.endsWith("-plan") === isPlan)))
+    await inParallel(some, 8, ({ name }) => store.delete(name));
+}

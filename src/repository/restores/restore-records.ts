@@ -1,0 +1,173 @@
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { isOtherSite } from "../../jetstream/site-of.ts";
+import { inParallel } from "../../system/in-parallel.ts";
+import { newestTime } from "../../time/newest-time.ts";
+import { withFollowed } from "../log/latest-followed.ts";
+import { listReports, type ReportName, readReport, writeReport } from "../reports/reports.ts";
+import type { Repository } from "../repository.ts";
+import type { Catalogue } from "../snapshots/catalogue.ts";
+import { isUnreadable, keyOf, lastRuns, mergeEntries } from "../snapshots/latest-entries.ts";
+import type { StreamEntry } from "../snapshots/snapshot.ts";
+import { isInFuture } from "../snapshots/times.ts";
+import { undoneBy } from "./undone-by.ts";
+
+/** A stream as a restore left it. The next backup recognises it by this. */
+export interface RestoredState {
+  readonly created: string;
+  readonly messages: number;
+  readonly lastSequence: number;
+  readonly lastTime: string;
+  readonly firstSequence?: number | undefined;
+  readonly firstTime?: string | undefined;
+  readonly bytes?: number | undefined;
+  readonly subjects?: number | undefined;
+}
+
+/** What a restore or an undo did to one stream. */
+export interface RestoredStream {
+  readonly account: string;
+  readonly stream: string;
+  /** `keys`: values of a bucket or an object store were written again. */
+  readonly action: "create" | "replace" | "merge" | "keys";
+  /** The `takenAt` of each backup of this stream that it brought back whole: that of its entry, or of its record. */
+  readonly backups: readonly string[];
+  /** Set if its backups were those of another account, as with `--map-account`. */
+  readonly fromAccount?: string | undefined;
+  /** Where the messages came from, for people. */
+  readonly source?: string | undefined;
+  /** How many messages, keys or objects came back. */
+  readonly returned: number;
+  /** The held snapshot with the stream as it was before. */
+  readonly safety?: string | undefined;
+  /** The servers that got it: see `siteOf`. */
+  readonly site?: readonly string[] | undefined;
+  readonly after: RestoredState;
+  /**
+   * A merge has raised the sequences from `first` to `last` by so much, for messages from `since` on (nanoseconds since
+   * 1970). Copies in other accounts are merged later, and need to know.
+   */
+  readonly renumbered?:
+    | { readonly first: number; readonly last: number; readonly by: number; readonly since: string }
+    | undefined;
+}
+
+/** A restore in the repository. It is written when the stream is complete. */
+export interface RestoreRecord extends RestoredStream {
+  /** When it was recorded; RFC 3339. It is after every backup of the stream that the repository had then. */
+  readonly at: string;
+  /** The losses whose messages came back, each by the `takenAt` of the entry and of the record before it. */
+  readonly undoes: readonly string[];
+  /** The last backup was made of other servers. */
+  readonly isElsewhere: boolean;
+}
+
+type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote" | "timeline">;
+type Looked = Pick<StreamEntry, "account" | "stream" | "takenAt" | "vanishedAt"> & Partial<Pick<StreamEntry, "record">>;
+
+export const restoreKind = "restore";
+const atOnce = 16;
+
+export const restoredState = ({ created, state }: StreamInfo): RestoredState => ({
+  ...{ created, messages: state.messages, bytes: state.bytes, subjects: state.num_subjects },
+  ...{ firstSequence: state.first_seq, firstTime: state.first_ts },
+  ...{ lastSequence: state.last_seq, lastTime: state.last_ts },
+});
+
+/** Records one stream, or several in one report. Throws the store's errors. */
+export async function recordRestore(
+  repository: Repository,
+  restored: RestoredStream | readonly RestoredStream[],
+): Promise<void> {
+  const runs = await lastRuns(repository);
+  const [entries, site] = [mergeEntries(runs), runs.at(-1)?.site];
+  const followed = await withFollowed(repository, entries);
+  const now = (await repository.store.now()).toISOString();
+  const streams: RestoreRecord[] = [];
+  await inParallel([restored].flat(), atOnce, async (one) => {
+    const entry = followed.get(keyOf(one));
+    // A store's clock may tell whole seconds only.
+    const at = entry ? newestTime([now, new Date(Date.parse(lookedAt(entry)) + 1).toISOString()]) : now;
+    // The next backup starts from the followed state if that shows a loss, and from the snapshot otherwise.
+    const lasts = [...new Set([entries.get(keyOf(one)), entry])].filter((last) => last !== undefined);
+    const undoes = [...new Set((await Promise.all(lasts.map((last) => undoneBy(repository, last, one)))).flat())];
+    streams.push({ ...one, at, undoes, isElsewhere: isOtherSite(site, one.site) });
+  });
+  await writeReport(repository, restoreKind, { streams });
+}
+
+export interface RestoreSearch {
+  /** Only restores that no backup of these streams has followed are needed. */
+  readonly after?: readonly Looked[] | undefined;
+  /** A listing of the reports, to save one. */
+  readonly reports?: readonly ReportName[] | undefined;
+}
+
+/** No report changes, so a process reads each one once. */
+const alreadyRead = new WeakMap<Reports, Map<string, readonly RestoreRecord[]>>();
+
+/** Oldest first. A damaged report is left out: `verify` lists it. Throws the store's errors. */
+export async function readRestores(
+  repository: Reports,
+  { after, reports }: RestoreSearch = {},
+): Promise<readonly RestoreRecord[]> {
+  const oldest = after && oldestLook(after);
+  const all = (reports ?? (await listReports(repository))).filter(({ kind }) => kind === restoreKind);
+  // A run over other streams leaves a vanished stream as it is, also if that was restored.
+  const kept = all.length - (after?.some(({ vanishedAt }) => vanishedAt !== null) ? atOnce : 0);
+  const wanted = all.filter(({ time }, index) => index >= kept || !(oldest && isInFuture(oldest, time)));
+  const read = alreadyRead.get(repository) ?? new Map<string, readonly RestoreRecord[]>();
+  alreadyRead.set(repository, read);
+  const unread = wanted.filter(({ name }) => !read.has(name));
+  await inParallel(unread, atOnce, async (report) => {
+    try {
+      read.set(report.name, ((await readReport(repository, report)) as { streams: readonly RestoreRecord[] }).streams);
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+    }
+  });
+  return wanted.flatMap(({ name }) => read.get(name) ?? []);
+}
+
+/** A vanished stream keeps its times, but each run over its account looks for it. */
+function oldestLook(entries: readonly Looked[]): string | undefined {
+  const looks = [...Map.groupBy(entries, ({ account }) => account).values()].flatMap((own) => {
+    const present = own.filter(({ vanishedAt }) => vanishedAt === null);
+    return (present.length > 0 ? present : own).map(lookedAt);
+  });
+  return looks.sort()[0];
+}
+
+const lookedAt = ({ takenAt, vanishedAt }: Looked): string => newestTime([takenAt, vanishedAt ?? ""]);
+
+/** A follower does not judge restores. */
+const judgedAt = (last: Looked): string => lookedAt({ ...last, takenAt: last.record?.followed?.since ?? last.takenAt });
+
+/**
+ * Returns a function that gives the restores of a stream since its last backup, oldest first. Earlier ones no longer
+ * count, because that backup has seen what became of them. Pure.
+ */
+export function restoresSince(restores: readonly RestoreRecord[]): (last: Looked) => readonly RestoreRecord[] {
+  const byStream = Map.groupBy(restores, keyOf);
+  return (last) => (byStream.get(keyOf(last)) ?? []).filter(({ at }) => at > judgedAt(last));
+}
+
+/** The restores whose messages are still in the stream: a creation or a replacement ends all before it. Pure. */
+export const inEffect = (restores: readonly RestoreRecord[]): readonly RestoreRecord[] =>
+  restores.slice(
+    Math.max(
+      0,
+      restores.findLastIndex(({ action }) => action === "create" || action === "replace"),
+    ),
+  );
+
+/**
+ * Whether a restore has brought back what a loss took, on the servers that are backed up. `restores`: see
+ * {@link restoresSince}. `before`: the last backup before that loss. Pure.
+ */
+export const isUndone = (
+  restores: readonly RestoreRecord[],
+  before: Pick<StreamEntry, "account" | "stream" | "takenAt">,
+): boolean =>
+  inEffect(restores.filter((one) => keyOf(one) === keyOf(before) && !one.isElsewhere)).some(({ undoes }) =>
+    undoes.includes(before.takenAt),
+  );

@@ -1,0 +1,153 @@
+import { ignoring, isRelightError, type RelightError } from "../../errors.ts";
+import { inParallel } from "../../system/in-parallel.ts";
+import { deleteLeftLeases } from "../leases/lease-objects.ts";
+import { deleteOldRestores } from "../restores/restore-objects.ts";
+import { isNote, pendingPacks, readPruneNotes, writePruneNote } from "../runs/prune-notes.ts";
+import { removeTruncatedObjects } from "../runs/truncated-objects.ts";
+import { spareSiteRecords } from "../sites/site-upkeep.ts";
+import type { Catalogue, PackObject } from "../snapshots/catalogue.ts";
+import { packsOf } from "../snapshots/snapshot.ts";
+import { isInFuture } from "../snapshots/times.ts";
+import type { StoredObject } from "../store/store.ts";
+
+export interface PruneOptions {
+  /** How long a pack that no snapshot needs is kept from now on. */
+  readonly graceMs: number;
+  readonly dryRun?: boolean | undefined;
+  readonly onProgress?: PruneListener | undefined;
+}
+
+/** Reports progress: first snapshots read, then packs deleted. */
+export type PruneListener = (what: "snapshots" | "packs", done: number, total: number) => void;
+
+export interface PruneResult {
+  /** Packs that a snapshot needs. */
+  readonly kept: { readonly packs: number; readonly bytes: number };
+  readonly deleted: { readonly packs: number; readonly bytes: number };
+  /** Packs that the store refuses to delete yet. A later prune deletes them. */
+  readonly locked: { readonly packs: number; readonly bytes: number };
+  /** Packs that nothing needs, and that a prune after `graceMs` deletes. */
+  readonly noted: { readonly packs: number; readonly bytes: number };
+  /** How many needed objects had their lock renewed, if the store locks objects. */
+  readonly renewedLocks: number;
+  /** LOCKS_NOT_RENEWED, if needed objects may be left without a new lock. */
+  readonly lockFailure?: RelightError | undefined;
+  /** What the store's settings or this user's permissions rule out when locks are renewed. */
+  readonly lockWarning?: string | undefined;
+}
+
+/** How many requests go to the store in parallel. */
+const atOnce = 8;
+
+export const defaultGraceMs = 24 * 3_600_000;
+
+/**
+ * Deletes unreferenced packs in two steps, because a running backup may still need them. The first prune records them
+ * in a note. A prune after the grace period, by the store's clock, deletes those that are still unreferenced.
+ *
+ * If reading the repository fails, it throws before it deletes anything: a damaged snapshot could need any pack.
+ */
+export async function pruneRepository(
+  repository: Catalogue,
+  { graceMs, dryRun = false, onProgress }: PruneOptions,
+): Promise<PruneResult> {
+  if (!dryRun) await removeTruncatedObjects(repository);
+  const notes = await readPruneNotes(repository);
+  const now = await repository.store.now();
+  const isDue = new Set(notes.filter((note) => note.due <= now).flatMap((note) => note.packs));
+  const { needed, spare, siteRecords } = await splitPacks(repository, now, onProgress);
+  const due = spare.filter(({ id }) => isDue.has(id));
+  const noted = spare.filter(({ id }) => !isDue.has(id));
+  const result = { kept: total(needed), noted: total(noted) };
+  if (dryRun) return { ...result, deleted: total(due), locked: total([]), renewedLocks: 0 };
+
+  // A note from a clock that was ahead is written again, or its packs would stay until that time.
+  const misdated = new Set(notes.filter(({ written }) => isInFuture(written, now)));
+  const known = new Set(notes.flatMap((note) => (misdated.has(note) ? [] : note.packs)));
+  const fresh = noted.filter(({ id }) => !known.has(id)).map(({ id }) => id);
+  if (fresh.length > 0) await writePruneNote(repository, fresh, graceMs);
+  let done = 0;
+  await inParallel(due, atOnce, async ({ name }) => {
+    await repository.store.delete(name);
+    onProgress?.("packs", ++done, due.length);
+  });
+  // A store that locks objects keeps them without an error.
+  const there = new Set(due.length === 0 ? [] : (await repository.packs()).map(({ id }) => id));
+  const locked = due.filter(({ id }) => there.has(id));
+  // A note is obsolete when each of its packs is deleted or needed again.
+  const left = new Set([...noted, ...locked].map(({ id }) => id));
+  for (const note of notes) {
+    if (misdated.has(note) || !note.packs.some((pack) => left.has(pack))) await repository.store.delete(note.name);
+  }
+  // Best effort: they only take a little space.
+  await deleteLeftLeases(repository.store).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
+  await deleteOldRestores(repository.store, now).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
+  // A run that is still under way names its record only at its end.
+  const sites = { named: siteRecords.named, now, graceMs: Math.max(graceMs, now.getTime() - siteRecords.since) };
+  for (const name of await spareSiteRecords(repository, sites)) {
+    await repository.store.delete(name).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
+  }
+  const spareNames = new Set(spare.map(({ name }) => name));
+  const isLasting = ({ name }: StoredObject): boolean => !spareNames.has(name) && !isNote(name);
+  const pruned = { ...result, deleted: total(due.filter(({ id }) => !there.has(id))), locked: total(locked) };
+  try {
+    const locks = await repository.store.renewLocks?.(isLasting, now);
+    return { ...pruned, renewedLocks: locks?.renewed ?? 0, lockWarning: locks?.warning };
+  } catch (error) {
+    if (!isRelightError(error, "LOCKS_NOT_RENEWED")) throw error;
+    return { ...pruned, renewedLocks: Number(error.context.renewed ?? 0), lockFailure: error };
+  }
+}
+
+/**
+ * Separates the packs that snapshots or runs need from the rest. `now` must be read before the call. Throws if reading
+ * the repository fails.
+ */
+export async function splitPacks(
+  repository: Catalogue,
+  now: Date,
+  onProgress?: PruneListener,
+): Promise<{
+  readonly needed: readonly PackObject[];
+  readonly spare: readonly PackObject[];
+  /** Those that snapshots name, and when the oldest unfinished run began. */
+  readonly siteRecords: { readonly named: ReadonlySet<string>; readonly since: number };
+}> {
+  const packs = await repository.packs();
+  // The order matters: read the clock, then the notes of runs, then the snapshots that replace those notes.
+  const pending = await pendingPacks(repository, now);
+  const named = new Set<string>();
+  const names = new Set([...pending.packs, ...(await neededPacks(repository, named, onProgress))]);
+  // Some stores report only whole seconds.
+  const since = pending.since ? pending.since.getTime() - 1_000 : Number.POSITIVE_INFINITY;
+  const isNeeded = ({ id, modified }: PackObject): boolean => names.has(id) || modified.getTime() >= since;
+  return {
+    needed: packs.filter(isNeeded),
+    spare: packs.filter((pack) => !isNeeded(pack)),
+    siteRecords: { named, since },
+  };
+}
+
+/** Also adds the site records that snapshots name to `siteRecords`. */
+async function neededPacks(
+  repository: Catalogue,
+  siteRecords: Set<string>,
+  onProgress: PruneListener | undefined,
+): Promise<ReadonlySet<string>> {
+  const needed = new Set<string>();
+  const names = await repository.snapshots();
+  let done = 0;
+  await inParallel(names, atOnce, async (name) => {
+    onProgress?.("snapshots", done++, names.length);
+    // It may have been forgotten since it was listed.
+    const snapshot = await repository.readSnapshot(name).catch(ignoring("OBJECT_MISSING"));
+    for (const pack of snapshot ? packsOf(snapshot) : []) needed.add(pack);
+    if (snapshot?.siteRecord !== undefined) siteRecords.add(snapshot.siteRecord);
+  });
+  return needed;
+}
+
+const total = (packs: readonly { readonly bytes: number }[]): { packs: number; bytes: number } => ({
+  packs: packs.length,
+  bytes: packs.reduce((sum, { bytes }) => sum + bytes, 0),
+});

@@ -1,0 +1,31 @@
+import { isUndone, type RestoreRecord, restoresSince } from "../restores/restore-records.ts";
+import type { StreamEntry } from "../snapshots/snapshot.ts";
+
+/** A stream vanished, began again or lost messages. That is neither undone nor released. */
+export interface UnreleasedLoss {
+  readonly account: string;
+  readonly stream: string;
+  /** Whether the account no longer has the stream. */
+  readonly isGone: boolean;
+  /** The time of the last backup before each loss, newest first; RFC 3339. */
+  readonly backups: readonly [string, ...string[]];
+}
+
+/**
+ * Every snapshot repeats these, so they do not depend on the run that found the loss. `restores` end a loss before the
+ * next backup does. Pure.
+ */
+export function unreleasedLosses(
+  entries: readonly StreamEntry[],
+  restores: readonly RestoreRecord[] = [],
+): readonly UnreleasedLoss[] {
+  const since = restoresSince(restores);
+  return entries.flatMap((entry) => {
+    const { account, stream, takenAt, vanishedAt, beforeLosses = [] } = entry;
+    const all = vanishedAt === null ? beforeLosses : [takenAt, ...beforeLosses];
+    const own = since(entry);
+    const [newest, ...older] = all.filter((time) => !isUndone(own, { account, stream, takenAt: time }));
+    const isGone = vanishedAt !== null && own.every(({ isElsewhere }) => isElsewhere);
+    return newest === undefined ? [] : [{ account, stream, isGone, backups: [newest, ...older] }];
+  });
+}

@@ -1,0 +1,105 @@
+import { randomBytes } from "node:crypto";
+import { isRelightError } from "../../errors.ts";
+import { inParallel } from "../../system/in-parallel.ts";
+import { claimPrefix, leasePrefix } from "../leases/lease-objects.ts";
+import { shardLeasePrefix } from "../leases/shard-lease.ts";
+import { restorePrefix } from "../restores/restore-objects.ts";
+import type { Catalogue } from "../snapshots/catalogue.ts";
+import { isUnreadable } from "../snapshots/latest-entries.ts";
+import { randomPart, type Shard, shardOfId } from "../snapshots/shard.ts";
+import { overlaps } from "../snapshots/shard-cover.ts";
+import { listOwn } from "../store/object-names.ts";
+import type { StoredObject } from "../store/store.ts";
+
+/** Packs that a later prune deletes, unless a snapshot needs them by then. */
+export interface PruneNote {
+  readonly name: string;
+  readonly packs: readonly string[];
+  readonly written: Date;
+  /** When they may be deleted, by the store's clock. */
+  readonly due: Date;
+}
+
+const prefix = "snapshots/prune-";
+/** Notes that are read in parallel. */
+const atOnce = 8;
+
+/** The prefix for notes of unfinished runs. */
+export const pendingPrefix = "snapshots/pending-";
+/**
+ * How long the note of a killed run stays valid. A process that sleeps longer than this between its last check and its
+ * snapshot is not protected.
+ */
+export const pendingMs = 30 * 24 * 3_600_000;
+
+/** True for the temporary objects of runs, prunes, agents and restores. */
+export const isNote = (name: string): boolean =>
+  [prefix, pendingPrefix, leasePrefix, claimPrefix, restorePrefix, shardLeasePrefix].some((one) =>
+    name.startsWith(one),
+  );
+
+export async function readPruneNotes(
+  catalogue: Catalogue,
+  onUnreadable?: (note: StoredObject) => void,
+): Promise<readonly PruneNote[]> {
+  return await readNotes(
+    catalogue,
+    prefix,
+    ({ name, modified }, note: { packs: readonly string[]; graceMs: number }) => {
+      return { name, packs: note.packs, written: modified, due: new Date(modified.getTime() + note.graceMs) };
+    },
+    onUnreadable,
+  );
+}
+
+/** Finds the packs that unfinished runs need: those they list, and all stored since the earliest run began. */
+export async function pendingPacks(
+  catalogue: Catalogue,
+  now: Date,
+): Promise<{ readonly packs: ReadonlySet<string>; readonly since: Date | undefined }> {
+  const notes = await readNotes(catalogue, pendingPrefix, ({ modified }, note: PendingNote) => ({ ...note, modified }));
+  const recent = notes.filter(({ modified }) => now.getTime() - modified.getTime() <= pendingMs);
+  const since = recent.flatMap((note) => note.since ?? []).sort()[0];
+  return {
+    packs: new Set(recent.flatMap(({ packs }) => packs)),
+    since: since === undefined ? undefined : new Date(since),
+  };
+}
+
+interface PendingNote {
+  readonly packs: readonly string[];
+  /** RFC 3339, by the store's clock. */
+  readonly since?: string | undefined;
+}
+
+/** All notes of a kind, without those that were deleted meanwhile. Without `onUnreadable` it throws for a bad one. */
+export async function readNotes<Content, Note>(
+  catalogue: Catalogue,
+  under: string,
+  noteOf: (object: StoredObject, content: Content) => Note,
+  onUnreadable?: (note: StoredObject) => void,
+): Promise<readonly Note[]> {
+  const notes: Note[] = [];
+  await inParallel(await listOwn(catalogue.store, under), atOnce, async (object) => {
+    try {
+      notes.push(noteOf(object, (await catalogue.readNote(object.name)) as Content));
+    } catch (error) {
+      // The note's writer has finished since the listing.
+      if (isRelightError(error, "OBJECT_MISSING")) return;
+      if (!onUnreadable || !isUnreadable(error)) throw error;
+      onUnreadable(object);
+    }
+  });
+  return notes;
+}
+
+export async function writePruneNote(catalogue: Catalogue, packs: readonly string[], graceMs: number): Promise<void> {
+  await catalogue.writeNote(`${prefix}${randomBytes(8).toString("hex")}`, { packs, graceMs });
+}
+
+/** A new name for the note of a run. That of a shard says so, and still has the length that every release knows. */
+export const pendingName = (shard: Shard | undefined): string =>
+  pendingPrefix + (shard ? `ffffff${randomPart(shard)}` : randomBytes(8).toString("hex"));
+
+/** False for the note of a run that has none of the shard's streams. */
+export const isNoteFor = (name: string, shard: Shard | undefined): boolean => overlaps(shardOfId(name), shard);

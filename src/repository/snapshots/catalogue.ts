@@ -1,0 +1,68 @@
+import type { PackWriter } from "../packs/pack-writer.ts";
+import type { Store, StoredObject } from "../store/store.ts";
+import type { Shard } from "./shard.ts";
+import type { Snapshot } from "./snapshot.ts";
+import type { TimeCorrections } from "./time-corrections.ts";
+
+export type PieceWriter = Pick<PackWriter, "add" | "finish" | "storedBytes"> & Partial<Pick<PackWriter, "isLean">>;
+
+export interface PackObject extends StoredObject {
+  /** Its name without "packs/". */
+  readonly id: string;
+}
+
+export interface SnapshotName {
+  readonly id: string;
+  /** The object's name. */
+  readonly name: string;
+  /** The time in its id, unless a wrong clock gave that and it was corrected. */
+  readonly time: Date;
+  /** Set if it lists only the streams of this shard. */
+  readonly shard?: Shard | undefined;
+}
+
+export interface WantedSnapshots {
+  /** The list may begin later, to save requests. It has at least the `newestRuns` last snapshots. */
+  readonly newest?: boolean | undefined;
+  /** With `newest`: about how many are wanted, if that is more. */
+  readonly atLeast?: number | undefined;
+}
+
+/** A new time for a snapshot. */
+export interface Move {
+  readonly name: SnapshotName;
+  readonly time: Date;
+}
+
+/** What tells the order of snapshots without the store's clock, and corrects their times. */
+export interface SnapshotOrder {
+  /** When the repository was made. */
+  readonly created: Date;
+  /** As of the last listing of snapshots. */
+  readonly corrections: TimeCorrections;
+  /** The snapshot as it was written. Undefined if it cannot be read. */
+  stored(name: SnapshotName): Promise<Snapshot | undefined>;
+  /** The newest time that a server gave to a stream or message of the snapshot, in ms. It was made after that. */
+  serverTime(name: SnapshotName): Promise<number>;
+  /** Stores new times for snapshots, and those that the last listing has found. Throws the store's errors. */
+  correct(moves: readonly Move[]): Promise<void>;
+}
+
+/** The part of a repository that runs and prunes use: its lists of objects and its metadata. */
+export interface Catalogue {
+  readonly store: Pick<Store, "list" | "listEnds" | "lookUp" | "delete" | "now" | "renewLocks" | "history" | "asOf">;
+  /** Without it, the times of snapshots are never corrected. */
+  readonly timeline?: SnapshotOrder;
+  packs(): Promise<readonly PackObject[]>;
+  /** Oldest first. */
+  snapshots(wanted?: WantedSnapshots): Promise<readonly SnapshotName[]>;
+  /** Throws OBJECT_MISSING, REPOSITORY_DAMAGED. */
+  readSnapshot(name: SnapshotName): Promise<Snapshot>;
+  /** Makes a run visible, and returns the object's name. All packs of the snapshot must already be durable. */
+  writeSnapshot(snapshot: Snapshot): Promise<string>;
+  /** The JSON in a small object. Throws OBJECT_MISSING, REPOSITORY_DAMAGED. */
+  readNote(name: string): Promise<unknown>;
+  writeNote(name: string, content: object): Promise<void>;
+  messageWriter(): PieceWriter;
+  recordWriter(): PieceWriter;
+}

@@ -1,0 +1,143 @@
+import { crc32 } from "node:zlib";
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
+
+/**
+ * What a segment says about its messages, so that a backup can tell what the stream's limits have removed. A write-only
+ * key cannot read the messages themselves. Segments of earlier versions have none of it.
+ */
+export interface SegmentOutline {
+  /** The size of the largest message: subject, headers and payload. If it is set, `rollups` is complete. */
+  readonly largest?: number;
+  /** Three numbers for each slice: its first sequence after `first`, its seconds after `firstTime`, and its size. */
+  readonly slices?: readonly number[];
+  /**
+   * One number for each rollup message. It is the sum of three parts: 512 × the distance from the rollup before, 256 if
+   * it rolls up "all", and the hash of its subject.
+   */
+  readonly rollups?: readonly number[];
+}
+
+interface Outlined extends SegmentOutline {
+  readonly first: number;
+  readonly last: number;
+  readonly firstTime: number;
+  readonly bytes: number;
+}
+
+/** Consecutive messages of a segment. */
+export interface Slice {
+  readonly first: number;
+  readonly last: number;
+  /** None of them is older than this, in ms since 1970. */
+  readonly time: number;
+  /** Upper bounds for the size of all, and of one. */
+  readonly bytes: number;
+  readonly largest: number;
+}
+
+export interface Rollup {
+  readonly sequence: number;
+  readonly isAll: boolean;
+  /** One byte of a hash: enough to tell most subjects apart, and too little to reveal one. */
+  readonly subject: number;
+}
+
+/** A segment has between half as many slices and this many, so one slice is far less than a loss. */
+const mostSlices = 32;
+/** In a stream of more segments, each segment is a small enough part. */
+const mostSlicedSegments = 128;
+const rollupHeader = Buffer.from("\nNats-Rollup:");
+
+/** Collects the outline of one segment. */
+export class OutlineBuilder {
+  #slices: { readonly first: number; readonly seconds: number; bytes: number }[] = [];
+  #sliceMessages = 1;
+  #messages = 0;
+  #largest = 0;
+  readonly #rollups: number[] = [];
+  #lastRollup = 0;
+
+  add({ kernels: { bytes }, rows }: EntryBatch, from: number, to: number): void {
+    const { sequence, timestamp, offset, nameLength, headerLength, payloadLength } = rows;
+    let slice = this.#slices.at(-1);
+    for (let row = from; row < to; row++) {
+      if (this.#messages++ % this.#sliceMessages === 0 || slice === undefined) {
+        if (this.#slices.length === mostSlices) this.#joinSlices();
+        const seconds = Number((timestamp[row] as bigint) / 1_000_000_000n);
+        slice = { first: sequence[row] as number, seconds, bytes: 0 };
+        this.#slices.push(slice);
+        this.#lastRollup ||= slice.first;
+      }
+      const headers = headerLength[row] as number;
+      const size = (nameLength[row] as number) + headers + (payloadLength[row] as number);
+      slice.bytes += size;
+      if (size > this.#largest) this.#largest = size;
+      if (headers === 0) continue;
+      const subjectEnd = (offset[row] as number) + (nameLength[row] as number);
+      const kind = rollupIn(bytes, subjectEnd, subjectEnd + headers);
+      if (kind === undefined) continue;
+      const subject = crc32(bytes.subarray(offset[row], subjectEnd)) & 255;
+      this.#rollups.push(((sequence[row] as number) - this.#lastRollup) * 512 + (kind === "all" ? 256 : 0) + subject);
+      this.#lastRollup = sequence[row] as number;
+    }
+  }
+
+  finish(): SegmentOutline {
+    const { first = 0, seconds = 0 } = this.#slices[0] ?? {};
+    const slices = this.#slices.flatMap((one) => [one.first - first, one.seconds - seconds, one.bytes]);
+    return { largest: this.#largest, slices, ...(this.#rollups.length > 0 && { rollups: this.#rollups }) };
+  }
+
+  #joinSlices(): void {
+    this.#slices = this.#slices.flatMap((one, index, all) =>
+      index % 2 === 0 ? { ...one, bytes: one.bytes + (all[index + 1]?.bytes ?? 0) } : [],
+    );
+    this.#sliceMessages *= 2;
+  }
+}
+
+/** This runs for every message with headers, so it makes no strings. */
+function rollupIn(bytes: Uint8Array, from: number, to: number): "sub" | "all" | undefined {
+  // The headers begin with "NATS/1.0\r".
+  for (let at = from + 9; at < to - rollupHeader.length; at++) {
+    if (bytes[at] !== 10) continue;
+    let same = 1;
+    while (same < rollupHeader.length && bytes[at + same] === rollupHeader[same]) same++;
+    if (same < rollupHeader.length) continue;
+    while (bytes[at + same] === 32) same++;
+    return "aA".includes(String.fromCharCode(bytes[at + same] as number)) ? "all" : "sub";
+  }
+  return undefined;
+}
+
+/** A segment without an outline is one slice. */
+export function slicesOf({ first, last, firstTime, bytes, largest = bytes, slices }: Outlined): readonly Slice[] {
+  const numbers = slices ?? [0, 0, bytes];
+  return Array.from({ length: numbers.length / 3 }, (_, index) => {
+    const [start = 0, seconds = 0, size = 0, next = last + 1 - first] = numbers.slice(3 * index, 3 * index + 4);
+    const time = (firstTime + seconds) * 1_000;
+    return { first: first + start, last: first + next - 1, time, bytes: size, largest: Math.min(largest, size) };
+  });
+}
+
+export function rollupsOf({ first, rollups = [] }: Outlined): readonly Rollup[] {
+  let sequence = first;
+  return rollups.map((number) => {
+    sequence += Math.floor(number / 512);
+    return { sequence, isAll: number % 512 >= 256, subject: number % 256 };
+  });
+}
+
+/** Leaves out what a stream with this configuration does not need, because every backup writes its record again. */
+export function withNeededOutlines<Segment extends SegmentOutline>(
+  segments: readonly Segment[],
+  config: StreamConfig,
+): readonly Segment[] {
+  const hasLimits = Number.isFinite(Math.min(limitOf(config.max_age), limitOf(config.max_bytes)));
+  if (hasLimits && segments.length <= mostSlicedSegments) return segments;
+  if (hasLimits || config.allow_rollup_hdrs)
+    return segments.map(({ slices: _slices, ...segment }) => segment as Segment);
+  return segments.map(({ slices: _slices, largest: _largest, rollups: _rollups, ...segment }) => segment as Segment);
+}

@@ -1,0 +1,165 @@
+import type { PiecePlace } from "../packs/pack-writer.ts";
+import { randomPart, type Shard, shardOfId } from "./shard.ts";
+
+/** One stream in a snapshot. */
+export interface StreamEntry {
+  readonly account: string;
+  readonly stream: string;
+  readonly record: PiecePlace;
+  /** All packs that hold the stream's record and messages. */
+  readonly packs: readonly string[];
+  readonly messages: number;
+  readonly lastSequence: number;
+  /** When the stream was looked at last; RFC 3339. */
+  readonly takenAt: string;
+  /** When the stream was found missing, or null if it exists. Its last backup is kept until it is released. */
+  readonly vanishedAt: string | null;
+  /** The `takenAt` of the last backup before each loss that is neither undone nor released. `forget` keeps their snapshots. */
+  readonly beforeLosses?: readonly string[] | undefined;
+  /** Undefined for imported backups, and for those of versions that did not compare. */
+  readonly compared?: Compared | undefined;
+}
+
+/** How far the stored messages of a stream have been compared with the server. That goes on in rounds. */
+export interface Compared {
+  /** When the last round ended, or the whole stream was read; RFC 3339. Null: never. */
+  readonly at: string | null;
+  /** When the current round began. */
+  readonly since: string;
+  /** The first sequence that the current round has not compared. */
+  readonly next: number;
+}
+
+const losses = ["vanished", "created-anew", "went-back", "messages-lost"] as const;
+
+/** Something that a run did not expect: see `relight backup`. */
+export interface Unexpected {
+  readonly account: string;
+  readonly stream: string;
+  readonly code: (typeof losses)[number] | "consumers-missing" | "differed" | "incomplete" | "failed";
+  readonly text: string;
+}
+
+/** Whether the server has lost data that the previous backup contains. */
+export const isLoss = ({ code }: Pick<Unexpected, "code">): boolean => losses.some((loss) => loss === code);
+
+/** The result of one run. It is written last, when all its packs are durable. */
+export interface Snapshot {
+  /** "20261218T170500.123Z-5f1c9a02": when it was made, and a random part. */
+  readonly id: string;
+  /** Set if it lists only the streams of this shard. The id says so. */
+  readonly shard?: Shard | undefined;
+  readonly started: string;
+  readonly finished: string;
+  readonly tool: string;
+  readonly server: string;
+  /** The servers that were backed up: see `siteOf`. Undefined if the run asked none, or is of an older version. */
+  readonly site?: readonly string[] | undefined;
+  /** The id of the site record, if the run backed up all accounts. */
+  readonly siteRecord?: string | undefined;
+  /** Streams whose subjects a merge had set aside. Undefined if the run listed no account. */
+  readonly blocked?: readonly Pick<StreamEntry, "account" | "stream">[] | undefined;
+  /** Set if it is the safety backup of a stream that a restore replaces. */
+  readonly beforeReplacing?: true | undefined;
+  /** Every stream that the run found, also those that have not changed since the snapshot before. */
+  readonly streams: readonly StreamEntry[];
+  readonly unexpected: readonly Unexpected[];
+  /** Bytes that the run added to the repository. */
+  readonly addedBytes: number;
+}
+
+interface StoredSnapshot extends Omit<Snapshot, "id" | "shard" | "streams"> {
+  readonly format: "relight-snapshot";
+  readonly formatVersion: 1;
+  /** Names of packs, which the streams refer to by their index. */
+  readonly packs: readonly string[];
+  readonly streams: readonly StoredEntry[];
+  /** One element for each stream. */
+  readonly compared?: readonly (readonly [at: string | null, since: string, next: number] | null)[];
+}
+
+type StoredEntry = readonly [
+  account: string,
+  stream: string,
+  record: readonly [pack: number, offset: number, length: number],
+  packs: readonly number[],
+  messages: number,
+  lastSequence: number,
+  takenAt: string,
+  vanishedAt: string | null,
+  ...beforeLosses: string[],
+];
+
+/** The encoding is compact, because even a run without changes lists every stream. */
+export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot): object {
+  const packs = [...new Set(streams.flatMap((one) => [one.record.pack, ...one.packs]))];
+  const index = new Map(packs.map((name, at) => [name, at]));
+  const at = (pack: string): number => index.get(pack) as number;
+  const stored: StoredSnapshot = {
+    format: "relight-snapshot",
+    formatVersion: 1,
+    ...rest,
+    packs,
+    compared: streams.map(({ compared }) => (compared ? [compared.at, compared.since, compared.next] : null)),
+    streams: streams.map((one) => [
+      one.account,
+      one.stream,
+      [at(one.record.pack), one.record.offset, one.record.length],
+      one.packs.map(at),
+      one.messages,
+      one.lastSequence,
+      one.takenAt,
+      one.vanishedAt,
+      ...(one.beforeLosses ?? []),
+    ]),
+  };
+  return shardOfId(id) ? { format: stored.format, formatVersion: 2, streams: stumblingBlock, ofShard: stored } : stored;
+}
+
+/**
+ * The first release checks no version, and would take a shard's streams for all: its `forget` would thin out the other
+ * shards. It fails on this entry before it changes anything, and its error quotes the text.
+ */
+const stumblingBlock = [["", "", ["a snapshot of a shard. Upgrade Relight", 0, 0], []]];
+
+export function decodeSnapshot(id: string, stored: unknown): Snapshot {
+  const { ofShard = stored as StoredSnapshot } = stored as { readonly ofShard?: StoredSnapshot };
+  const { format: _format, formatVersion: _version, packs, streams, compared, ...rest } = ofShard;
+  const shard = shardOfId(id);
+  const name = (at: number): string => packs[at] as string;
+  const comparedOf = (index: number): Pick<StreamEntry, "compared"> => {
+    const one = compared?.[index];
+    return one ? { compared: { at: one[0], since: one[1], next: one[2] } } : {};
+  };
+  return {
+    id,
+    ...(shard && { shard }),
+    ...rest,
+    streams: streams.map(
+      (
+        [account, stream, [pack, offset, length], own, messages, lastSequence, takenAt, vanishedAt, ...before],
+        index,
+      ) => ({
+        ...{ account, stream, record: { pack: name(pack), offset, length }, packs: own.map(name) },
+        ...{ messages, lastSequence, takenAt, vanishedAt, beforeLosses: before.length > 0 ? before : undefined },
+        ...comparedOf(index),
+      }),
+    ),
+  };
+}
+
+/** A name that sorts by time. `suffix`: see `randomPart`. */
+export function snapshotId(time: Date, suffix = randomPart()): string {
+  return `${time.toISOString().replace(/[-:]/g, "")}-${suffix}`;
+}
+
+/** All packs that a snapshot needs. */
+export const packsOf = ({ streams }: Pick<Snapshot, "streams">): ReadonlySet<string> =>
+  new Set(streams.flatMap(({ record, packs }) => [record.pack, ...packs]));
+
+/** Parses the creation time in an object's id. Returns undefined for prune notes and holds. */
+export function timeOf(id: string): Date | undefined {
+  const [, year, month, day, hour, minute, second] = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d+)Z/.exec(id) ?? [];
+  if (year === undefined) return undefined;
+  return new Date(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
+}

@@ -1,0 +1,155 @@
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { ConsumerInfo, StreamConfig, StreamState } from "../../jetstream/api-types.ts";
+import type { PiecePlace } from "../packs/pack-writer.ts";
+import { type SegmentOutline, withNeededOutlines } from "./segment-outline.ts";
+import type { StreamEntry } from "./snapshot.ts";
+
+/** A run of messages of one stream: entries of the v2 archive format, in ascending order. */
+export interface Segment extends PiecePlace, SegmentOutline {
+  readonly first: number;
+  readonly last: number;
+  /** The time of its first message, in seconds since 1970. */
+  readonly firstTime: number;
+  readonly messages: number;
+  /** The size of the entries before compression. */
+  readonly bytes: number;
+  /** Keyed hash of the entries: the same messages have the same name. */
+  readonly name: string;
+  /** Only in a followed state, never stored: the piece also has messages outside `first` to `last`, which do not count. */
+  readonly isPart?: true;
+}
+
+/** Distinguishes a message from any other message with the same sequence. */
+export interface MessageMark {
+  readonly sequence: number;
+  /** Keyed hash of the whole message. */
+  readonly mark: string;
+}
+
+export interface StoredConsumer extends ConsumerInfo {
+  /** Says which messages are unacknowledged, if that is known: the `o.dat` of a v1 archive, in base64. */
+  readonly exactState?: string | undefined;
+}
+
+/** One stream at one moment. */
+export interface StreamRecord {
+  readonly account: string;
+  readonly stream: string;
+  /** RFC 3339. */
+  readonly takenAt: string;
+  /** When the server says that the stream was created. */
+  readonly created: string;
+  readonly serverVersion: string;
+  /** The cluster that had it. Undefined for a single server, and in records of earlier releases. */
+  readonly cluster?: string | undefined;
+  readonly config: StreamConfig;
+  readonly state: StreamState;
+  readonly consumers: readonly StoredConsumer[];
+  /** Sorted by sequence. Segments may contain messages that have since been deleted. */
+  readonly segments: readonly Segment[];
+  /** The index pages that list some of these segments. They may list others, too. */
+  readonly pages?: readonly IndexPage[] | undefined;
+  /** The last sequence covered. The next run continues after it. */
+  readonly through: number;
+  /** The messages that the stream had at that moment. */
+  readonly live: SequenceRanges;
+  /**
+   * Set if keys were overwritten faster than they could be read. `live` is then the state at this sequence, plus later
+   * messages. A reader removes the values that those replaced.
+   */
+  readonly exactThrough?: number | undefined;
+  /** The next run recognises the stream by these last messages, because servers can reuse sequences after a crash. */
+  readonly marks: readonly MessageMark[];
+  /** The last records before each loss or restore, newest first. They are kept until a person releases them. */
+  readonly before: readonly EarlierStream[];
+  /**
+   * Only in a followed state, never stored. `came`: all that was read since the backup, also what is gone again.
+   * `missed`: new messages that this state may have had, and that were gone before they were read.
+   */
+  readonly followed?: { readonly came: SequenceRanges; readonly missed: SequenceRanges } | undefined;
+}
+
+/** A list of segments that several records share. */
+export interface IndexPage {
+  readonly copies: readonly PiecePlace[];
+  readonly segments: readonly Segment[];
+}
+
+/** Stands for consecutive segments of an index page. */
+export interface PageSlice {
+  /** The copies of the page. */
+  readonly page: readonly PiecePlace[];
+  readonly from: number;
+  readonly count: number;
+  /** The stored size of these segments. */
+  readonly length: number;
+}
+
+export const isSlice = (listed: Segment | PageSlice): listed is PageSlice => "page" in listed;
+
+/** A record whose index pages were not read. */
+export interface StoredRecord extends Omit<StreamRecord, "segments" | "pages"> {
+  readonly listed: readonly (Segment | PageSlice)[];
+}
+
+export interface EarlierStream {
+  readonly record: PiecePlace;
+  readonly packs: readonly string[];
+  /** The time of that record; RFC 3339. */
+  readonly takenAt: string;
+  /** True if the stream only lost messages. Otherwise another stream took its name, or its sequences. */
+  readonly isContinued: boolean;
+  /** What happened to the stream. */
+  readonly reason: string;
+  /** Set if a restore has changed the stream, and not an accident: the time of its record; RFC 3339. */
+  readonly restoredAt?: string | undefined;
+}
+
+/** The backups before the losses that a stream's last backup still lists, newest first, with the times of that list. */
+export const backupsBeforeLosses = (
+  { beforeLosses = [] }: Pick<StreamEntry, "beforeLosses">,
+  { before }: Pick<StreamRecord, "before">,
+): readonly EarlierStream[] =>
+  beforeLosses.flatMap((takenAt) => {
+    const earlier = before.find((one) => one.takenAt <= takenAt);
+    return earlier ? [{ ...earlier, takenAt }] : [];
+  });
+
+/** Whether the same sequence can mean different messages in two records of one name. */
+export const isOtherBranch = (one: StreamRecord, other: StreamRecord): boolean =>
+  replaces(one, other) || replaces(other, one);
+
+const replaces = (later: StreamRecord, earlier: StreamRecord): boolean =>
+  later.before.some(({ isContinued, takenAt }) => !isContinued && takenAt >= earlier.takenAt);
+
+/** Earlier versions fail on this line before they can misread a record with index pages. Their error shows 20 characters. */
+const pagedLine = Buffer.from("Upgrade Relight\n");
+
+/**
+ * Encodes JSON, a line feed, and the live sequences. The sequences make up most of a large bucket's record. By default
+ * the record lists every segment itself.
+ */
+export function encodeRecord(
+  { live, pages: _pages, ...record }: StreamRecord,
+  segments: StoredRecord["listed"] = withNeededOutlines(record.segments, record.config),
+): Uint8Array {
+  const isPaged = segments.some(isSlice);
+  const stored = { format: "relight-stream", formatVersion: isPaged ? 2 : 1, ...record, segments };
+  return Buffer.concat([...(isPaged ? [pagedLine] : []), Buffer.from(`${JSON.stringify(stored)}\n`), live.toBytes()]);
+}
+
+export function decodeRecord(bytes: Uint8Array): StoredRecord {
+  const start = pagedLine.equals(bytes.subarray(0, pagedLine.length)) ? pagedLine.length : 0;
+  const border = bytes.indexOf(10, start);
+  const stored = JSON.parse(Buffer.from(bytes.subarray(start, border)).toString());
+  const { format: _format, formatVersion: _version, segments: listed, ...record } = stored;
+  return { ...record, listed, live: SequenceRanges.fromBytes(bytes.subarray(border + 1)) };
+}
+
+/** Returns the packs that hold a stream's messages and index pages, also those of earlier streams with the same name. */
+export const packsOfRecord = ({ segments, pages = [], before }: StreamRecord): readonly string[] => [
+  ...new Set([
+    ...[...segments, ...pages.flatMap(({ copies }) => copies)].map(({ pack }) => pack),
+    ...before.flatMap(({ record, packs }) => [record.pack, ...packs]),
+  ]),
+];

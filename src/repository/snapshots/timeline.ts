@@ -1,0 +1,174 @@
+import { randomBytes } from "node:crypto";
+import { isRelightError } from "../../errors.ts";
+import { byPlace, type PiecePlace } from "../packs/pack-writer.ts";
+import { listOwn, listOwnEnds } from "../store/object-names.ts";
+import type { Store, StoredObject } from "../store/store.ts";
+import type { Move, SnapshotName, SnapshotOrder } from "./catalogue.ts";
+import { isUnreadable, newestRuns } from "./latest-entries.ts";
+import { placeByContent } from "./misdated-snapshots.ts";
+import { shardOfId } from "./shard.ts";
+import { decodeSnapshot, type Snapshot, timeOf } from "./snapshot.ts";
+import { decodeRecord } from "./stream-record.ts";
+import { correctionOf, type TimeCorrection, TimeCorrections } from "./time-corrections.ts";
+import { isInFuture } from "./times.ts";
+
+const prefix = "snapshots/";
+export const correctionPrefix = `${prefix}clock-`;
+
+type ByTrust = Partial<Record<"past" | "trusted" | "future", readonly SnapshotName[]>>;
+
+const noneFound = { key: "", corrections: [] };
+
+interface Objects {
+  readonly store: Pick<Store, "list" | "listEnds">;
+  readNote(name: string): Promise<unknown>;
+  writeNote(name: string, content: object): Promise<void>;
+  readPieces(places: readonly PiecePlace[]): AsyncIterable<readonly [PiecePlace, Uint8Array]>;
+}
+
+/**
+ * The order of a repository's snapshots. The time in a snapshot's id counts, unless a correction gives it another one.
+ * See RP-58 and RP-59 in docs/design/repository.md.
+ */
+export class Timeline implements SnapshotOrder {
+  readonly #objects: Objects;
+  readonly created: Date;
+  /** The stored corrections by the name of their object, in the order of writing. */
+  #notes = new Map<string, readonly TimeCorrection[]>();
+  /** Corrections that follow from the content of snapshots and are not stored yet, and for which list they hold. */
+  #found: { readonly key: string; readonly corrections: readonly TimeCorrection[] } = noneFound;
+  corrections = new TimeCorrections();
+
+  constructor(objects: Objects, created: Date) {
+    this.#objects = objects;
+    this.created = created;
+  }
+
+  /** Oldest first. It writes nothing. Throws the store's errors. */
+  async list(): Promise<readonly SnapshotName[]> {
+    return await this.#order(await listOwn(this.#objects.store, prefix));
+  }
+
+  /** The end of `list`. It lists all snapshots only if a wrong clock may have put a recent one elsewhere. */
+  async newest(atLeast?: number): Promise<readonly SnapshotName[]> {
+    const { objects, wholeFrom } = await listOwnEnds(this.#objects.store, prefix, atLeast);
+    if (wholeFrom === undefined) return await this.#order(objects);
+    const noted = await this.#readNotes(objects);
+    const corrections = new TimeCorrections(noted);
+    const names = sorted(namesOf(objects), corrections);
+    const from = Number(timeOf(wholeFrom.slice(prefix.length)));
+    const newest = names.filter(({ time }) => Number(time) >= from);
+    const ids = new Set(names.map(({ id }) => id));
+    const { past = [], future = [] } = this.#byTrust(names, objects);
+    const isUnlisted = noted.some(({ id, time }) => Date.parse(time) >= from && !ids.has(id));
+    if (past.length + future.length > 0 || isUnlisted || newest.length < newestRuns) return await this.list();
+    this.#found = noneFound;
+    this.corrections = corrections;
+    return newest;
+  }
+
+  async #order(objects: readonly StoredObject[]): Promise<readonly SnapshotName[]> {
+    const noted = await this.#readNotes(objects);
+    const named = namesOf(objects);
+    const found = await this.#find(this.#byTrust(sorted(named, new TimeCorrections(noted)), objects));
+    this.corrections = new TimeCorrections([...noted, ...found]);
+    return sorted(named, this.corrections);
+  }
+
+  async #readNotes(objects: readonly StoredObject[]): Promise<readonly TimeCorrection[]> {
+    const notes = new Map<string, readonly TimeCorrection[]>();
+    for (const { name } of objects.filter((one) => one.name.startsWith(correctionPrefix))) {
+      const content = this.#notes.get(name) ?? (await this.#read<{ corrections: TimeCorrection[] }>(name))?.corrections;
+      notes.set(name, content ?? []);
+    }
+    this.#notes = notes;
+    return [...notes.values()].flat();
+  }
+
+  #byTrust(names: readonly SnapshotName[], objects: readonly StoredObject[]): ByTrust {
+    // Imports and copies are older than the repository too, but their objects are not.
+    const tooOld = new Set(
+      objects.filter(({ modified }) => isInFuture(this.created, modified)).map(({ name }) => name),
+    );
+    const now = Date.now();
+    return Object.groupBy(names, ({ name, time }) => {
+      if (isInFuture(time, now)) return "future";
+      return tooOld.has(name) && isInFuture(this.created, time) ? "past" : "trusted";
+    });
+  }
+
+  async correct(moves: readonly Move[]): Promise<void> {
+    const corrections = [...this.#found.corrections, ...(await this.#correctionsOf(moves))];
+    if (corrections.length === 0) return;
+    const last = Number.parseInt([...this.#notes.keys()].at(-1)?.slice(correctionPrefix.length) ?? "0", 10);
+    const name = `${correctionPrefix}${String(last + 1).padStart(8, "0")}-${randomBytes(4).toString("hex")}`;
+    await this.#objects.writeNote(name, { corrections });
+    await this.list();
+  }
+
+  async stored({ id, name }: SnapshotName): Promise<Snapshot | undefined> {
+    const content = await this.#read(name);
+    return content === undefined ? undefined : decodeSnapshot(id, content);
+  }
+
+  async serverTime(name: SnapshotName): Promise<number> {
+    const places = (await this.stored(name))?.streams.map(({ record }) => record) ?? [];
+    let newest = 0;
+    try {
+      for await (const [, content] of this.#objects.readPieces(places.sort(byPlace))) {
+        const { created, state } = decodeRecord(content);
+        newest = Math.max(newest, Date.parse(created) || 0, Date.parse(state.last_ts) || 0);
+      }
+    } catch (error) {
+      if (!isNoEvidence(error)) throw error;
+    }
+    return newest;
+  }
+
+  /** Earlier versions wrote snapshots whatever the clock said, and a reader may not be allowed to store corrections. */
+  async #find({ past = [], trusted = [], future = [] }: ByTrust): Promise<readonly TimeCorrection[]> {
+    const doubted = [...past, ...future].map(({ id }) => id);
+    const key = doubted.length === 0 ? "" : [...doubted, trusted.at(-1)?.id].join();
+    if (key === this.#found.key) return this.#found.corrections;
+    const corrections = await this.#correctionsOf(await placeByContent(this, { past, trusted, future }));
+    this.#found = { key, corrections };
+    return corrections;
+  }
+
+  async #correctionsOf(moves: readonly Move[]): Promise<readonly TimeCorrection[]> {
+    const corrections: TimeCorrection[] = [];
+    for (const { name, time } of moves) {
+      // A damaged snapshot must give way too, or it would stay the latest one.
+      const at = name.time.toISOString();
+      const stored = (await this.stored(name)) ?? { id: name.id, started: at, finished: at, streams: [] };
+      corrections.push(correctionOf(stored, time));
+    }
+    return corrections;
+  }
+
+  /** What cannot be read is no evidence. `relight verify` reports it. */
+  async #read<Content>(name: string): Promise<Content | undefined> {
+    try {
+      return (await this.#objects.readNote(name)) as Content;
+    } catch (error) {
+      if (isNoEvidence(error)) return undefined;
+      throw error;
+    }
+  }
+}
+
+const isNoEvidence = (error: unknown): boolean => isUnreadable(error) || isRelightError(error, "WRONG_KEY");
+
+const namesOf = (objects: readonly StoredObject[]): readonly SnapshotName[] =>
+  objects.flatMap(({ name }) => {
+    const id = name.slice(prefix.length);
+    const time = timeOf(id);
+    const shard = shardOfId(id);
+    return time === undefined ? [] : [{ id, name, time, ...(shard && { shard }) }];
+  });
+
+/** Snapshots of the same time keep the order of their ids. */
+const sorted = (names: readonly SnapshotName[], corrections: TimeCorrections): readonly SnapshotName[] =>
+  names
+    .map((name) => ({ ...name, time: corrections.ofId(name.id) ?? name.time }))
+    .sort((a, b) => a.time.getTime() - b.time.getTime());

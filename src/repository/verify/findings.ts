@@ -1,0 +1,89 @@
+import { asRelightError, type ErrorCode, isRelightError } from "../../errors.ts";
+import { countText } from "../../text/text.ts";
+import type { Catalogue } from "../snapshots/catalogue.ts";
+import { isRefusal } from "../store/store.ts";
+
+interface Users {
+  /** Streams that need it: "APP/ORDERS". */
+  readonly streams: readonly string[];
+  /** Ids of the snapshots that need it, oldest first. */
+  readonly snapshots: readonly string[];
+}
+
+/** A missing, corrupt or overwritten object. */
+export interface Damage extends Users {
+  readonly code: ErrorCode;
+  /** The object: "packs/5f1c...". */
+  readonly object: string;
+  readonly text: string;
+}
+
+/** The objects that the store does not give out, for one reason. They may well be whole. */
+export interface Unavailable extends Users {
+  /** OBJECT_ARCHIVED, STORE_DENIED, STORE_FAILED or FILE_SYSTEM. */
+  readonly code: ErrorCode;
+  readonly objects: readonly string[];
+  /** The error for the first object. */
+  readonly text: string;
+  readonly hint: string;
+}
+
+/** "1 object damaged, 3 objects archived". Empty if nothing is wrong. */
+export function findingsText(found: {
+  readonly damages: readonly Damage[];
+  readonly unavailable?: readonly Unavailable[];
+}): string {
+  const { damages, unavailable = [] } = found;
+  const others = unavailable.map(
+    ({ code, objects }) =>
+      `${countText(objects.length, "object")} ${code === "OBJECT_ARCHIVED" ? "archived" : "not read"}`,
+  );
+  return [...(damages.length > 0 ? [`${countText(damages.length, "object")} damaged`] : []), ...others].join(", ");
+}
+
+/** What a verification has found about one object. */
+export interface Finding extends Omit<Damage, keyof Users> {
+  /** Set if the object is unavailable, and not damaged. */
+  readonly hint?: string;
+}
+
+/** Says what an error means for the object that was read. Throws WRONG_KEY. */
+export function toFinding(error: unknown, object: string): Finding {
+  if (isRelightError(error, "WRONG_KEY")) throw error;
+  const { code, message, hint } = asRelightError(error);
+  if (code === "STORE_FAILED" || isRefusal(error)) return { code, object, text: message, hint };
+  const text = error instanceof TypeError ? error.message : message.replace(object, "it");
+  return { code: code === "INTERNAL" ? "REPOSITORY_DAMAGED" : code, object, text };
+}
+
+/** Tells damage from unavailable objects, and adds the streams and snapshots that need them. */
+export async function sortFindings(
+  catalogue: Pick<Catalogue, "snapshots" | "readSnapshot">,
+  findings: readonly Finding[],
+): Promise<{ readonly damages: readonly Damage[]; readonly unavailable: readonly Unavailable[] }> {
+  // A lifecycle rule or a missing permission hits thousands of objects at once.
+  const groups = [
+    ...Map.groupBy(findings, ({ hint, code, object }) => (hint === undefined ? object : code)).values(),
+  ].map((members) => ({ members, streams: new Set<string>(), snapshots: new Set<string>() }));
+  const groupOf = new Map(groups.flatMap((group) => group.members.map(({ object }) => [object, group] as const)));
+  for (const name of groups.length === 0 ? [] : await catalogue.snapshots()) {
+    const snapshot = await catalogue.readSnapshot(name).catch(() => undefined);
+    groupOf.get(`sites/${snapshot?.siteRecord}`)?.snapshots.add(name.id);
+    for (const { account, stream, record, packs } of snapshot?.streams ?? []) {
+      for (const pack of [record.pack, ...packs]) {
+        const group = groupOf.get(`packs/${pack}`);
+        group?.streams.add(`${account}/${stream}`);
+        group?.snapshots.add(name.id);
+      }
+    }
+  }
+  const damages: Damage[] = [];
+  const unavailable: Unavailable[] = [];
+  for (const { members, streams, snapshots } of groups) {
+    const { code, object, text, hint } = members[0] as Finding;
+    const users = { streams: [...streams].sort(), snapshots: [...snapshots] };
+    if (hint === undefined) damages.push({ code, object, text, ...users });
+    else unavailable.push({ code, objects: members.map((one) => one.object), text, hint, ...users });
+  }
+  return { damages, unavailable };
+}

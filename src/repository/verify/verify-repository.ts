@@ -1,0 +1,219 @@
+import { randomInt } from "node:crypto";
+import { isRelightError } from "../../errors.ts";
+import { inParallel } from "../../system/in-parallel.ts";
+import { groupDigits, timeText } from "../../text/text.ts";
+import { logChecks } from "../log/verify-log.ts";
+import { type PiecePlace, packPrefix, placeOf } from "../packs/pack-writer.ts";
+import { ifWritable, listReports, readReport, reportPrefix, writeReport } from "../reports/reports.ts";
+import type { Repository } from "../repository.ts";
+import { verifySiteRecords } from "../sites/site-upkeep.ts";
+import type { SnapshotName } from "../snapshots/catalogue.ts";
+import { isUnreadable, readableSnapshots } from "../snapshots/latest-entries.ts";
+import { withSegments } from "../snapshots/record-index.ts";
+import { SegmentReader } from "../snapshots/segment-reader.ts";
+import { isInShard, realShard, type Shard } from "../snapshots/shard.ts";
+import { overlaps } from "../snapshots/shard-cover.ts";
+import { decodeRecord, isSlice, type Segment } from "../snapshots/stream-record.ts";
+import { correctionPrefix } from "../snapshots/timeline.ts";
+import { listOwn } from "../store/object-names.ts";
+import { objectArchived } from "../store/store.ts";
+import type { OriginalObject } from "../store/versions.ts";
+import { archiveStates, listOriginals } from "./archived-objects.ts";
+import { type Finding, sortFindings, toFinding } from "./findings.ts";
+import { lastVerification, type VerifiedRepository, verificationKind } from "./verification-reports.ts";
+
+export { damagedPacks } from "./verification-reports.ts";
+export type { VerifiedRepository };
+
+export interface VerifyOptions {
+  /** Only the streams of this shard. The first shard also checks what belongs to no stream. */
+  readonly shard?: Shard | undefined;
+  /** The share of packs whose messages are verified too. They are chosen at random, at least one. Default: 0. */
+  readonly share?: number | undefined;
+  /** Previously damaged objects, such as "packs/5f1c...". Their messages are always read. */
+  readonly suspects?: ReadonlySet<string> | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /** Reports progress: first snapshots read, then bytes of packs. */
+  readonly onRead?: ((what: "snapshots" | "packs", done: number, total: number) => void) | undefined;
+}
+
+/**
+ * Checks all snapshots, records and reports, and that every pack exists and is not archived. It also checks the messages in the requested
+ * share of packs. Throws CANCELLED.
+ */
+export async function verifyRepository(
+  repository: Repository,
+  { share = 0, suspects, shard, signal, onRead }: VerifyOptions = {},
+): Promise<VerifiedRepository> {
+  const found = new Map<string, Finding>();
+  const report = (damage: Finding): void => void (found.has(damage.object) || found.set(damage.object, damage));
+  const { snapshots, segments, siteRecords } = await readCatalogue(repository, report, { shard, signal, onRead });
+  const isFirst = !shard?.index;
+  const others = [
+    [reportPrefix, () => repository.store.list(reportPrefix)] as const,
+    ...(await listReports(repository)).map((one) => [one.name, () => readReport(repository, one)] as const),
+    ...(await listOwn(repository.store, correctionPrefix)).map(
+      ({ name }) => [name, () => repository.readNote(name)] as const,
+    ),
+    ...(await repository.keyRing.others()).map((id) => [`keys/${id}`, () => repository.keyRing.verify(id)] as const),
+  ];
+  for (const [object, check] of isFirst ? others : []) {
+    signal?.throwIfAborted();
+    // An object that was listed and is missing now was deleted on purpose.
+    await check().catch(
+      (error: unknown) => isRelightError(error, "OBJECT_MISSING") || report(toFinding(error, object)),
+    );
+  }
+  if (isFirst) await verifySiteRecords(repository, siteRecords, (object, error) => report(toFinding(error, object)));
+  // Only stores with versions or tiers have anything to say about the other objects.
+  const objects = await listOriginals(repository.store, repository.store.history ? "" : packPrefix);
+  const there = new Map(
+    objects.flatMap((one) => (one.name.startsWith(packPrefix) ? [[one.name.slice(packPrefix.length), one]] : [])),
+  );
+  const needed = [...segments.keys()].flatMap((pack) => there.get(pack) ?? []);
+  const archived = new Set<string>();
+  for (const [{ name, archiveTier }, state] of await archiveStates(repository.store, needed, signal)) {
+    if (state === "readable") continue;
+    archived.add(name);
+    report(toFinding(objectArchived(repository.store, name, archiveTier?.name ?? ""), name));
+  }
+  const reader = new SegmentReader();
+  const chosen = new Set(
+    [...segments.keys()].filter((pack) => Math.random() < share || suspects?.has(`packs/${pack}`)),
+  );
+  // A small repository must not pass a check of its messages with none of them read.
+  if (share > 0 && chosen.size === 0 && segments.size > 0) chosen.add([...segments.keys()][randomInt(segments.size)]!);
+  const total = [...chosen].reduce((sum, pack) => sum + bytesOf(segments.get(pack)), 0);
+  let done = 0;
+  let messages = 0;
+  let read = 0;
+  for (const [pack, inPack] of segments) {
+    signal?.throwIfAborted();
+    const object = `packs/${pack}`;
+    const end = [...inPack.values()].reduce((most, { offset, length }) => Math.max(most, offset + length), 0);
+    const bytes = there.get(pack)?.bytes;
+    if (bytes === undefined || bytes < end) {
+      const text =
+        bytes === undefined
+          ? "it is missing"
+          : `it has ${groupDigits(bytes)} bytes, and should have ${groupDigits(end)}`;
+      found.set(object, { code: "OBJECT_MISSING", object, text });
+    } else if (chosen.has(pack) && !archived.has(object)) {
+      read++;
+      try {
+        const inOrder = [...inPack.values()].sort((a, b) => a.offset - b.offset);
+        for await (const [segment, content] of repository.readPieces(inOrder)) {
+          signal?.throwIfAborted();
+          messages += checkSegment(repository, segment, content, reader);
+          done += segment.length;
+          onRead?.("packs", done, total);
+        }
+      } catch (error) {
+        signal?.throwIfAborted();
+        report(toFinding(error, object));
+      }
+    }
+  }
+  await inParallel(await logChecks(repository, share, shard), 8, async ({ object, check }) => {
+    signal?.throwIfAborted();
+    try {
+      const count = await check();
+      messages += count;
+    } catch (error) {
+      if (!isRelightError(error, "OBJECT_MISSING")) report(toFinding(error, object));
+    }
+  });
+  const besides = objects.filter(({ name }) => isFirst && !name.startsWith(packPrefix));
+  for (const finding of [...needed, ...besides].flatMap(overwriting)) report(finding);
+  return {
+    snapshots,
+    packs: realShard(shard) ? needed.length : there.size,
+    read,
+    messages,
+    ...(await sortFindings(repository, [...found.values()])),
+  };
+}
+
+function overwriting({ name, overwritten }: OriginalObject): readonly Finding[] {
+  if (overwritten === undefined) return [];
+  const text = `somebody put another version over it at ${timeText(overwritten.toISOString())}; the original is read instead`;
+  return [{ code: "OBJECT_OVERWRITTEN", object: name, text }];
+}
+
+/** Collects all referenced packs with their segments. Each record is read only once. */
+async function readCatalogue(
+  repository: Repository,
+  report: (damage: Finding) => void,
+  { shard, signal, onRead }: Pick<VerifyOptions, "shard" | "signal" | "onRead">,
+): Promise<{
+  readonly snapshots: number;
+  readonly segments: ReadonlyMap<string, ReadonlyMap<number, Segment>>;
+  readonly siteRecords: ReadonlySet<string>;
+}> {
+  const siteRecords = new Set<string>();
+  const visited = new Set<string>();
+  const segments = new Map<string, Map<number, Segment>>();
+  const inPack = (pack: string): Map<number, Segment> => {
+    const known = segments.get(pack) ?? new Map<number, Segment>();
+    segments.set(pack, known);
+    return known;
+  };
+  const isNew = (place: PiecePlace): boolean => !visited.has(placeOf(place)) && Boolean(visited.add(placeOf(place)));
+  const checkPiece = async (place: PiecePlace): Promise<Uint8Array | undefined> =>
+    (await repository.readPiece(place).catch((error) => report(toFinding(error, `packs/${place.pack}`)))) ?? undefined;
+  const visit = async (place: PiecePlace): Promise<void> => {
+    const content = isNew(place) && (await checkPiece(place));
+    if (!content) return;
+    const stored = decodeRecord(content);
+    const copies = stored.listed.filter(isSlice).flatMap(({ page }) => page);
+    for (const copy of copies.filter(isNew)) await checkPiece(copy);
+    const record = await withSegments(stored, (page) => repository.readPiece(page)).catch((error: unknown) => {
+      // The copies of such a page were reported above.
+      if (!isUnreadable(error)) report(toFinding(error, `packs/${place.pack}`));
+    });
+    for (const segment of record?.segments ?? []) inPack(segment.pack).set(segment.offset, segment);
+    for (const earlier of stored.before) await visit(earlier.record);
+  };
+  const names = (await repository.snapshots()).filter((name) => overlaps(name.shard, shard));
+  let done = 0;
+  const onUnreadable = ({ name }: SnapshotName, error: unknown): void => report(toFinding(error, name));
+  for await (const { streams, siteRecord } of readableSnapshots(repository, names, onUnreadable, isUnreadable)) {
+    if (siteRecord !== undefined) siteRecords.add(siteRecord);
+    signal?.throwIfAborted();
+    onRead?.("snapshots", done++, names.length);
+    for (const { record, packs } of streams.filter((entry) => isInShard(entry, shard))) {
+      for (const pack of [record.pack, ...packs]) inPack(pack);
+      await visit(record);
+    }
+  }
+  return { snapshots: names.length, segments, siteRecords };
+}
+
+const bytesOf = (segments: ReadonlyMap<number, Segment> | undefined): number =>
+  [...(segments?.values() ?? [])].reduce((sum, { length }) => sum + length, 0);
+
+function checkSegment(repository: Repository, segment: Segment, content: Uint8Array, reader: SegmentReader): number {
+  const messages = reader.read(content, () => {});
+  if (messages === segment.messages && repository.hash.ofSegment(content) === segment.name) return messages;
+  throw new TypeError(`messages ${segment.first} to ${segment.last} are not what was stored`);
+}
+
+/** A report lists at most this many damaged objects. */
+const reportedDamages = 100;
+
+/**
+ * Verifies a repository and writes a report. Later backups use the report to store the data of damaged packs again.
+ * Without `mustReport` it also works with read-only access. Throws CANCELLED and the repository's errors.
+ */
+export async function verifyAndReport(
+  repository: Repository,
+  { mustReport, ...options }: Omit<VerifyOptions, "suspects"> & { readonly mustReport?: boolean } = {},
+): Promise<VerifiedRepository> {
+  const last = repository.readsMessages ? await lastVerification(repository, undefined, options.shard) : undefined;
+  const suspects = new Set(last?.damages.map(({ object }) => object));
+  const verified = await verifyRepository(repository, { ...options, suspects });
+  const report = { ...verified, damages: verified.damages.slice(0, reportedDamages) };
+  const writing = writeReport(repository, verificationKind(options.shard), report);
+  await (mustReport ? writing : ifWritable(writing));
+  return verified;
+}
