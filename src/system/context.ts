@@ -1,0 +1,24 @@
+import { RelightError } from "../errors.ts";
+import { type Clock, systemClock } from "./clock.ts";
+
+/** What a long call gets beside its request: how it is cancelled, and what time it is. */
+export interface Context {
+  readonly signal?: AbortSignal | undefined;
+  /** The host's clock, unless a test gives its own. */
+  readonly clock?: Clock | undefined;
+}
+
+/** The context of a call that also tells how far it is. */
+export interface EventContext<Event> extends Context {
+  readonly onEvent?: ((event: Event) => void) | undefined;
+}
+
+export const clockOf = ({ clock }: Context): Clock => clock ?? systemClock;
+
+/** For work that has to be finished even after a cancellation, such as opening a blocked stream. */
+export const uncancelled = <Given extends Context>(context: Given): Given => ({ ...context, signal: undefined });
+
+/** Throws CANCELLED if the call was cancelled. */
+export function throwIfCancelled({ signal }: Context): void {
+  if (signal?.aborted) throw new RelightError("CANCELLED", "cancelled", { cause: signal.reason });
+}
