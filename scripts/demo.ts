@@ -55,8 +55,11 @@ async function relight(server: LocalServer, ...args: string[]): Promise<void> {
     cwd: scratch,
     env: {
       ...Object.fromEntries(own),
-      ...{ NATS_URL: server.url, XDG_CONFIG_HOME: scratch, XDG_STATE_HOME: scratch },
-      ...{ RELIGHT_REPOSITORY: "./backups", RELIGHT_PASSWORD: "demo" },
+      NATS_URL: server.url,
+      XDG_CONFIG_HOME: scratch,
+      XDG_STATE_HOME: scratch,
+      RELIGHT_REPOSITORY: "./backups",
+      RELIGHT_PASSWORD: "demo",
     },
   });
   const [code] = await once(child, "exit");

@@ -73,7 +73,8 @@ describe("the Helm chart", { skip }, () => {
   it("refuses a repository that would be lost with its pod", () => {
     const at = (place: string): object => ({ configuration: `server: nats\nrepository: ${place}` });
     const mounted = (volume: object): object => ({
-      ...{ extraVolumes: [{ name: "x", ...volume }], extraVolumeMounts: [{ name: "x", mountPath: "/mnt" }] },
+      extraVolumes: [{ name: "x", ...volume }],
+      extraVolumeMounts: [{ name: "x", mountPath: "/mnt" }],
     });
     const sentence = /is on no volume that outlives a pod/;
     for (const mode of ["agent", "job", "restore", "drill"]) {
@@ -168,8 +169,12 @@ describe("the Helm chart", { skip }, () => {
 
   it("passes on what places and confines a pod", () => {
     const pod = textOf("StatefulSet", {
-      ...{ affinity: { nodeAffinity: { a: 1 } }, priorityClassName: "high", temporaryStorageClass: "fast" },
-      ...{ podSecurityContext: { runAsUser: null }, securityContext: { runAsGroup: 7 }, extraEnv: [{ name: "X" }] },
+      affinity: { nodeAffinity: { a: 1 } },
+      priorityClassName: "high",
+      temporaryStorageClass: "fast",
+      podSecurityContext: { runAsUser: null },
+      securityContext: { runAsGroup: 7 },
+      extraEnv: [{ name: "X" }],
     });
     for (const part of ['"affinity":{"nodeAffinity":{"a":1}}', '"priorityClassName":"high"', '{"name":"X"}']) {
       assert.ok(pod.includes(part), part);

@@ -87,7 +87,8 @@ describe("what is shipped for Prometheus and Grafana", () => {
 
   it("alerts fire when they should", { skip: noPromtool }, () => {
     const { status, stdout, stderr } = spawnSync("promtool", ["test", "rules", "scripts/deploy-alerts.yaml"], {
-      ...{ cwd: root, encoding: "utf8" },
+      cwd: root,
+      encoding: "utf8",
     });
     assert.equal(status, 0, stdout + stderr);
   });

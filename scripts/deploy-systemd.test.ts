@@ -12,7 +12,8 @@ it("systemd finds no fault in the units and their hardening", { skip }, () => {
   const files = globSync("*.{service,timer}", { cwd: units });
   assert.equal(files.length, 3);
   const { status, stderr } = spawnSync("systemd-analyze", ["verify", "--man=no", ...files], {
-    ...{ cwd: units, encoding: "utf8" },
+    cwd: units,
+    encoding: "utf8",
     // Its own units are found besides.
     env: { ...process.env, SYSTEMD_UNIT_PATH: `${units}:` },
   });

@@ -22,7 +22,10 @@ if (!(minutes > 0) || !Number.isSafeInteger(seed)) {
 const say = (text: string): void => console.log(`${new Date().toISOString().slice(11, 19)} ${text}`);
 say(`seed ${seed}`);
 const { faults, moments, backups, alarms } = await playAgentTrial({
-  ...{ seed, minutes, say, version: values["server-version"] },
+  seed,
+  minutes,
+  say,
+  version: values["server-version"],
 });
 for (const fault of faults) console.log(`FAILED ${fault}`);
 say(`${moments} moments, ${backups} backups, ${alarms} alarms: ${faults.length} faults`);

@@ -40,9 +40,14 @@ const faults: string[] = [];
 // Of ten accounts, the second copies from the first, and the third from the second. The first is also in the leaf domain.
 const names = Array.from({ length: accountCount }, (_, index) => `TENANT${index}`);
 await using story = await SiteStory.start({
-  ...{ version: values["server-version"], size: values.servers === "3" ? 3 : 1, leaf: true },
+  version: values["server-version"],
+  size: values.servers === "3" ? 3 : 1,
+  leaf: true,
   accounts: names.map((name, index) => ({
-    ...{ name, key: index % 4 === 0 ? "scoped" : "signing", exports: index % 10 < 2, leaf: index % 10 === 0 },
+    name,
+    key: index % 4 === 0 ? "scoped" : "signing",
+    exports: index % 10 < 2,
+    leaf: index % 10 === 0,
     importsFrom: [1, 2].includes(index % 10) ? [`TENANT${index - 1}`] : [],
   })),
 });

@@ -25,8 +25,11 @@ export class Load implements AsyncDisposable {
 
   private constructor(port: number, streams: number) {
     const workerData: PublisherData = {
-      ...{ port, streams, counts: this.#counts },
-      ...{ sent: this.#sent, acknowledged: this.#acknowledged },
+      port,
+      streams,
+      counts: this.#counts,
+      sent: this.#sent,
+      acknowledged: this.#acknowledged,
     };
     this.#streams = streams;
     this.#worker = new Worker(new URL("./publisher.ts", import.meta.url), { workerData });

@@ -112,7 +112,9 @@ export async function backUpRound(lines: readonly AccountLine[], round: BackupRo
     // A run with a single account throws and writes no snapshot, so a second run records the failure.
     const account = probes[0]?.account ?? "";
     const backup = await backupToRepository(repository, [], {
-      ...{ tool, signal, shard },
+      tool,
+      signal,
+      shard,
       unreachable: [{ account, error: failed }],
     });
     return { ...result, backup };
@@ -176,6 +178,7 @@ export function chooseStreams(
   return {
     streams: isShort ? others : undefined,
     exclude: isShort || left.length === 0 ? undefined : left,
-    ...{ count: others.length, large },
+    count: others.length,
+    large,
   };
 }

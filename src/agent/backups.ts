@@ -74,7 +74,12 @@ export class Backups {
     const lines = site ? await site.begin(due, this.#signal) : due;
     if (!site) await this.#lookAround();
     const round = await backUpRound(lines, {
-      ...{ repository, facts: view.facts, targets: targetsOf(this.#context), site, tool, signal: this.#signal },
+      repository,
+      facts: view.facts,
+      targets: targetsOf(this.#context),
+      site,
+      tool,
+      signal: this.#signal,
       shard: settings.shard,
       mayWait: (line) => this.#mayWait(line),
       underWay: this.#first,

@@ -7,7 +7,8 @@ const look = (sizes: Readonly<Record<string, number>>, missing: readonly string[
   account: "APP",
   list: {
     streams: Object.entries(sizes).map(([name, bytes]) => ({ config: { name }, state: { bytes } }) as StreamInfo),
-    ...{ missing: [...missing], offline: {} },
+    missing: [...missing],
+    offline: {},
   },
 });
 const all = { streams: null, exclude: [] };
@@ -17,7 +18,10 @@ describe("the streams of a backup", () => {
   it("are all but the excluded ones, or those that are named, whichever list is shorter", () => {
     const streams = look({ A: 1, B: 1, C: 1, TMP_1: 1 });
     assert.deepEqual(chooseStreams([streams], all, new Set()), {
-      ...{ streams: undefined, exclude: undefined, count: 4, large: [] },
+      streams: undefined,
+      exclude: undefined,
+      count: 4,
+      large: [],
     });
     const { exclude } = chooseStreams([streams], { streams: null, exclude: ["TMP_*"] }, new Set());
     assert.deepEqual(exclude, ["APP/TMP_1"]);

@@ -49,8 +49,13 @@ export class ClusterWatch {
         const first = await open([]);
         const cluster = first.system?.info?.cluster;
         const request = {
-          ...{ first, open },
-          ...{ intervalMs: probeEveryMs, goneAfterMs: 10 * 60_000, backups: [], ledger: null, auto: false },
+          first,
+          open,
+          intervalMs: probeEveryMs,
+          goneAfterMs: 10 * 60_000,
+          backups: [],
+          ledger: null,
+          auto: false,
           tool,
         };
         await watchCluster(request, {
@@ -133,7 +138,11 @@ export class ClusterAlarms {
       .filter(([id, { thing, since }]) => !known.has(id) && (thing.subject === "disk" || now - since >= passingMs))
       .map(
         ([id, { thing, since }]): Alarm => ({
-          ...{ id, kind: "cluster", account: null, stream: null, until: null },
+          id,
+          kind: "cluster",
+          account: null,
+          stream: null,
+          until: null,
           since: new Date(Date.now() - (now - since)).toISOString(),
           ...wordsOf(thing, this.#typed),
         }),

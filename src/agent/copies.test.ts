@@ -14,7 +14,10 @@ import { Copies, openCopy } from "./copies.ts";
 import { RepositoryView } from "./repository-view.ts";
 
 const offsite: CopySettings = {
-  ...{ name: "offsite", repository: { repository: "unused" }, when: { everyMs: 3_600_000 }, policy: { last: 2 } },
+  name: "offsite",
+  repository: { repository: "unused" },
+  when: { everyMs: 3_600_000 },
+  policy: { last: 2 },
 };
 
 /** Copies to a target that `open` gives. */

@@ -50,7 +50,11 @@ export class Copies {
       const newest = (await repository.snapshots()).findLast(({ id }) => there.has(id));
       const now = view.now.toISOString();
       await reportOf(repository, kind, {
-        ...{ place, copied, damaged, doneAt: now, failure: null },
+        place,
+        copied,
+        damaged,
+        doneAt: now,
+        failure: null,
         newestAt: newest?.time.toISOString() ?? last.newestAt,
         retainedAt: thinned ? now : last.retainedAt,
         lockFailure: thinned ? thinned.lockFailure : last.lockFailure,

@@ -46,8 +46,12 @@ async function drillTogether(
 ): Promise<UpkeepResult> {
   const { drillRestore } = await import("../drill/restore/drill-restore.ts");
   const drilled = await drillRestore(repository, {
-    ...{ snapshot: "latest", streams, tool, signal },
-    ...{ liftMaxAge: settings.drillLiftsMaxAge, maxBytes: settings.drillBytes },
+    snapshot: "latest",
+    streams,
+    tool,
+    signal,
+    liftMaxAge: settings.drillLiftsMaxAge,
+    maxBytes: settings.drillBytes,
     // A drill may get this process killed. The next agent must not begin the same one at once.
     beforeStart: async () => {
       await view.refresh({ atOnce: true });

@@ -24,8 +24,14 @@ const now = new Date("2026-12-18T10:00:00Z");
 const before = (minutes: number): string => new Date(now.getTime() - minutes * 60_000).toISOString();
 
 const entry = (stream: string, minutes: number): StreamEntry => ({
-  ...{ account: "APP", stream, record: { pack: "", offset: 0, length: 0 }, packs: [], messages: 1, lastSequence: 1 },
-  ...{ takenAt: before(minutes), vanishedAt: null },
+  account: "APP",
+  stream,
+  record: { pack: "", offset: 0, length: 0 },
+  packs: [],
+  messages: 1,
+  lastSequence: 1,
+  takenAt: before(minutes),
+  vanishedAt: null,
 });
 
 function due(streams: readonly StreamEntry[], more: Partial<RepositoryFacts> = {}): DueWork {
@@ -37,7 +43,11 @@ function due(streams: readonly StreamEntry[], more: Partial<RepositoryFacts> = {
 describe("the work that is due", () => {
   it("is a backup of each account that has none, and nothing else before there is one", () => {
     assert.deepEqual(due([]), {
-      ...{ backups: ["context app", "context new"], verification: false, retention: false, drills: [], copies: [] },
+      backups: ["context app", "context new"],
+      verification: false,
+      retention: false,
+      drills: [],
+      copies: [],
     });
   });
 

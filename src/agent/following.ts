@@ -48,7 +48,9 @@ export class Following {
     this.#follower = new Follower(repository, {
       // A quiet stream counts as safe only up to its last poll.
       pollWithinMs: strictestLossMs(settings.targets) / 2 - 500,
-      ...{ shard: settings.shard, isWanted: (stream) => this.#isWanted(stream), expectPurges: this.#expectPurges },
+      shard: settings.shard,
+      isWanted: (stream) => this.#isWanted(stream),
+      expectPurges: this.#expectPurges,
       onEvent: (event) =>
         report("following", followText(event), undefined, event.kind === "trouble" ? { failed: true } : undefined),
       onConfirmed: (streams) => this.#confirm(streams),

@@ -63,7 +63,10 @@ export class RepositoryWork {
       allAccounts ? [...(site ? coveredAccounts(site, named) : []), ...storedAccounts(site, streams)] : [],
     );
     const targets: Targets = {
-      ...{ ...named, allAccounts, provenWithinMs, shards: settings.shard?.count },
+      ...named,
+      allAccounts,
+      provenWithinMs,
+      shards: settings.shard?.count,
       accounts: allAccounts ? [...all].sort().map((name) => ({ label: name, name })) : accounts,
     };
     if (isDeepStrictEqual(view.facts.newest.targets?.content, JSON.parse(JSON.stringify(targets)))) return;

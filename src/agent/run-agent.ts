@@ -69,7 +69,10 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
   };
   let announced: ReturnType<typeof announce> | undefined;
   const usedPort = await waitAtStart(await host.openStore(settings.repository), {
-    ...{ listen: settings.listen, page: prepared, report, signal },
+    listen: settings.listen,
+    page: prepared,
+    report,
+    signal,
     alarmAt: (port) => {
       announced = announce(port);
       return announced.startAlarm;
@@ -103,7 +106,8 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
   });
   const listen = { ...settings.listen, port: usedPort ?? settings.listen.port };
   await using server = await serveStatus(listen, {
-    ...{ tls: prepared.tls, others: page.handle },
+    tls: prepared.tls,
+    others: page.handle,
     metrics: async () => ({ type: metrics.registry.contentType, text: await metrics.registry.metrics() }),
     health: () => (scheduler && performance.now() - scheduler.tickedAt > hangingMs ? "the agent hangs" : undefined),
     readiness: () => (view.isRead && !view.trouble ? undefined : "the repository has not been read, or cannot be read"),
@@ -143,7 +147,14 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
       report("working", `working on ${repository.store.address}${shard ? ` as shard ${shardText(shard)}` : ""}`);
       const lines = settings.site?.allAccounts ? [] : settings.accounts.map((account) => new AccountLine(account));
       const context: JobContext = {
-        ...{ settings, repository, view, lines, tool: host.tool, report, origin, confirm },
+        settings,
+        repository,
+        view,
+        lines,
+        tool: host.tool,
+        report,
+        origin,
+        confirm,
         openRepository: (other) => openConfigured(host, other, (store) => guardedStore(store, confirm)),
         onDone: (job, seconds, ok) => metrics.done(job, seconds, ok),
       };

@@ -31,8 +31,13 @@ async function prepareScheduler(story: RepositoryStory, more: string, watch: Wat
   const log: string[] = [];
   const context: JobContext = {
     origin: { installation: "test", host: "here", page: "http://127.0.0.1/" },
-    ...{ settings, repository, view: new RepositoryView(repository), tool: "test", onDone: () => {} },
-    ...{ confirm: async () => {}, openRepository: async () => repository },
+    settings,
+    repository,
+    view: new RepositoryView(repository),
+    tool: "test",
+    onDone: () => {},
+    confirm: async () => {},
+    openRepository: async () => repository,
     lines: settings.accounts.map((account) => new AccountLine(account)),
     report: (kind, said) => log.push(`${kind}: ${said}`),
   };

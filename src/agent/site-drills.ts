@@ -29,8 +29,14 @@ export async function drillWholeSite(context: UpkeepContext & Pick<JobContext, "
   await reportOf(repository, attemptKind, { attempts: [] });
   try {
     const { passed, streams, site, seconds } = await drillSite(repository, {
-      ...{ snapshot: "latest", streams: [], keys: {}, tool, signal, onEvent: () => {} },
-      ...{ liftMaxAge: settings.drillLiftsMaxAge, maxBytes: settings.drillBytes },
+      snapshot: "latest",
+      streams: [],
+      keys: {},
+      tool,
+      signal,
+      onEvent: () => {},
+      liftMaxAge: settings.drillLiftsMaxAge,
+      maxBytes: settings.drillBytes,
     });
     const [difference] = [...(site?.differences ?? []), ...streams.flatMap(({ differences }) => differences)];
     const what = `the whole site, with ${countText(streams.length, "stream")},`;

@@ -77,7 +77,11 @@ export async function sendTestAlarm(
   }
   const since = new Date().toISOString();
   const alarm: SentAlarm = {
-    ...{ id: `test ${since}`, kind: "test", account: null, stream: null, since },
+    id: `test ${since}`,
+    kind: "test",
+    account: null,
+    stream: null,
+    since,
     until: new Date(Date.now() + testMs).toISOString(),
     text: "this is a test of Relight's alarms, and nothing is wrong",
     cure: "Do nothing. Somebody has run `relight agent test-alarm`.",

@@ -18,7 +18,9 @@ describe("the upkeep of a repository", () => {
     await story.backUp();
     const { repository } = story;
     const context = async (read: string): Promise<UpkeepContext> => ({
-      ...{ repository, tool: "test", signal: new AbortController().signal },
+      repository,
+      tool: "test",
+      signal: new AbortController().signal,
       settings: readSettings(`server: nats://127.0.0.1:4999\nrepository: /b\nverify: {read: ${read}}`, "/relight.yaml"),
     });
     const packs = join(story.store.address, "packs");

@@ -32,8 +32,11 @@ export async function waitAtStart(store: Store, start: Start): Promise<number | 
     (text) => report("warning", text),
   );
   await using server = await serveStatus(listen, {
-    ...{ tls: page.tls, others: waiting.handle, metrics: waitingMetrics },
-    ...{ health: () => undefined, readiness: () => "the repository cannot be read" },
+    tls: page.tls,
+    others: waiting.handle,
+    metrics: waitingMetrics,
+    health: () => undefined,
+    readiness: () => "the repository cannot be read",
   });
   const alarm = alarmAt(server.port);
   const tell = (): void => report("trouble", `the agent waits for its repository: ${fault.message}`, fault.hint);

@@ -245,8 +245,13 @@ async function readSingleFile(path: string, size: number, options: ReadBackupOpt
     const isArchive = (archiveNames as readonly string[]).includes(basename(path));
     if (isArchive && beside.includes(backupJsonName)) return readStreamDirectory(dirname(path), beside, options);
     return {
-      ...{ stream: "", path, archive: path, archiveBytes: size },
-      ...{ container: "s2", config: undefined, manifest: undefined },
+      stream: "",
+      path,
+      archive: path,
+      archiveBytes: size,
+      container: "s2",
+      config: undefined,
+      manifest: undefined,
     };
   }
   if (!head.equals(gzipMagic)) {

@@ -25,7 +25,9 @@ describe("relight agent test-alarm", () => {
     await using hooks = await startHooks();
     const link = "https://relight.example.com/";
     const alarms = {
-      ...{ name: "prod-eu", link, slack: { url: `${hooks.url}/slack`, "token file": "token" } },
+      name: "prod-eu",
+      link,
+      slack: { url: `${hooks.url}/slack`, "token file": "token" },
       alertmanager: hooks.url.replace("//", "//ops:p%40ss@"),
       webhook: [
         { url: `${hooks.url}/one`, token: "abc", headers: { "X-Api-Key": "key" } },

@@ -25,7 +25,9 @@ const largePacks = (s3: UnrulyS3): readonly Stored[] => packsOf(s3).filter(({ by
 
 function startAgent({ server }: BucketStory, s3: UnrulyS3): AgentProcess {
   return new AgentProcess(server.directory, server.path("relight.yaml"), [
-    ...[`server: ${server.server.url}`, `repository: s3://${s3.bucket}/nats`, `s3 endpoint: ${s3.endpoint}`],
+    `server: ${server.server.url}`,
+    `repository: s3://${s3.bucket}/nats`,
+    `s3 endpoint: ${s3.endpoint}`,
     ...["listen: 127.0.0.1:0", "drill: false", "lose at most: 10s"],
   ]);
 }

@@ -76,22 +76,32 @@ export function buildProgram(): Command {
     for (const register of registrations) register(program);
   };
   registerAll("Incremental backups in a repository:", [
-    ...[
-      registerInit,
-      registerRepositoryBackup,
-      registerSnapshots,
-      registerShow,
-      registerRepositoryRestore,
-      registerUndo,
-    ],
-    ...[registerRepositoryVerify, registerForget, registerPrune, registerRepositoryCheck, registerRepositoryStats],
+    registerInit,
+    registerRepositoryBackup,
+    registerSnapshots,
+    registerShow,
+    registerRepositoryRestore,
+    registerUndo,
+    registerRepositoryVerify,
+    registerForget,
+    registerPrune,
+    registerRepositoryCheck,
+    registerRepositoryStats,
   ]);
   registerAll("Look into a repository:", [
-    ...[registerRepositoryList, registerRepositoryFind, registerRepositoryCat, registerRepositoryDiff],
+    registerRepositoryList,
+    registerRepositoryFind,
+    registerRepositoryCat,
+    registerRepositoryDiff,
     registerRepositoryExport,
   ]);
   registerAll("Manage a repository:", [
-    ...[registerKey, registerCopy, registerImport, registerExportDirectory, registerHold, registerRelease],
+    registerKey,
+    registerCopy,
+    registerImport,
+    registerExportDirectory,
+    registerHold,
+    registerRelease,
     registerThaw,
   ]);
   registerAll("Always on:", [registerAgent, registerStatus, registerWeb]);

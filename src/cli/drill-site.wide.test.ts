@@ -67,7 +67,8 @@ describe("a drill of a site with copies across accounts and domains", () => {
     const { port } = real.address() as AddressInfo;
     realUrl = `nats://127.0.0.1:${port}`;
     site = await TestSite.start({
-      ...{ version: "2.14", leaf: true },
+      version: "2.14",
+      leaf: true,
       operator: { account_server_url: `http://127.0.0.1:${port}/jwt/v1`, operator_service_urls: [realUrl] },
       accounts: [
         { name: "SHOP", exports: true, leaf: true },
@@ -152,7 +153,8 @@ describe("a drill of a site", () => {
   it("starts a cluster for an account that has limits only for three replicas", async () => {
     const limits = { mem_storage: -1, disk_storage: 1e8, streams: -1, consumer: -1 };
     await using site = await TestSite.start({
-      ...{ version: "2.15", size: 3 },
+      version: "2.15",
+      size: 3,
       accounts: [{ name: "TIERED", jetStream: { tiered_limits: { R3: limits } } }],
     });
     await addStream(site, "TIERED/ORDERS", 10, { num_replicas: 3 });

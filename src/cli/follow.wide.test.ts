@@ -116,7 +116,9 @@ describe("relight backup --follow", () => {
     await Repository.init(await openStore(address, { s3Endpoint: s3.endpoint }), undefined);
     await createStream(story.nc, { name: "S", subjects: ["S"] });
     await using agent = new AgentProcess(story.directory, story.path("relight.yaml"), [
-      ...[`server: ${story.server.url}`, `repository: ${address}`, `s3 endpoint: ${s3.endpoint}`],
+      `server: ${story.server.url}`,
+      `repository: ${address}`,
+      `s3 endpoint: ${s3.endpoint}`,
       ...["listen: 0", "drill: {every: never}", "lose at most: 5s"],
     ]);
     await agent.says("following", /S is polled/);

@@ -31,7 +31,8 @@ for (const version of testedVersions(["2.10"], "2.9", "2.11", "2.12", "2.14", "2
     let originals: readonly StreamContents[];
 
     const variables = (): Record<string, string> => ({
-      ...{ NATS_URL: story.server.server.url, RELIGHT_REPOSITORY: story.store.address },
+      NATS_URL: story.server.server.url,
+      RELIGHT_REPOSITORY: story.store.address,
     });
     const checked = (run: RelightRun, code = 0): string => {
       assert.equal(run.code, code, run.stdout + run.stderr);

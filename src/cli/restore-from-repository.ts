@@ -105,7 +105,10 @@ async function restoreShard(job: Job, shard: Shard): Promise<Outcome> {
   } = job;
   const flags = { ...job.flags, shard };
   await using joined = await joinRestore(command, repository, flags, {
-    ...{ snapshot: job.typed, what: [job.account, job.streams], site: siteOf(api), signal },
+    snapshot: job.typed,
+    what: [job.account, job.streams],
+    site: siteOf(api),
+    signal,
     findStream: ({ name }) => api.findStream(name),
     select: async () => {
       const times = timesOf(command);
@@ -127,7 +130,10 @@ async function restoreShard(job: Job, shard: Shard): Promise<Outcome> {
   const journal = await joined.journalFor(api, account);
   const restore = (states: readonly StreamState[], restored?: Map<string, number>) =>
     restoreStates(job, states, times, {
-      ...{ journal, total, restored, isPart: true },
+      journal,
+      total,
+      restored,
+      isPart: true,
       onResult: (result) => joined.report(keyOf({ account, stream: result.stream }), result),
     });
   const results = flags.dryRun
@@ -181,16 +187,16 @@ async function restoreStates(
   const priorityOf = states.length > 1 ? await readPriorities(repository) : () => 0;
   const entries = new Map(states.map(({ entry }) => [entry.stream, entry]));
   return await runRestore(context, flags, {
-    ...{ ...options, ...(await oneStreamOptions(flags, total)), untilTime: times.untilTime },
-    ...{
-      repository,
-      safetyDirectory,
-      // The restore of a directory has no way into an account of a site, so it could not put the stream back.
-      safetySnapshot:
-        flags.safetySnapshot ??
-        (usesSite(context.command) && !flags.safetyDir && !context.command.getOptionValue("asOf")),
-      account: states[0]?.entry.account,
-    },
+    ...options,
+    ...(await oneStreamOptions(flags, total)),
+    untilTime: times.untilTime,
+    repository,
+    safetyDirectory,
+    // The restore of a directory has no way into an account of a site, so it could not put the stream back.
+    safetySnapshot:
+      flags.safetySnapshot ??
+      (usesSite(context.command) && !flags.safetyDir && !context.command.getOptionValue("asOf")),
+    account: states[0]?.entry.account,
     sources: repositorySources(repository, merged, flags.salvage ? (one) => lost.push(one) : undefined),
     priority: ({ stream }) => priorityOf(entries.get(stream) ?? { account, stream }),
   });

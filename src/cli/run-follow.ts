@@ -31,8 +31,15 @@ export async function runFollow(command: Command, repository: Repository, flags:
   await using access = usesSite(command) ? await openSite(command, signal) : undefined;
   await using site = access && new KeptSessions(access);
   const last = await followStreams(repository, {
-    ...{ tool, signal, exclude, shard, expectPurges, allowEmpty, streams: streams.length > 0 ? streams : undefined },
-    ...{ compareWithinMs: flags.compareWithin, snapshotEveryMs: flags.snapshotEvery },
+    tool,
+    signal,
+    exclude,
+    shard,
+    expectPurges,
+    allowEmpty,
+    streams: streams.length > 0 ? streams : undefined,
+    compareWithinMs: flags.compareWithin,
+    snapshotEveryMs: flags.snapshotEvery,
     connect: async () => site ?? (await connections.connect(signal)),
     onEvent: (event) => {
       if (json) printJson(followEventJson(event));
@@ -43,7 +50,10 @@ export async function runFollow(command: Command, repository: Repository, flags:
   if (!json) return ExitCode.ok;
   const { id, addedBytes, unexpected } = last.snapshot;
   return printSummary("backup", ExitCode.ok, {
-    ...{ snapshot: id, added_bytes: addedBytes, streams: last.results.map(runResultJson), unexpected },
+    snapshot: id,
+    added_bytes: addedBytes,
+    streams: last.results.map(runResultJson),
+    unexpected,
     unreleased_losses: last.losses.map(unreleasedLossJson),
   });
 }

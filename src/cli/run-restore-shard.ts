@@ -40,8 +40,14 @@ export async function joinRestore<Facts extends { readonly times: Times }>(
   // A shard keeps its streams when it is run again with other --replicas, or to replace what was in its way.
   const words = [snapshot, what, typed, ifExists === "side-by-side", subject, subjectMap, fromSeq, untilSeq, as];
   const joined = await RestoreShard.join(repository, {
-    ...{ ...options, shard, words, dryRun, id: flags.restoreId || undefined, waitMs: flags.waitForShards },
-    ...{ inherits: ifExists === "fail", keepsTogether: ifExists !== "fail" && ifExists !== "skip" },
+    ...options,
+    shard,
+    words,
+    dryRun,
+    id: flags.restoreId || undefined,
+    waitMs: flags.waitForShards,
+    inherits: ifExists === "fail",
+    keepsTogether: ifExists !== "fail" && ifExists !== "skip",
     onWait: (origin, other) => printMessage(`Waiting until shard ${other} has restored ${origin}.\n`),
   });
   const { plan, part, continues } = joined;

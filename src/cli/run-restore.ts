@@ -89,8 +89,14 @@ export async function runRestore(
   const isJob = new Set(options.sources.map(({ stream }) => stream)).size > 1 && !dryRun;
   const printed: StreamRestoreResult[] = [];
   return await restoreStreams(session, {
-    ...{ safetyDirectory: flags.safetyDir, ...restoreOptionsOf({ ...flags, untilTime }), ...options },
-    ...{ pending, tool, signal, dryRun, parallel },
+    safetyDirectory: flags.safetyDir,
+    ...restoreOptionsOf({ ...flags, untilTime }),
+    ...options,
+    pending,
+    tool,
+    signal,
+    dryRun,
+    parallel,
     recordIn: options.repository || dryRun ? undefined : await configuredRepository(command),
     onUnrecorded: (warning) => {
       progress.clear();

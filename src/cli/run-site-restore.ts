@@ -77,8 +77,17 @@ export async function runSiteRestore(
   };
   let began = Date.now();
   const restored = await restoreSite(access, {
-    ...{ ...restoreOptionsOf(flags), ifExists, ...run.options, repository, whatFits, dryRun, tool, signal },
-    ...{ accountMap: mapAccount, parallel: flags.parallel, onUnrecorded: warn },
+    ...restoreOptionsOf(flags),
+    ifExists,
+    ...run.options,
+    repository,
+    whatFits,
+    dryRun,
+    tool,
+    signal,
+    accountMap: mapAccount,
+    parallel: flags.parallel,
+    onUnrecorded: warn,
     onLost: flags.salvage ? (one) => void lost.push(one) : undefined,
     priority: (entry) => {
       const place = matchers.findIndex((fits) => fits(entry));

@@ -55,7 +55,10 @@ async function startAlone({ command, access, repository, ...request }: Start, fl
   printMoments();
   if (continues) printMessage(`Continuing the restore of ${timeText(continues)}.\n`);
   return {
-    ...{ options: { backup, continues }, lostAt: found.lostAt?.toISOString(), begin: found.begin, report: () => {} },
+    options: { backup, continues },
+    lostAt: found.lostAt?.toISOString(),
+    begin: found.begin,
+    report: () => {},
     end: (restored, exitCode) => found.end(restored).then(() => ({ exitCode })),
     [Symbol.asyncDispose]: async () => {},
   };
@@ -66,15 +69,21 @@ async function startShard(start: Start, flags: Flags & { readonly shard: Shard }
   await using stack = new AsyncDisposableStack();
   const joined = stack.use(
     await joinRestore(command, repository, flags, {
-      ...{ snapshot: command.args[0] ?? request.snapshot, what: ["all accounts", request.streams, flags.mapAccount] },
-      ...{ site: siteOf({ connection: access.system }), findStream: streamFinder(access, signal), signal },
+      snapshot: command.args[0] ?? request.snapshot,
+      what: ["all accounts", request.streams, flags.mapAccount],
+      site: siteOf({ connection: access.system }),
+      findStream: streamFinder(access, signal),
+      signal,
       select: () => selectForShards(repository, request),
     }),
   );
   const { report, reportMerged, ...options } = await siteShard(access, repository, joined, request.isMerge);
   const kept = stack.move();
   return {
-    ...{ options, report, lostAt: joined.plan.facts.times.lostAt, begin: async () => true },
+    options,
+    report,
+    lostAt: joined.plan.facts.times.lostAt,
+    begin: async () => true,
     end: ({ results, failedAccounts }, exitCode) => {
       reportMerged();
       const errors = [...failedAccounts, ...results].flatMap(({ error }) => error ?? []);

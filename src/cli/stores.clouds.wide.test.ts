@@ -105,7 +105,9 @@ describe("repositories in several clouds", () => {
     const azureCredentials = server.path("azure.txt");
     writeFileSync(azureCredentials, connectionString(azurite.origin));
     await using agent = new AgentProcess(server.directory, server.path("relight.yaml"), [
-      ...[`server: ${server.server.url}`, `repository: ${google}`, `listen: ${await freePorts(1)}`],
+      `server: ${server.server.url}`,
+      `repository: ${google}`,
+      `listen: ${await freePorts(1)}`,
       ...["drill: {every: never}", `copies: {far: {repository: "${byAgent}", azure credentials: azure.txt}}`],
     ]);
     await agent.says("copy", /^copied 1 snapshot to far$/);
@@ -199,8 +201,11 @@ describe("relight with Azure", () => {
       process.env.AZURE_STORAGE_SERVICE_ENDPOINT = `${cloud.origin}/${azureAccount.name}`;
       await says(/no credentials for it were found/);
       Object.assign(process.env, {
-        ...{ AZURE_TENANT_ID: "tenant", AZURE_CLIENT_ID: "client", AZURE_AUTHORITY_HOST: cloud.origin },
-        ...{ AZURE_FEDERATED_TOKEN_FILE: `${home}/token`, NODE_EXTRA_CA_CERTS: tlsFile("ca.pem") },
+        AZURE_TENANT_ID: "tenant",
+        AZURE_CLIENT_ID: "client",
+        AZURE_AUTHORITY_HOST: cloud.origin,
+        AZURE_FEDERATED_TOKEN_FILE: `${home}/token`,
+        NODE_EXTRA_CA_CERTS: tlsFile("ca.pem"),
       });
       writeFileSync(`${home}/token`, "SECRET-of-the-pod");
       await says(/has no such container/);

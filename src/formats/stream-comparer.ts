@@ -35,8 +35,14 @@ export class StreamComparer {
 
   constructor(names: readonly string[]) {
     this.#copies = names.map((name) => ({
-      ...{ name, sequences: [], digests: [], at: 0, upTo: 0, read: 0 },
-      ...{ missing: new SequenceRanges(), unlike: new SequenceRanges() },
+      name,
+      sequences: [],
+      digests: [],
+      at: 0,
+      upTo: 0,
+      read: 0,
+      missing: new SequenceRanges(),
+      unlike: new SequenceRanges(),
     }));
   }
 

@@ -148,7 +148,12 @@ export class BackupRepository {
     }
     const sources = repositorySources(this.#repository, states);
     const results = await restoreStreams(session, {
-      ...{ sources, repository: this.#repository, ifExists: "fail", as, tool, signal },
+      sources,
+      repository: this.#repository,
+      ifExists: "fail",
+      as,
+      tool,
+      signal,
       onUnrecorded: (text) => onWarning?.({ stream: states[0]?.entry.stream ?? "", text }),
     });
     for (const { stream, plan } of results) for (const text of plan?.warnings ?? []) onWarning?.({ stream, text });

@@ -123,7 +123,8 @@ export class Repository implements Catalogue {
     } catch (error) {
       if (!isRelightError(error, "REPOSITORY_DAMAGED")) throw error;
       throw new RelightError("REPOSITORY_DAMAGED", error.message, {
-        ...{ context: error.context, cause: error },
+        context: error.context,
+        cause: error,
         hint: `The other snapshots still restore. Delete this one with: ${shellCommand`relight forget ${id}`}`,
       });
     }

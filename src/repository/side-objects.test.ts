@@ -34,7 +34,9 @@ describe("a repository", () => {
     const notes = ["hold", "prune", "pending", "release", "clock"].map((kind) => `snapshots/${kind}-notes.txt`);
     const strays = [
       ...["keys", "leases", "packs", "reports", "snapshots"].map((folder) => `${folder}/Thumbs.db`),
-      ...[...notes, `snapshots/${id} (conflicted copy)`, `keys/._${repository.keyRing.id}`],
+      ...notes,
+      `snapshots/${id} (conflicted copy)`,
+      `keys/._${repository.keyRing.id}`,
     ].map((name) => join(store.address, name));
     for (const path of strays) {
       mkdirSync(dirname(path), { recursive: true });

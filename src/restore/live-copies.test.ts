@@ -112,7 +112,8 @@ describe("a restore into a running system", () => {
     await site.backUp();
     await site.publish("BACK.a", lost);
     const [result] = await site.restore(["BACK"], {
-      ...{ repository: site.repository, safetySnapshot: true },
+      repository: site.repository,
+      safetySnapshot: true,
       onEvent: ({ kind }) => {
         if (kind === "sending") throw new RelightError("RESTORE_FAILED", "stopped by the test");
       },

@@ -12,8 +12,11 @@ export function restoredStream(
   { plan, info, safetySnapshot }: ExecutedRestore,
 ): LoggedStream {
   return {
-    ...{ stream: plan.stream, action: plan.action === "replace" ? "replace" : "create" },
-    ...{ source: sourceText(source, plan.stream), returned: info.state.messages, after: restoredState(info) },
+    stream: plan.stream,
+    action: plan.action === "replace" ? "replace" : "create",
+    source: sourceText(source, plan.stream),
+    returned: info.state.messages,
+    after: restoredState(info),
     backups: source.whole?.stream === plan.stream && options.cut === undefined ? [source.whole.takenAt] : [],
     safety: safetySnapshot,
     backupsOf: source.whole?.account,

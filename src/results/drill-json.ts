@@ -29,8 +29,11 @@ function pastJson(past: PastDrill | undefined): PastDrillJson | null {
   if (past === undefined) return null;
   const { time, serverVersion, stream } = past;
   return {
-    ...{ at: time.toISOString(), server_version: serverVersion, taken_at: stream.takenAt },
-    ...{ messages: stream.messages, restore_seconds: stream.restoreSeconds },
+    at: time.toISOString(),
+    server_version: serverVersion,
+    taken_at: stream.takenAt,
+    messages: stream.messages,
+    restore_seconds: stream.restoreSeconds,
   };
 }
 

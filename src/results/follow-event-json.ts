@@ -42,6 +42,8 @@ export function followEventJson(event: FollowEvent): FollowEventJson {
 export const followedSnapshotJson = ({
   snapshot: { id, addedBytes, unexpected },
 }: RepositoryBackup): FollowEventJson => ({
-  ...{ type: "snapshot", snapshot: id },
-  ...{ added_bytes: addedBytes, unexpected },
+  type: "snapshot",
+  snapshot: id,
+  added_bytes: addedBytes,
+  unexpected,
 });

@@ -133,9 +133,14 @@ export interface StatsJson extends Pick<RepositoryStats, "packs" | "bytes" | "lo
 
 export function statsJson({ snapshots, streams, added, ...stats }: RepositoryStats): StatsJson {
   return {
-    ...{ snapshots: snapshots.length, packs: stats.packs },
-    ...{ full_bytes: stats.fullBytes, bytes: stats.bytes, stored_bytes: stats.storedBytes },
-    ...{ added_bytes: added, spare_bytes: stats.spareBytes, ...(stats.log && { log: stats.log }) },
+    snapshots: snapshots.length,
+    packs: stats.packs,
+    full_bytes: stats.fullBytes,
+    bytes: stats.bytes,
+    stored_bytes: stats.storedBytes,
+    added_bytes: added,
+    spare_bytes: stats.spareBytes,
+    ...(stats.log && { log: stats.log }),
     streams: streams.map(({ storedBytes, ...stream }) => ({ ...stream, stored_bytes: storedBytes })),
   };
 }

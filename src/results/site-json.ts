@@ -27,7 +27,9 @@ export interface SiteJson {
 export function siteJson({ time, operators, systemAccount, servers, accounts }: SiteRecord): SiteJson {
   const names = new AccountNames(accounts);
   return {
-    ...{ since: time.toISOString(), operators, system_account: systemAccount },
+    since: time.toISOString(),
+    operators,
+    system_account: systemAccount,
     servers: servers.map(({ jetstream, ...server }) => {
       return {
         ...server,

@@ -47,10 +47,13 @@ export function siteResultJson(result: SiteStreamResult): SiteResultJson {
 
 export function restoredSiteJson(restored: RestoredSite, dryRun: boolean): RestoredSiteJson {
   return {
-    ...{ dry_run: dryRun, carried_out: restored.isCarriedOut, pushed: restored.pushed },
+    dry_run: dryRun,
+    carried_out: restored.isCarriedOut,
+    pushed: restored.pushed,
     failed_accounts: restored.failedAccounts.map(({ name, error }) => ({ name, error: errorJson(error) })),
     streams: restored.results.map(siteResultJson),
-    ...{ comparison: restored.comparison ?? null, remains: restored.remainders },
+    comparison: restored.comparison ?? null,
+    remains: restored.remainders,
   };
 }
 

@@ -42,13 +42,23 @@ export interface StatusJson {
 
 export function statusJson({ state, at, repository, headline, alarms, streams, shards }: Status): StatusJson {
   return {
-    ...{ state, at, repository, headline },
+    state,
+    at,
+    repository,
+    headline,
     alarms: alarms.map(({ id, kind, state, account, stream, text, cure, since }) => {
       return { id, kind, state, account, stream, text, cure, since };
     }),
     streams: streams.map(({ account, accountName, stream, state, note, messages, safeUntil, lossMs, provenAt }) => ({
-      ...{ account, ...(accountName !== undefined && { account_name: accountName }), stream, state, note, messages },
-      ...{ backed_up_at: safeUntil, loss_seconds: lossMs / 1_000, proven_at: provenAt },
+      account,
+      ...(accountName !== undefined && { account_name: accountName }),
+      stream,
+      state,
+      note,
+      messages,
+      backed_up_at: safeUntil,
+      loss_seconds: lossMs / 1_000,
+      proven_at: provenAt,
     })),
     ...(shards.length > 0 && {
       shards: shards.map(({ shard, state, isRunning, host, seenAt, streams }) => {

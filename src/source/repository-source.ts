@@ -147,7 +147,8 @@ export class RepositorySource implements BackupSource {
         error.code,
         `messages ${first} to ${last} of "${stream}" cannot be read: ${error.message}`,
         {
-          ...{ context: { ...error.context, stream, first, last }, cause: error },
+          context: { ...error.context, stream, first, last },
+          cause: error,
           hint: "Pass --salvage to get all messages that can be read. See which snapshots are affected with: relight verify --read-data",
         },
       );

@@ -8,8 +8,22 @@ export const localZone: Zone = (instant) => Math.round(-new Date(instant).getTim
 
 /** Hours ahead of UTC. Intl knows more abbreviations, but takes BST for Bangladesh. */
 const abbreviations: Readonly<Record<string, number>> = {
-  ...{ Z: 0, UT: 0, UTC: 0, GMT: 0, CET: 1, CEST: 2, EET: 2, EEST: 3 },
-  ...{ EST: -5, EDT: -4, CST: -6, CDT: -5, MST: -7, MDT: -6, PST: -8, PDT: -7 },
+  Z: 0,
+  UT: 0,
+  UTC: 0,
+  GMT: 0,
+  CET: 1,
+  CEST: 2,
+  EET: 2,
+  EEST: 3,
+  EST: -5,
+  EDT: -4,
+  CST: -6,
+  CDT: -5,
+  MST: -7,
+  MDT: -6,
+  PST: -8,
+  PDT: -7,
 };
 
 /** The zone of "Z", "UTC", "CET", "+01:00", "UTC+1" or "Europe/Berlin". Undefined for other text. */

@@ -6,7 +6,13 @@ import type { AlarmRow } from "./server/api.ts";
 
 const full = { text: "the disk is full", hint: "Make room." };
 const late = (stream: string, since: string, failure = full): AlarmRow => ({
-  ...{ id: stream, kind: "stream-not-backed-up", state: "wrong", account: "APP", stream, since, until: null },
+  id: stream,
+  kind: "stream-not-backed-up",
+  state: "wrong",
+  account: "APP",
+  stream,
+  since,
+  until: null,
   ...causedBy(`APP/${stream} is late`, failure),
 });
 const alarms = [late("A", "09:05"), late("B", "09:00", { text: "no leader", hint: "Wait." }), late("C", "09:01")];

@@ -80,8 +80,15 @@ export function problemsOf(alarms: readonly AlarmRow[], trouble?: ErrorDocument 
   if (!trouble) return problems;
   const caused = problems.find(({ cause }) => cause === trouble.message);
   const unreadable: Problem = {
-    ...{ id: "repository", state: "wrong", kind: "repository", title: unreadableTitle, about: undefined },
-    ...{ details: caused?.details ?? [], cause: trouble.message, cure: trouble.hint, since: undefined },
+    id: "repository",
+    state: "wrong",
+    kind: "repository",
+    title: unreadableTitle,
+    about: undefined,
+    details: caused?.details ?? [],
+    cause: trouble.message,
+    cure: trouble.hint,
+    since: undefined,
   };
   return [unreadable, ...problems.filter((one) => one !== caused)];
 }
@@ -97,7 +104,12 @@ function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Pro
   const { state, kind, cause, cure, account, stream } = worst;
   const isOne = group.every((one) => one.account === account && one.stream === stream);
   return {
-    ...{ id, state, kind, cause, cure, title: titleOf(worst, group) },
+    id,
+    state,
+    kind,
+    cause,
+    cure,
+    title: titleOf(worst, group),
     details: [...new Set(group.map(detailOf))],
     since: group.map(({ since }) => since).sort()[0],
     about: isOne && account !== null && stream !== null ? { account, stream } : undefined,

@@ -51,7 +51,9 @@ async function backUp(site: TestSite): Promise<void> {
 describe("the runbook for a site that is gone", () => {
   it("brings back a wiped cluster with a leaf domain and copies across accounts", async () => {
     await using site = await TestSite.start({
-      ...{ version: "2.14", size: 3, leaf: true },
+      version: "2.14",
+      size: 3,
+      leaf: true,
       accounts: [
         { name: "SHOP", exports: true, leaf: true },
         { name: "AUDIT", importsFrom: ["SHOP"] },

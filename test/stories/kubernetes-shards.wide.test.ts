@@ -35,8 +35,10 @@ describe("four shards in Kubernetes", needsKubernetes, () => {
     volume = await namespace.claim("backups", "ReadWriteMany");
     await namespace.run("kubectl create secret generic relight --from-literal=RELIGHT_PASSWORD=secret");
     namespace.write("values.yaml", {
-      ...{ shards: 4, configuration: configurationFor(old) },
-      ...{ secrets: { environment: "relight" }, claims: { backups: "backups" } },
+      shards: 4,
+      configuration: configurationFor(old),
+      secrets: { environment: "relight" },
+      claims: { backups: "backups" },
     });
   });
   after(() => resources.disposeAsync());

@@ -37,7 +37,8 @@ describe("a whole site in Kubernetes, by the commands of the manual", needsKuber
     copyFileSync(site.systemCreds, join(namespace.directory, "sys.creds"));
     namespace.write("environment", "RELIGHT_PASSWORD=secret\n");
     namespace.write("values.yaml", {
-      ...{ shards: 4, claims: { backups: "backups" } },
+      shards: 4,
+      claims: { backups: "backups" },
       secrets: { environment: "relight", systemCreds: "relight-system", signingKeys: "relight-keys" },
       configuration: `server: ${site.url}\nrepository: /backups/nats\nlose at most: 5m\nbackup: { every: 10s }\ndrill: false`,
     });

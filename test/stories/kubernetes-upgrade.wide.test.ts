@@ -27,7 +27,8 @@ describe("installing and upgrading the Helm chart", needsKubernetes, () => {
     await namespace.run("kubectl create secret generic relight --from-literal=RELIGHT_PASSWORD=secret");
     namespace.write("values.yaml", {
       configuration: `server: ${nats.server.url}\nrepository: /backups/nats\ndrill: false\n${settings}`,
-      ...{ secrets: { environment: "relight" }, claims: { backups: "backups" } },
+      secrets: { environment: "relight" },
+      claims: { backups: "backups" },
     });
     return namespace;
   }

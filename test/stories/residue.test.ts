@@ -34,7 +34,11 @@ describe("leftovers of clients in a snapshot", () => {
     // The consumer that a client's watch creates.
     const config = {
       name: "watcher",
-      ...{ ack_policy: "none", deliver_policy: "all", max_deliver: 1, mem_storage: true, num_replicas: 1 },
+      ack_policy: "none",
+      deliver_policy: "all",
+      max_deliver: 1,
+      mem_storage: true,
+      num_replicas: 1,
       inactive_threshold: 300_000_000_000,
     };
     await jsRequest(story.nc, "CONSUMER.CREATE.KV_watched.watcher", { stream_name: "KV_watched", config });

@@ -228,7 +228,8 @@ function thaw(found: Stored, wanted: string): Answer {
 
 function headersOf({ bytes, modified, id, storageClass, accessTier, thaw }: Stored): Readonly<Record<string, string>> {
   return {
-    ...{ etag: etagOf(bytes), "last-modified": modified.toUTCString() },
+    etag: etagOf(bytes),
+    "last-modified": modified.toUTCString(),
     ...(id !== "null" && { "x-amz-version-id": id }),
     ...(storageClass && { "x-amz-storage-class": storageClass }),
     ...(accessTier && { "x-amz-archive-status": accessTier }),

@@ -71,7 +71,9 @@ export const samples: fc.Arbitrary<Sample> = fc
     });
     const lastSequence = sequence + behind;
     return {
-      ...{ stored, dead, lastSequence },
+      stored,
+      dead,
+      lastSequence,
       messages: stored.filter((one) => !dead.has(one.sequence)),
       consumers: consumers.map(({ at, waits, filter }, index): OracleConsumer => {
         const places = [0, ...stored.map((one) => one.sequence), lastSequence];
@@ -110,7 +112,9 @@ export function writeV2({ messages, lastSequence, consumers }: Sample): Uint8Arr
     return [one.name, { config: consumerConfig(one), state }];
   });
   const entries = messages.map((one) => ({
-    ...{ sequence: one.sequence, time: one.time, headers: one.headers },
+    sequence: one.sequence,
+    time: one.time,
+    headers: one.headers,
     name: Buffer.from(one.subject, "latin1").toString(),
     payload: Buffer.from(one.payload, "latin1"),
   }));

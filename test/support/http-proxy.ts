@@ -33,7 +33,8 @@ export async function startHttpProxy(port: number): Promise<HttpProxy> {
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   return {
-    ...{ url: `http://ops:p%40ss@127.0.0.1:${(server.address() as AddressInfo).port}`, passed },
+    url: `http://ops:p%40ss@127.0.0.1:${(server.address() as AddressInfo).port}`,
+    passed,
     async [Symbol.asyncDispose]() {
       for (const socket of tunnels) socket.destroy();
       server.closeAllConnections();

@@ -153,7 +153,8 @@ export const mergedCopies = {
   "goes on after a run that stopped between an origin and its copies": async (site) => {
     const streams = await loseEverything(site, "K");
     const results = await site.restore(streams, {
-      ...{ ifExists: "merge", repository: site.repository },
+      ifExists: "merge",
+      repository: site.repository,
       onEvent: (event) => {
         if (event.kind === "sending" && event.stream !== "K")
           throw new RelightError("CANCELLED", "stopped by the test");

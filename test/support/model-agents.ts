@@ -145,7 +145,8 @@ export class ModelAgent {
     const { time, work, options } = world;
     const now = (): number => time.now() * this.#rate + this.#offset;
     const clock = {
-      ...{ now, monotonic: now },
+      now,
+      monotonic: now,
       sleep: (ms: number) => this.pause(ms / this.#rate),
       every: () => assert.fail(),
     };

@@ -15,7 +15,10 @@ import type { RepositoryStory } from "./repository-story.ts";
 const nowhere = async (): Promise<never> => assert.fail("this test has no server");
 
 export const noServers: Servers = {
-  ...{ tool: "relight test", repositoryOptions: [], openAccount: nowhere, openCluster: nowhere },
+  tool: "relight test",
+  repositoryOptions: [],
+  openAccount: nowhere,
+  openCluster: nowhere,
   connectionOptions: () => [],
 };
 

@@ -113,7 +113,8 @@ export class RepositoryStory implements AsyncDisposable {
     repository = this.repository,
   ): Promise<void> {
     const [state = assert.fail("nothing to restore")] = await selectStreams(repository, {
-      ...{ snapshot: "latest", streams: [] },
+      snapshot: "latest",
+      streams: [],
       ...selection,
     });
     const sources = [new RepositorySource(repository, state)];

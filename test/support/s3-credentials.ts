@@ -17,6 +17,8 @@ export function useS3Credentials(): void {
   if (hasProxy && !direct.includes("127.0.0.1")) process.env.no_proxy = `${direct},127.0.0.1`;
   const nothing = process.platform === "win32" ? "NUL" : "/dev/null";
   Object.assign(process.env, s3Credentials, {
-    ...{ AWS_CONFIG_FILE: nothing, AWS_SHARED_CREDENTIALS_FILE: nothing, AWS_EC2_METADATA_DISABLED: "true" },
+    AWS_CONFIG_FILE: nothing,
+    AWS_SHARED_CREDENTIALS_FILE: nothing,
+    AWS_EC2_METADATA_DISABLED: "true",
   });
 }

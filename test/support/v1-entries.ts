@@ -53,9 +53,16 @@ export interface IdxFacts {
 /** `msgs/<block>.idx`. */
 export function idx(block: number, { first, last, deleted, bytes, checksum }: IdxFacts): TestEntry {
   const content = Uint8Array.from([
-    ...[22, 1],
-    ...[...uvarint(last - first + 1 - deleted.length), ...uvarint(bytes), ...uvarint(first), ...varint(1n)],
-    ...[...uvarint(last), ...varint(2n), ...uvarint(deleted.length), ...u64(checksum)],
+    22,
+    1,
+    ...uvarint(last - first + 1 - deleted.length),
+    ...uvarint(bytes),
+    ...uvarint(first),
+    ...varint(1n),
+    ...uvarint(last),
+    ...varint(2n),
+    ...uvarint(deleted.length),
+    ...u64(checksum),
     ...deleted.flatMap((sequence) => uvarint(sequence - first)),
   ]);
   return { name: `msgs/${block}.idx`, content };

@@ -33,8 +33,15 @@ export function accountsOf(
   const isPlain = checkKeys(given, text, mayLack);
   if (context === undefined && server === undefined) return [];
   const shared = {
-    ...{ user, password, token, nkey, jsDomain: given["js domain"] },
-    ...{ tlsca: given["tls ca"], tlscert: given["tls cert"], tlskey: given["tls key"], tlsfirst: given["tls first"] },
+    user,
+    password,
+    token,
+    nkey,
+    jsDomain: given["js domain"],
+    tlsca: given["tls ca"],
+    tlscert: given["tls cert"],
+    tlskey: given["tls key"],
+    tlsfirst: given["tls first"],
   };
   const files: readonly (string | undefined)[] = creds ?? [undefined];
   const accounts: readonly AccountSettings[] = context

@@ -115,7 +115,9 @@ const usualPolicy: ForgetPolicy = { withinMs: 2 * dayMs, hourly: 168, daily: 365
 function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSettings, "warnings"> {
   const { backup, verify, drill, retention, alarms, heartbeat, listen, page } = given;
   const exceptions = [...(given.targets ?? [])].map(([match, target]) => ({
-    ...{ match, loseAtMostMs: target["lose at most"] ?? null, backWithinMs: target["back within"] ?? null },
+    match,
+    loseAtMostMs: target["lose at most"] ?? null,
+    backWithinMs: target["back within"] ?? null,
     ...(target.priority === undefined ? {} : { priority: target.priority }),
   }));
   const stated = scheduleOf(backup, ["backup"], text);
@@ -156,8 +158,12 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
     shard: unlessAlone(given.shard),
     repository: repositoryOf(given),
     targets: {
-      ...{ streams: given.streams ?? null, exclude: given.exclude ?? [], expectPurges: given["expect purges"] ?? [] },
-      ...{ loseAtMostMs, backWithinMs: given["back within"] ?? null, exceptions },
+      streams: given.streams ?? null,
+      exclude: given.exclude ?? [],
+      expectPurges: given["expect purges"] ?? [],
+      loseAtMostMs,
+      backWithinMs: given["back within"] ?? null,
+      exceptions,
       compareWithinMs: given["compare within"],
       verifiedWithinMs: twice(verified),
       provenWithinMs: twice(drilled),
@@ -172,10 +178,16 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
     drillLiftsMaxAge: drill["lift max age"] ?? false,
     drillBytes: drill.space,
     retention: retained,
-    ...{ copies, alarms, heartbeat, listen },
+    copies,
+    alarms,
+    heartbeat,
+    listen,
     page: {
-      ...{ signIn: page["sign in"], certificate: page.certificate, certificateKey: page["certificate key"] },
-      ...{ behindProxy: page["behind proxy"], allow: page.allow },
+      signIn: page["sign in"],
+      certificate: page.certificate,
+      certificateKey: page["certificate key"],
+      behindProxy: page["behind proxy"],
+      allow: page.allow,
     },
   };
 }
@@ -204,8 +216,12 @@ const unlockOf = (given: RepositoryKeys): Omit<RepositorySettings, "repository">
 /** Returns undefined if the file sets none of these keys. */
 function policyOf(given: Omit<Configuration["retention"], keyof When>): ForgetPolicy | undefined {
   const policy = {
-    ...{ withinMs: given["keep within"], last: given["keep last"], hourly: given["keep hourly"] },
-    ...{ daily: given["keep daily"], weekly: given["keep weekly"], monthly: given["keep monthly"] },
+    withinMs: given["keep within"],
+    last: given["keep last"],
+    hourly: given["keep hourly"],
+    daily: given["keep daily"],
+    weekly: given["keep weekly"],
+    monthly: given["keep monthly"],
   };
   return Object.values(policy).every((rule) => rule === undefined) ? undefined : policy;
 }

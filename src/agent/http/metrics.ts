@@ -39,7 +39,10 @@ export class Metrics {
       collect: (gauge: Gauge<Label>) => void,
     ): Gauge<Label> =>
       new Gauge({
-        ...{ name: `relight_${name}`, help, labelNames, registers },
+        name: `relight_${name}`,
+        help,
+        labelNames,
+        registers,
         collect() {
           this.reset();
           collect(this as Gauge<Label>);
@@ -107,12 +110,17 @@ export class Metrics {
       for (const { kind } of view.alarms) one.inc({ kind });
     });
     this.#jobs = new Counter({
-      ...{ name: "relight_jobs_total", help: "Backups, verifications, retentions, drills and copies", registers },
+      name: "relight_jobs_total",
+      help: "Backups, verifications, retentions, drills and copies",
+      registers,
       // Not "job", which Prometheus has for itself.
       labelNames: ["kind", "result"],
     });
     this.#seconds = new Gauge({
-      ...{ name: "relight_job_seconds", help: "How long the last one took", registers, labelNames: ["kind"] },
+      name: "relight_job_seconds",
+      help: "How long the last one took",
+      registers,
+      labelNames: ["kind"],
     });
   }
 

@@ -7,8 +7,14 @@ import { channelsOf } from "./channels.ts";
 import { alertmanagerAlerts } from "./messages.ts";
 
 const alarm = (id: string): RaisedAlarm => ({
-  ...{ id, kind: "cluster", account: null, stream: null, until: null },
-  ...{ text: id, cure: "", since: "2026-12-18T10:00:00.000Z" },
+  id,
+  kind: "cluster",
+  account: null,
+  stream: null,
+  until: null,
+  text: id,
+  cure: "",
+  since: "2026-12-18T10:00:00.000Z",
 });
 const none = { subject: undefined, slack: undefined, alertmanager: undefined, webhook: undefined };
 const receivers = { ...none, subject: "alarms" };

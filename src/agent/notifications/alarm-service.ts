@@ -41,8 +41,12 @@ export class AlarmService {
     this.#report = report;
     this.#now = now;
     this.#queues = channels.map((channel) => ({
-      ...{ channel, waiting: [], resolved: new Map(), sending: undefined },
-      ...{ sentAt: Number.NEGATIVE_INFINITY, failure: undefined },
+      channel,
+      waiting: [],
+      resolved: new Map(),
+      sending: undefined,
+      sentAt: Number.NEGATIVE_INFINITY,
+      failure: undefined,
     }));
   }
 

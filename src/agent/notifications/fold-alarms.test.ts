@@ -5,7 +5,11 @@ import { alarmChanges } from "../../maintenance/overview/alarms.ts";
 import { foldChanges, markTogether } from "./fold-alarms.ts";
 
 const unread = (account: string): Alarm => ({
-  ...{ id: `no-access ${account}`, kind: "no-access", account, stream: null, until: null },
+  id: `no-access ${account}`,
+  kind: "no-access",
+  account,
+  stream: null,
+  until: null,
   ...causedBy(`account ${account} cannot be read`, { text: "no key", hint: "Add it." }),
 });
 

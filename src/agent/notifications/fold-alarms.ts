@@ -22,7 +22,8 @@ export function markTogether({ lasting, began, ended }: AlarmChanges): AlarmChan
 export function foldChanges({ lasting, began, ended }: AlarmChanges): AlarmChanges {
   const open = new Set(lasting.flatMap(({ together }) => together ?? []));
   return {
-    ...{ lasting: folded(lasting), began: folded(began) },
+    lasting: folded(lasting),
+    began: folded(began),
     ended: folded(ended.filter(({ together = "" }) => !open.has(together))),
   };
 }

@@ -72,15 +72,20 @@ export function alertmanagerAlerts({ began, ended }: SentNews, origin: AlarmOrig
     const { id, kind, account, accountName, stream, text, cure, cause, since } = alarm;
     return {
       labels: {
-        ...{ alertname: `Relight ${kind}`, severity: severityOf(alarm) },
+        alertname: `Relight ${kind}`,
+        severity: severityOf(alarm),
         // Alertmanager treats equal labels as one alert, so the end of one alarm would end the others.
-        ...{ installation: visibleText(origin.installation), alarm: visibleText(id) },
+        installation: visibleText(origin.installation),
+        alarm: visibleText(id),
         ...(account === null ? {} : { account: visibleText(account) }),
         ...(accountName === undefined ? {} : { account_name: visibleText(accountName) }),
         ...(stream === null ? {} : { stream: visibleText(stream) }),
       },
       annotations: {
-        ...{ summary: visibleText(text), description: visibleText(cure), host: origin.host, page: origin.page },
+        summary: visibleText(text),
+        description: visibleText(cure),
+        host: origin.host,
+        page: origin.page,
         ...(cause === undefined ? {} : { cause: visibleText(cause) }),
       },
       generatorURL: origin.page,
@@ -99,7 +104,10 @@ export function alertmanagerAlerts({ began, ended }: SentNews, origin: AlarmOrig
 /** For other webhooks, and for NATS. The sentences are for people, and the other fields hold the exact names. */
 export function plainMessage({ began, ended }: SentNews, origin: AlarmOrigin): object {
   const shown = (one: SentAlarm): object => ({
-    ...{ ...one, severity: severityOf(one), text: visibleText(one.text), cure: visibleText(one.cure) },
+    ...one,
+    severity: severityOf(one),
+    text: visibleText(one.text),
+    cure: visibleText(one.cure),
     ...(one.cause === undefined ? {} : { cause: visibleText(one.cause) }),
   });
   return { type: "alarms", ...origin, began: began.map(shown), ended: ended.map(shown) };

@@ -28,7 +28,9 @@ export async function request(receiver: Receiver, call: Call): Promise<void> {
   let { headers } = receiver;
   for (let redirects = 0; ; redirects++) {
     const response = await fetch(url, {
-      ...{ method, redirect: "manual", signal: limit },
+      method,
+      redirect: "manual",
+      signal: limit,
       ...(content
         ? { headers: { "content-type": "application/json", ...headers }, body: visibleJson(content) }
         : { headers }),

@@ -35,13 +35,11 @@ export class StartAlarm {
 }
 
 const alarmOf = (error: RelightError, shard: Shard | undefined): Alarm => ({
-  ...{
-    id: shard ? `no-start ${shardText(shard)}` : "no-start",
-    kind: "no-backup",
-    account: null,
-    stream: null,
-    until: null,
-  },
+  id: shard ? `no-start ${shardText(shard)}` : "no-start",
+  kind: "no-backup",
+  account: null,
+  stream: null,
+  until: null,
   ...causedBy(
     `${shard ? `shard ${shardText(shard)}` : "the agent"} makes no backups, because it cannot use the repository`,
     failureOf(error),

@@ -96,7 +96,11 @@ async function backupBatch(
     const name = options.nameOf(first.config.name);
     const consumersRequested = options.consumers ?? true;
     const description = describeBackup(session, {
-      ...{ first, taken, started, origins, consumersRequested },
+      first,
+      taken,
+      started,
+      origins,
+      consumersRequested,
       tool: options.tool,
     });
     described.set(name, description);

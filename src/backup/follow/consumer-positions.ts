@@ -12,7 +12,9 @@ const quietMsPerStream = 500;
 
 const essence = ({ created, config, delivered, ack_floor, num_ack_pending }: StoredConsumer): string =>
   JSON.stringify([
-    ...[created, config, num_ack_pending],
+    created,
+    config,
+    num_ack_pending,
     ...[delivered, ack_floor].flatMap(({ consumer_seq, stream_seq }) => [consumer_seq, stream_seq]),
   ]);
 

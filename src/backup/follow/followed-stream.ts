@@ -196,7 +196,12 @@ export class FollowedStream {
       const at = takenAt > this.#at ? takenAt : new Date(Date.parse(this.#at) + 1).toISOString();
       const since = this.#sameUntil ?? from - (Date.parse(at) - Date.parse(this.#at));
       this.#add(cut, {
-        ...{ at, from: Math.min(since, to), to, state: stateOf(info), ...messages, ...consumers },
+        at,
+        from: Math.min(since, to),
+        to,
+        state: stateOf(info),
+        ...messages,
+        ...consumers,
         config: config === this.#config ? undefined : info.config,
       });
       this.#at = at;
@@ -257,8 +262,14 @@ export class FollowedStream {
   #add(messages: CutMessages, seen?: SeenState): void {
     const { created, config } = this.info;
     this.#context.writer.add({
-      ...{ account: this.#account, stream: config.name, created, previous: this.#at },
-      ...{ chain: this.#chain.id, number: this.#chain.number++, ...messages, seen },
+      account: this.#account,
+      stream: config.name,
+      created,
+      previous: this.#at,
+      chain: this.#chain.id,
+      number: this.#chain.number++,
+      ...messages,
+      seen,
     });
   }
 

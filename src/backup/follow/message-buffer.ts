@@ -97,8 +97,14 @@ export class MessageBuffer {
       this.marks = [...this.marks, ...lastMarks(batch, this.#hash)].slice(-marked);
     });
     const segment = {
-      ...{ first: came.first, last: came.last, firstTime: firstTime ?? 0, messages: came.count },
-      ...{ bytes: content.length, name: this.#hash.ofSegment(content), content, ...outline.finish() },
+      first: came.first,
+      last: came.last,
+      firstTime: firstTime ?? 0,
+      messages: came.count,
+      bytes: content.length,
+      name: this.#hash.ofSegment(content),
+      content,
+      ...outline.finish(),
     };
     return { after, came, segments: [segment], marks: this.marks };
   }

@@ -65,13 +65,20 @@ export class Tail {
       lane === "own" && bytes < fewBytes ? systemClock.sleep(gatherMs).then(sink.room) : sink.room();
     const dedicate = (): Promise<Wire> => (lane === "own" ? session.dedicate() : shareWire(session));
     readByConsumer({
-      ...{ api, stream: config.name, config, from, through: Number.MAX_SAFE_INTEGER, isEndless: true },
-      ...{ anyCopy: false, fitsThrough: Number.POSITIVE_INFINITY, averageBytes: 0, silenceMs, signal },
-      ...{
-        inboxPrefix: apiOptions.inboxPrefix,
-        dedicate: lane === "api" ? undefined : dedicate,
-        sink: { take, batch, room },
-      },
+      api,
+      stream: config.name,
+      config,
+      from,
+      through: Number.MAX_SAFE_INTEGER,
+      isEndless: true,
+      anyCopy: false,
+      fitsThrough: Number.POSITIVE_INFINITY,
+      averageBytes: 0,
+      silenceMs,
+      signal,
+      inboxPrefix: apiOptions.inboxPrefix,
+      dedicate: lane === "api" ? undefined : dedicate,
+      sink: { take, batch, room },
     }).then(
       ({ outcome }) => {
         this.end = { outcome };

@@ -116,8 +116,13 @@ class SetImport {
     if (this.#there.has(snapshot)) return { ...result, status: "there", snapshot };
     const times = streams.map(({ takenAt }) => takenAt).sort();
     const { addedBytes } = await publishEarlier(run, {
-      ...{ id: snapshot, tool: this.#tool, server: "", unexpected: [], streams: entries },
-      ...{ started: times[0] as string, finished: times.at(-1) as string },
+      id: snapshot,
+      tool: this.#tool,
+      server: "",
+      unexpected: [],
+      streams: entries,
+      started: times[0] as string,
+      finished: times.at(-1) as string,
     });
     this.#there.add(snapshot);
     return { ...result, status: "imported", snapshot, addedBytes };

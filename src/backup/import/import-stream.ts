@@ -66,22 +66,38 @@ export async function importStream(
   if (manifest && manifest.archive.sha256 !== sha256) throw wrongHash(stored);
   const store = new SegmentStore(run.messages, repository.hash, { known });
   await scanArchive(stored, {
-    ...{ report, signal, messages: (batch) => store.messages(batch) },
-    ...{ room: () => store.room(), onRead: onRead("storing") },
+    report,
+    signal,
+    messages: (batch) => store.messages(batch),
+    room: () => store.room(),
+    onRead: onRead("storing"),
   });
   const segments = await store.finish();
   const consumers = withExactStates(consumersOf(stored, report), report.consumers);
   const record: StreamRecord = {
-    ...{ account, stream, takenAt, config, consumers, segments, before: [] },
+    account,
+    stream,
+    takenAt,
+    config,
+    consumers,
+    segments,
+    before: [],
     created: manifest?.created ?? report.stream?.created ?? stored.created ?? "",
     serverVersion: manifest?.server?.version ?? "",
     state: stateOf(stored, report, consumers.length),
-    ...{ through: report.lastSequence, live: store.taken, marks: store.marks },
+    through: report.lastSequence,
+    live: store.taken,
+    marks: store.marks,
   };
   const entry: StreamEntry = {
-    ...{ account, stream, takenAt, vanishedAt: null, packs: packsOfRecord(record) },
+    account,
+    stream,
+    takenAt,
+    vanishedAt: null,
+    packs: packsOfRecord(record),
     record: await run.records.add(encodeRecord(record)),
-    ...{ messages: record.live.count, lastSequence: record.through },
+    messages: record.live.count,
+    lastSequence: record.through,
   };
   return { entry, segments };
 }
@@ -90,9 +106,13 @@ const never = "0001-01-01T00:00:00Z";
 
 function stateOf({ state }: StoredStream, { live, lastSequence }: ArchiveReport, consumers: number): StreamState {
   return {
-    ...{ messages: live.messages, bytes: live.bytes ?? Number(state?.bytes ?? 0), consumer_count: consumers },
-    ...{ first_seq: live.firstSequence || lastSequence + 1, first_ts: isoTime(live.firstTime) ?? never },
-    ...{ last_seq: lastSequence, last_ts: isoTime(live.lastTime) ?? never },
+    messages: live.messages,
+    bytes: live.bytes ?? Number(state?.bytes ?? 0),
+    consumer_count: consumers,
+    first_seq: live.firstSequence || lastSequence + 1,
+    first_ts: isoTime(live.firstTime) ?? never,
+    last_seq: lastSequence,
+    last_ts: isoTime(live.lastTime) ?? never,
   };
 }
 
@@ -113,7 +133,11 @@ function archivedInfo({ name, config, state }: ArchivedConsumer): object {
     stream_seq: at?.stream ?? 0,
   });
   return {
-    ...{ name, config, delivered: pair(state?.delivered), ack_floor: pair(state?.ackFloor) },
-    ...{ num_ack_pending: state?.pending.length ?? 0, num_redelivered: 0 },
+    name,
+    config,
+    delivered: pair(state?.delivered),
+    ack_floor: pair(state?.ackFloor),
+    num_ack_pending: state?.pending.length ?? 0,
+    num_redelivered: 0,
   };
 }

@@ -34,7 +34,8 @@ export async function accountsOfRun<Given extends Options>(
   const names = typed.some((name) => name.includes("/")) ? await readAccountNames(repository) : AccountNames.none;
   const api = accounts[0]?.session.api;
   const ofSessions: AccountsOfRun = {
-    ...{ names, connection: api?.connection },
+    names,
+    connection: api?.connection,
     serverTime: async () => api && (await serverTime(api)),
     record: async () => undefined,
     async visit(_known, _selection, work) {

@@ -104,9 +104,20 @@ export async function backupToRepository(
   const turns = newTurns();
   const visited = await ofRun.visit(run.known, options, (one) => {
     const context = {
-      ...{ ...one, repository, signal, started: run.started.toISOString(), now, restores },
-      ...{ run, progress, damaged: outOfReach, packUsage, mergeBudget, expectPurges: options.expectPurges ?? [] },
-      ...{ isSuspect, compareWithinMs: options.compareWithinMs ?? defaultCompareWithinMs },
+      ...one,
+      repository,
+      signal,
+      started: run.started.toISOString(),
+      now,
+      restores,
+      run,
+      progress,
+      damaged: outOfReach,
+      packUsage,
+      mergeBudget,
+      expectPurges: options.expectPurges ?? [],
+      isSuspect,
+      compareWithinMs: options.compareWithinMs ?? defaultCompareWithinMs,
       scratch: options.scratch ?? tmpdir(),
     };
     return storeAccount(context, run.known, { ...options, followed, turns });

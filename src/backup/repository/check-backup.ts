@@ -76,7 +76,8 @@ async function compareSlice(
     context,
     { record, info },
     {
-      ...{ first, last },
+      first,
+      last,
       // What cannot be compared is stored again, so that it is right in any case.
       onUnreadable: async (stored, current) => {
         replaced.set(stored, []);

@@ -107,7 +107,11 @@ function asRecord(after: RestoredState, known: StreamRecord, { info, live }: Cur
   const sizes = { messages, bytes, largest: (4 * bytes) / Math.max(1, messages) };
   const nowhere = { pack: "", offset: 0, length: 0, name: "" };
   return {
-    ...{ ...known, config: info.config, live: left.union(gone), through: last, exactThrough: undefined },
+    ...known,
+    config: info.config,
+    live: left.union(gone),
+    through: last,
+    exactThrough: undefined,
     state: { ...state, ...counts, ...(after.subjects !== undefined && { num_subjects: after.subjects }) },
     segments: messages > 0 ? [{ ...nowhere, ...sizes, first, last, firstTime: Date.parse(firstTime) / 1_000 }] : [],
   };

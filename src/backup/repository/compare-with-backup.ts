@@ -39,7 +39,9 @@ export async function compareWithBackup(
   const seen = exact ?? asked;
   const hasSameMessages = isSameStream(known, seen.info) && known.live.count === seen.info.state.messages;
   return {
-    ...{ seen, consumers, missing },
+    seen,
+    consumers,
+    missing,
     isUnchanged: hasSameMessages && (exact?.live.equals(known.live) ?? true) && isSame(known.consumers, consumers),
     disagrees: stateDisagrees(known, seen.info, exact?.live) || (!exact && seen.info.state.bytes <= smallBytes),
   };

@@ -146,7 +146,11 @@ describe("backups in shards", () => {
     const followed = new Set<string>();
     const following = shardsOf(2).map(async (shard) =>
       followStreams(await story.open(), {
-        ...{ shard, tool: "test", snapshotEveryMs: 600_000, signal: stop.signal, onSnapshot: () => {} },
+        shard,
+        tool: "test",
+        snapshotEveryMs: 600_000,
+        signal: stop.signal,
+        onSnapshot: () => {},
         connect: async () => ({ sessions: [story.server.session], unreachable: [] }),
         onEvent: (event) => event.kind === "following" && followed.add(event.stream),
       }),

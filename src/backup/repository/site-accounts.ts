@@ -98,12 +98,10 @@ export class SiteAccounts implements AccountsOfRun {
     const hidden = await this.#hidden(listed, present, selection);
     failedAccounts.sort((a, b) => (this.names.nameOf(a.account) < this.names.nameOf(b.account) ? -1 : 1));
     return {
-      ...{
-        done,
-        failedAccounts,
-        vanished,
-        accounts: [...wanted.keys(), ...stored.keys()].map((account) => ({ account })),
-      },
+      done,
+      failedAccounts,
+      vanished,
+      accounts: [...wanted.keys(), ...stored.keys()].map((account) => ({ account })),
       goneAccounts: [...new Set(vanished.map(({ account }) => account))].filter(
         (one) => !existing.has(splitIdentity(one).account),
       ),
@@ -187,7 +185,8 @@ export class SiteAccounts implements AccountsOfRun {
     const why = isCutOff ? `the domain ${domain} does not answer` : error.message;
     const which = `${countText(streams.length, "stream")} not backed up (${shortNameList(streams)}): `;
     return new RelightError(error.code, `${streams.length > 0 ? which : ""}${why}`, {
-      ...{ cause: error, hint: isCutOff ? cutOffHint : error.hint },
+      cause: error,
+      hint: isCutOff ? cutOffHint : error.hint,
       context: { ...error.context, streams, reason: why },
     });
   }

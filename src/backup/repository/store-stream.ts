@@ -87,17 +87,34 @@ export async function storeStream(
   const segments = await compactSegments(context, stored);
   const merged = await mergeSegments(context, { ...stored, segments }, known);
   const record: StreamRecord = {
-    ...{ account, stream: name, created: info.created, serverVersion: session.api.serverVersion.text },
-    ...{ config: withoutAside(info.config), state: withoutDeleted(info.state), consumers: exactConsumers ?? consumers },
-    ...{ cluster: info.cluster?.name, takenAt, live, through, exactThrough, marks },
-    ...{ segments: merged.segments, pages: known?.pages, before: earlier },
+    account,
+    stream: name,
+    created: info.created,
+    serverVersion: session.api.serverVersion.text,
+    config: withoutAside(info.config),
+    state: withoutDeleted(info.state),
+    consumers: exactConsumers ?? consumers,
+    cluster: info.cluster?.name,
+    takenAt,
+    live,
+    through,
+    exactThrough,
+    marks,
+    segments: merged.segments,
+    pages: known?.pages,
+    before: earlier,
   };
   const addedBytes = storedBytesOf(stored.segments.filter(({ pack }) => !context.run.isUsable(pack)));
   const written = await storeRecord(context.run, record, addedBytes);
   const compared =
     !stored.isAllRead && checked && "compared" in checked ? checked.compared : comparedInFull(context.started);
   const entry: StreamEntry = {
-    ...{ account, stream: name, takenAt, vanishedAt: null, record: written.record, packs: written.packs },
+    account,
+    stream: name,
+    takenAt,
+    vanishedAt: null,
+    record: written.record,
+    packs: written.packs,
     beforeLosses: beforeLosses?.length ? beforeLosses : undefined,
     messages: exactThrough !== undefined && overwritesMessages(info.config) ? info.state.messages : live.count,
     lastSequence: through,
@@ -140,7 +157,8 @@ async function storeChanges(
   const see = (): Promise<SeenStream> => seeStream(context.session, first.info.config.name, context.now);
   const storeAll = async (seen: SeenStream, verdict: CheckedBackup): Promise<StoredChanges> => ({
     stored: await storeAllMessages(context, seen, last.record),
-    ...{ how: "whole", checked: verdict },
+    how: "whole",
+    checked: verdict,
   });
   if (checked.kind !== "unread" && checked.kind !== "confirmed") return await storeAll(first, checked);
   const base = checked.kind === "confirmed" ? checked.record : last.record;

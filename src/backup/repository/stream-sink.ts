@@ -46,10 +46,19 @@ export class StreamSink implements MessageSink {
       const through = segments.at(-1)?.last;
       if (through === undefined) return undefined;
       return {
-        ...{ account, stream, takenAt: context.started, created: info.created, config: info.config, through, marks },
-        ...{ serverVersion: session.api.serverVersion.text, consumers: [], before: known?.before ?? [] },
+        account,
+        stream,
+        takenAt: context.started,
+        created: info.created,
+        config: info.config,
+        through,
+        marks,
+        serverVersion: session.api.serverVersion.text,
+        consumers: [],
+        before: known?.before ?? [],
         state: { ...info.state, deleted: undefined, last_seq: through },
-        ...{ segments: [...plan.kept, ...segments], live: this.taken.upTo(through) },
+        segments: [...plan.kept, ...segments],
+        live: this.taken.upTo(through),
       };
     });
   }

@@ -112,7 +112,12 @@ async function backupDirectories(
     signal,
     // Streams run side by side, so only the end of each is printed.
     onEvent: (event: StreamBackupEvent) => (event.kind === "started" && !json ? undefined : report(event)),
-    ...{ check, chunkSize, windowSize, parallel, force, allowEmpty },
+    check,
+    chunkSize,
+    windowSize,
+    parallel,
+    force,
+    allowEmpty,
   };
   const vanished = await backupEachStream(session, options, (result) => {
     progress.finish(result.stream);
@@ -163,7 +168,9 @@ async function backupConfigurations(
         for (const note of result.notes) printText(`          ${note}\n`);
       }
     },
-    ...{ check, force, allowEmpty },
+    check,
+    force,
+    allowEmpty,
   });
   const failed = results.filter(({ status }) => status === "failed").length;
   return { streams: results.map(configurationBackupJson), total: results.length, failed, halfMade: false, vanished };

@@ -103,7 +103,9 @@ async function run(
   const leaveAfter = (ms: number): unknown => setTimeout(() => process.exit(ExitCode.ok), ms).unref();
   signal.addEventListener("abort", () => leaveAfter(endMs.all));
   await keepAgent(config, host, {
-    ...{ signal, reload, shard },
+    signal,
+    reload,
+    shard,
     onEvent: ({ kind, at, text, hint, failed }) => {
       if (json) return printJson({ type: kind, time: at, text, hint, failed });
       // A log can go on for days, so each line has its date. Further lines are indented, so that no

@@ -81,7 +81,10 @@ function extractOptions(
 ): Omit<ExtractOptions, "name" | "together"> {
   return {
     storeDirectory,
-    ...{ account, version: forServer, liftMaxAge, dryRun },
+    account,
+    version: forServer,
+    liftMaxAge,
+    dryRun,
     onEvent: ({ kind, stream, bytes, totalBytes }) =>
       progress.update({ label: stream, phase: kind, done: bytes, total: totalBytes }),
   };

@@ -54,7 +54,11 @@ export function registerClusterVerify(parent: Command): void {
       using progress = showProgress(flags);
       const { result, clusterState, isEmpty } = await compareReplicas({
         connect: () => connectCluster(command, signal),
-        ...{ deep, streams, sample, bytesPerSecond, signal },
+        deep,
+        streams,
+        sample,
+        bytesPerSecond,
+        signal,
         onWait: (ms) => {
           const seconds = Math.ceil(ms / 1000);
           printMessage(`Looking again in ${seconds} s, as counters differ for a moment while messages arrive.\n`);

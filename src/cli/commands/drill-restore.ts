@@ -69,7 +69,12 @@ export function registerDrillRestore(parent: Command): void {
         const repository = await openRepository(flags);
         const report = await (keys ? drillSite : drillRestore)(repository, {
           keys: keys ?? {},
-          ...{ snapshot, streams, serverVersion, tool, signal, liftMaxAge: flags.liftMaxAge },
+          snapshot,
+          streams,
+          serverVersion,
+          tool,
+          signal,
+          liftMaxAge: flags.liftMaxAge,
           maxBytes: flags.maxSpace,
           shard: flags.shard,
           onUnreported: ({ message }) => {

@@ -108,8 +108,13 @@ export function registerRepositoryBackup(parent: Command): void {
       const nameOf = (one: Pick<StreamInRun, "account" | "stream">): string =>
         several ? `${one.account}/${one.stream}` : one.stream;
       const selection = {
-        ...{ streams: streams.length > 0 ? streams : undefined, exclude: flags.exclude, allowEmpty: flags.allowEmpty },
-        ...{ expectPurges: flags.expectPurges, shard: flags.shard, unreachable, signal },
+        streams: streams.length > 0 ? streams : undefined,
+        exclude: flags.exclude,
+        allowEmpty: flags.allowEmpty,
+        expectPurges: flags.expectPurges,
+        shard: flags.shard,
+        unreachable,
+        signal,
       };
       if (flags.dryRun) {
         const { planBackup } = await import("../../backup/repository/plan-backup.ts");
@@ -119,7 +124,10 @@ export function registerRepositoryBackup(parent: Command): void {
       }
       using progress = showProgress(flags);
       const backup = await backupToRepository(repository, site ?? sessions, {
-        ...{ ...selection, tool, refuseUnknown: true, compareWithinMs: flags.compareWithin },
+        ...selection,
+        tool,
+        refuseUnknown: true,
+        compareWithinMs: flags.compareWithin,
         onRead: (done, total) => progress.update({ label: "streams", phase: "reading", done, total }),
         onResult: (result) => {
           progress.clear();

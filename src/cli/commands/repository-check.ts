@@ -51,7 +51,8 @@ export function registerRepositoryCheck(parent: Command): void {
           await using site = await (await import("../open-site.ts")).openSite(command, signal);
           return await (await import("../../maintenance/check/site-setup.ts")).openForCheck(site, signal);
         },
-        ...{ allowEmpty, signal },
+        allowEmpty,
+        signal,
       };
       for await (const check of checkSetup(setup)) {
         checks.push(check);

@@ -45,7 +45,10 @@ export function registerCopy(parent: Command): void {
       const [source, target] = [await openRepository(flags), await openTarget(flags)];
       using progress = showProgress(flags);
       const { results, there } = await copySnapshots(source, target, {
-        ...{ snapshots: snapshots.length > 0 ? snapshots : undefined, tool, dryRun, signal },
+        snapshots: snapshots.length > 0 ? snapshots : undefined,
+        tool,
+        dryRun,
+        signal,
         onBytes: ({ id, done, total }) => progress.update({ label: id, phase: "copying", done, total }),
         onResult: (result) => {
           progress.clear();

@@ -38,7 +38,10 @@ export function registerImport(parent: Command): void {
       const repository = await openRepository(flags);
       using progress = showProgress(flags);
       const results = await importBackups(repository, directories, {
-        ...{ account: flags.account, tool, dryRun, signal },
+        account: flags.account,
+        tool,
+        dryRun,
+        signal,
         onProgress: ({ stream, ...state }) => progress.update({ label: stream, ...state }),
         onResult: (result) => {
           progress.clear();

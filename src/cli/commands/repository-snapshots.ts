@@ -218,8 +218,12 @@ export function registerForget(parent: Command): void {
       );
       const policy = {
         only: ids.length > 0 ? ids : undefined,
-        ...{ last: flags.keepLast, hourly: flags.keepHourly, daily: flags.keepDaily },
-        ...{ weekly: flags.keepWeekly, monthly: flags.keepMonthly, withinMs: flags.keepWithin },
+        last: flags.keepLast,
+        hourly: flags.keepHourly,
+        daily: flags.keepDaily,
+        weekly: flags.keepWeekly,
+        monthly: flags.keepMonthly,
+        withinMs: flags.keepWithin,
         momentsMs: flags.keepMoments,
       };
       const all = await forgetSnapshots(repository, policy, { dryRun: flags.dryRun });
@@ -298,7 +302,8 @@ export function registerPrune(parent: Command): void {
       using progress = showProgress(flags);
       const phases = { snapshots: "reading", packs: "deleting" };
       const pruned = await pruneRepository(repository, {
-        ...{ graceMs, dryRun },
+        graceMs,
+        dryRun,
         onProgress: (label, done, total) =>
           progress.update({ label, phase: phases[label], done, total, counted: true }),
       });

@@ -48,7 +48,10 @@ export function registerThaw(parent: Command): void {
       const packs = snapshot === undefined ? undefined : await packsFor(snapshot, flags);
       using progress = showProgress(flags);
       const result = await thawObjects(store, {
-        ...{ days, packs, dryRun, signal },
+        days,
+        packs,
+        dryRun,
+        signal,
         onProgress: (done, total) =>
           progress.update({ label: "objects", phase: "thawing", done, total, counted: true }),
       });

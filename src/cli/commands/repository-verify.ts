@@ -61,7 +61,9 @@ export function registerRepositoryVerify(parent: Command): void {
       const repository = await openRepository(flags);
       using progress = showProgress(flags);
       const verified = await verifyAndReport(repository, {
-        ...{ share, signal, shard: flags.shard },
+        share,
+        signal,
+        shard: flags.shard,
         onRead: (what, done, total) =>
           progress.update({ label: what, phase: "reading", done, total, counted: what === "snapshots" }),
       });
@@ -143,7 +145,10 @@ async function compare(
         "The next backup does not learn of this, because the repository is read-only here.\nRepair it with: relight backup --compare-within 0",
       );
     },
-    ...{ exclude: flags.exclude, shard: flags.shard, share, signal },
+    exclude: flags.exclude,
+    shard: flags.shard,
+    share,
+    signal,
     onMessages: (label, done, total) =>
       progress.update({ label: shownNames().inText(label), phase: "comparing", done, total, counted: true }),
     onResult: (stream) => {

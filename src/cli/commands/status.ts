@@ -49,7 +49,11 @@ export function registerStatus(parent: Command): void {
       await view.refresh();
       const { facts, now, whereabouts } = view;
       const status = overviewDocument({
-        ...{ facts, now, whereabouts, address: repository.store.address, trouble: undefined },
+        facts,
+        now,
+        whereabouts,
+        address: repository.store.address,
+        trouble: undefined,
         // Only the page's graphs need the older snapshots.
         histories: { since: "", pointsOf: () => [], bytesOf: () => null },
       });

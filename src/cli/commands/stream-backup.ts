@@ -57,7 +57,10 @@ export function registerStreamBackup(parent: Command): void {
         tool,
         signal,
         onEvent: backupReporter(progress, json),
-        ...{ check, chunkSize, windowSize, force },
+        check,
+        chunkSize,
+        windowSize,
+        force,
       });
       progress.clear();
       const halfMade = backup.halfMade || pending.found.some(({ restore }) => restore.stream === stream);

@@ -162,7 +162,8 @@ function registerChanges(parent: Command): void {
       } else {
         const rows = changes.map(({ time, user, what, state, text }) => [
           time.toISOString().slice(0, 19).replace("T", " "),
-          ...[user, `${what}: ${state}${text === "" ? "" : `: ${text}`}`],
+          user,
+          `${what}: ${state}${text === "" ? "" : `: ${text}`}`,
         ]);
         printText(renderTable(["Time (UTC)", "User", "Change"], rows));
       }

@@ -111,11 +111,10 @@ function takeSite(
   const contexts = further.flatMap(({ context }) => (isOwnServer && context) || []);
   const files = further.flatMap(({ creds }) => creds ?? []);
   setConfigured(command, {
-    ...{ signingKeys, credentialsCommand },
-    ...{
-      accountContext: contexts.length > 0 ? contexts : undefined,
-      accountCreds: files.length > 0 ? files : undefined,
-    },
+    signingKeys,
+    credentialsCommand,
+    accountContext: contexts.length > 0 ? contexts : undefined,
+    accountCreds: files.length > 0 ? files : undefined,
   });
   // What changes a whole site has to be asked for.
   if (/^(?:backup|check|verify|web|cluster .*|server .*)$/.test(commandPath(command)))

@@ -18,8 +18,14 @@ export function printEntries(
   const streams = states.map(({ entry, differences = [] }) => {
     const { account, stream, messages, lastSequence, takenAt, vanishedAt, compared } = entry;
     return {
-      ...{ account, stream, messages, last_seq: lastSequence, taken_at: takenAt, vanished_at: vanishedAt },
-      ...{ compared_at: compared?.at ?? null, differences: differences.map(({ text }) => text) },
+      account,
+      stream,
+      messages,
+      last_seq: lastSequence,
+      taken_at: takenAt,
+      vanished_at: vanishedAt,
+      compared_at: compared?.at ?? null,
+      differences: differences.map(({ text }) => text),
     };
   });
   const losses = unreleasedLosses(

@@ -66,7 +66,13 @@ function describeBackup(record: StreamRecord, path: string): UsableBackup {
   return {
     // Servers before 2.10 do not name the account.
     account: account === "" ? null : account,
-    ...{ stream, path, created, takenAt, messages: live.count, lastSeq: through, proven: true },
+    stream,
+    path,
+    created,
+    takenAt,
+    messages: live.count,
+    lastSeq: through,
+    proven: true,
     consumers: consumers.map(({ name, ack_floor }) => ({ name, ackFloor: ack_floor.stream_seq })),
     settings: settingsOf(config),
     trace: { messages, firstSeq, lastSeq, firstTime, lastTime },

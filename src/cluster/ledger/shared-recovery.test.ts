@@ -59,7 +59,11 @@ async function scene(directory: string) {
     const note = (change: (known: Ledger) => Ledger) => changeLedgerFile(ledger, change).then(() => shared.share());
     const known = await readLedgerFile(ledger);
     return {
-      ...{ shared, newBackups, note, known, one: known && findStream(known, "APP", "ONE") },
+      shared,
+      newBackups,
+      note,
+      known,
+      one: known && findStream(known, "APP", "ONE"),
       set: (changes: Partial<LedgerStream>) =>
         note((all) => withStream(all, "APP/ONE", (one) => ({ ...one, ...changes }))),
     };

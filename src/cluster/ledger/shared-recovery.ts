@@ -100,7 +100,9 @@ export class SharedRecovery {
       });
     }
     const shared: SharedMark = {
-      ...{ repository: repository.config.id, revision: (newest?.revision ?? 0) + 1, id: randomUUID() },
+      repository: repository.config.id,
+      revision: (newest?.revision ?? 0) + 1,
+      id: randomUUID(),
       pending: pendingStreams(ledger),
     };
     const report = { ledger: { ...ledger, shared }, hasEnded, backups: await this.#attach(ledger) };

@@ -75,7 +75,8 @@ const rows: readonly StepsRow[] = [
     story: "CP-37: nor does the stub of a released stream, which elects no leader",
     situation: {
       servers: ["n1", "!n3", "n4"],
-      ...{ offline: ["n3"], words: { gone: ["n3"] } },
+      offline: ["n3"],
+      words: { gone: ["n3"] },
       streams: [
         replicated("ONE", ["+n1"], null, { lastSeq: 0, desired: { peers: ["n1"], type: "", description: "" } }),
       ],

@@ -10,8 +10,12 @@ const withShop = (probe: Probe): Probe => ({
   accounts: [...probe.accounts, { name: "SHOP", inventory: { unseen: "no-account-credential" }, streams: [] }],
 });
 const situation = (...backups: readonly UsableBackup[]): Situation => ({
-  ...{ servers: withSpare, ...n3Gone, streams: [shortOfN3()], backups },
-  ...{ earlier: withShop, later: withShop },
+  servers: withSpare,
+  ...n3Gone,
+  streams: [shortOfN3()],
+  backups,
+  earlier: withShop,
+  later: withShop,
 });
 const ofShop = (stream: string, isListed: boolean): UsableBackup => backup(stream, 500, { account: "SHOP", isListed });
 

@@ -153,7 +153,9 @@ export async function runDrill(repository: Repository, options: RestoreDrillOpti
       const before = restored.length;
       await restoreBatch(repository, session, batch, {
         restored: origins.get(account) ?? new Map(),
-        ...{ tool, signal, liftMaxAge },
+        tool,
+        signal,
+        liftMaxAge,
         onRestored: (one) => {
           restored.push(one);
           const { stream } = one.planned.record;
@@ -196,7 +198,9 @@ export async function runDrill(repository: Repository, options: RestoreDrillOpti
   }
   return {
     passed: streams.every(({ differences }) => differences.length === 0),
-    ...{ snapshot: options.snapshot, serverVersion: found.version, streams },
+    snapshot: options.snapshot,
+    serverVersion: found.version,
+    streams,
     seconds: { start, restore, restart, compare: secondsSince(comparing), total: secondsSince(begin) },
   };
 }

@@ -19,7 +19,9 @@ export interface DrillRoom {
 export async function findRoom(directory: string, budget: number | undefined): Promise<DrillRoom> {
   const { bavail, bsize } = await statfs(directory).catch(fileSystemFailure(`cannot use ${directory} for a drill`));
   return {
-    ...{ directory, free: bavail * bsize, budget: budget ?? usualBudget() },
+    directory,
+    free: bavail * bsize,
+    budget: budget ?? usualBudget(),
     memory: process.constrainedMemory() || Number.POSITIVE_INFINITY,
   };
 }

@@ -51,7 +51,8 @@ export class DrilledBackup {
   /** The source for the restore. The first reading of all its messages is outlined. */
   wrap(source: BackupSource): BackupSource {
     return {
-      ...{ stream: source.stream, location: source.location },
+      stream: source.stream,
+      location: source.location,
       describe: async () => forDrill(await source.describe(), this.#options.replicas ?? 1),
       consumers: () => source.consumers(),
       close: () => source.close(),

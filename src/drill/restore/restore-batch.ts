@@ -30,7 +30,13 @@ export async function restoreBatch(
   let since = performance.now();
   // One at a time, so that each stream has a time of its own.
   await restoreStreams(session, {
-    ...{ sources, restored, tool, signal, parallel: 1, ifExists: "fail", liftInactiveThreshold: true },
+    sources,
+    restored,
+    tool,
+    signal,
+    parallel: 1,
+    ifExists: "fail",
+    liftInactiveThreshold: true,
     onResult: (result) => {
       const one = backups.get(result.stream)?.restored(result, (performance.now() - since) / 1_000);
       since = performance.now();

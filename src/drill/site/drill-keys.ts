@@ -68,10 +68,12 @@ export async function makeDrillKeys(
   await writeFile(join(ownKeys, "signing.nk"), own.seed, { mode: 0o600 });
   const ownSystem: Credentials = { kind: "creds", file: { value: linkCreds(system.id), origin: "the drill" } };
   return {
-    ...{ linkCreds, accounts: pushed },
+    linkCreds,
+    accounts: pushed,
     operator: {
       jwts: withUser.size > 0 || !hasKeys ? [...operators, await own.jwt()] : operators,
-      ...{ systemAccount: system.id, preload: { [system.id]: systemJwt } },
+      systemAccount: system.id,
+      preload: { [system.id]: systemJwt },
     },
     unproven: [
       ...(hasKeys ? [] : ["that your keys open the accounts: the drill used a key of its own; pass --signing-keys"]),

@@ -107,7 +107,13 @@ async function runSiteDrill(
   );
   const restored = new Map<string, RestoredStream>();
   const restoreOptions: RestoreSiteOptions = {
-    ...{ repository, tool, signal, ifExists: "fail", whatFits: true, isRecorded: false, liftInactiveThreshold: true },
+    repository,
+    tool,
+    signal,
+    ifExists: "fail",
+    whatFits: true,
+    isRecorded: false,
+    liftInactiveThreshold: true,
     backup: { ...backup, accounts: keys.accounts, states: planned.map(({ state }) => state), others: [] },
     wrap: (source, { entry }) => backups.get(keyOf(entry))?.wrap(source) ?? source,
     onResult: ({ key, messages, error, detail }) => {
@@ -141,7 +147,9 @@ async function runSiteDrill(
   const differences = siteDifferences(backup, result, shard);
   return {
     passed: differences.length === 0 && streams.every((one) => one.differences.length === 0),
-    ...{ snapshot: options.snapshot, serverVersion: found.version, streams },
+    snapshot: options.snapshot,
+    serverVersion: found.version,
+    streams,
     site: { accounts: result.pushed.length, differences, unproven: keys.unproven },
     seconds: { start, restore, restart, compare: secondsSince(comparing) - restart, total: secondsSince(begin) },
   };

@@ -49,9 +49,13 @@ export class SiteServers implements AsyncDisposable {
     configOf: (index: number) => string,
   ): Promise<void> {
     const shared: LocalServerOptions = {
-      ...{ binary, operator, name, domain: domain ?? undefined },
+      binary,
+      operator,
+      name,
+      domain: domain ?? undefined,
       // Large enough for every reservation and message.
-      ...{ maxFileStore: Number.MAX_SAFE_INTEGER, maxMemoryStore: Number.MAX_SAFE_INTEGER },
+      maxFileStore: Number.MAX_SAFE_INTEGER,
+      maxMemoryStore: Number.MAX_SAFE_INTEGER,
       maxPayload: 64 * 1024 * 1024,
     };
     const node = (server: string): { config: string } => ({ config: configOf(Number(server.at(-1)) - 1) });

@@ -26,7 +26,10 @@ function consumerOf({ name, config: its, state }: ArchivedConsumer): unknown {
   assert.ok(state);
   const filter = its.filter_subject === undefined ? {} : { filter: String(its.filter_subject) };
   const consumer: OracleConsumer = {
-    ...{ name, floor: state.ackFloor.stream, delivered: state.delivered.stream, ...filter },
+    name,
+    floor: state.ackFloor.stream,
+    delivered: state.delivered.stream,
+    ...filter,
     pending: [...state.pending.stream],
   };
   assert.deepEqual(its, consumerConfig(consumer));

@@ -57,8 +57,14 @@ describe("names that are obfuscated as the nats CLI does it", () => {
 
   it("stand in a stream's configuration, which says no more than that", () => {
     const config = fresh().streamConfig({
-      ...{ name: "KV_config", subjects: ["$KV.config.>", "orders.*"], max_msgs: 10, num_replicas: 1 },
-      ...{ description: "of ours", metadata: { team: "x" }, placement: { cluster: "c" }, mirror: null },
+      name: "KV_config",
+      subjects: ["$KV.config.>", "orders.*"],
+      max_msgs: 10,
+      num_replicas: 1,
+      description: "of ours",
+      metadata: { team: "x" },
+      placement: { cluster: "c" },
+      mirror: null,
       sources: [
         {
           name: "OBJ_files",
@@ -70,8 +76,11 @@ describe("names that are obfuscated as the nats CLI does it", () => {
       republish: { src: "orders.>", dest: "a.>", headers_only: true },
     });
     assert.deepEqual(config as unknown, {
-      ...{ name: "KV_ms4nl2p867f45nqv", subjects: ["$KV.ms4nl2p867f45nqv.>", "ufip0bfavhgq9sgp.*"] },
-      ...{ max_msgs: 10, num_replicas: 1, mirror: null },
+      name: "KV_ms4nl2p867f45nqv",
+      subjects: ["$KV.ms4nl2p867f45nqv.>", "ufip0bfavhgq9sgp.*"],
+      max_msgs: 10,
+      num_replicas: 1,
+      mirror: null,
       sources: [
         {
           name: "OBJ_0f7jrfts773usogt",
@@ -98,8 +107,11 @@ describe("names that are obfuscated as the nats CLI does it", () => {
     });
     assert.equal(name, "e92erkitanrsfrmp");
     assert.deepEqual(hashed, {
-      ...{ name: "e92erkitanrsfrmp", durable_name: "e92erkitanrsfrmp", filter_subject: "ufip0bfavhgq9sgp.*" },
-      ...{ deliver_subject: "", max_deliver: 3 },
+      name: "e92erkitanrsfrmp",
+      durable_name: "e92erkitanrsfrmp",
+      filter_subject: "ufip0bfavhgq9sgp.*",
+      deliver_subject: "",
+      max_deliver: 3,
     });
   });
 

@@ -15,9 +15,16 @@ interface Fields {
 
 function idx({ version = 1, messages, first, last, deleted = 0, rest = [] }: Fields): Uint8Array {
   return Uint8Array.from([
-    ...[22, version],
-    ...[...uvarint(messages), ...uvarint(messages * 50), ...uvarint(first), ...varint(-5n)],
-    ...[...uvarint(last), ...varint(1_700_000_000_000_000_000n), ...uvarint(deleted), ...u64(77n)],
+    22,
+    version,
+    ...uvarint(messages),
+    ...uvarint(messages * 50),
+    ...uvarint(first),
+    ...varint(-5n),
+    ...uvarint(last),
+    ...varint(1_700_000_000_000_000_000n),
+    ...uvarint(deleted),
+    ...u64(77n),
     ...rest,
   ]);
 }

@@ -9,12 +9,28 @@ const bytes = (...parts: (number | readonly number[])[]): Uint8Array =>
 
 /** Version 2: floor (100, 90), delivered (120, 130), three pending, two delivered again. */
 const version2 = bytes(
-  ...[22, 2, 100, 90, 120, 130],
-  ...[3, varint(1_700_000_100n)],
-  ...[40, 20, varint(100n)],
-  ...[1, 1, varint(0n)],
-  ...[10, 11, varint(-1n)],
-  ...[2, 10, 5, 1, 2],
+  22,
+  2,
+  100,
+  90,
+  120,
+  130,
+  3,
+  varint(1_700_000_100n),
+  40,
+  20,
+  varint(100n),
+  1,
+  1,
+  varint(0n),
+  10,
+  11,
+  varint(-1n),
+  2,
+  10,
+  5,
+  1,
+  2,
 );
 
 describe("decoding a consumer's state", () => {

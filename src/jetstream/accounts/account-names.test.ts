@@ -5,7 +5,8 @@ import { AccountNames } from "./account-names.ts";
 const [shop = "", twin = "", other = "", odd = ""] = ["B", "C", "D", "E"].map((letter) => `A${letter.repeat(55)}`);
 const names = new AccountNames([
   {
-    ...{ id: shop, name: "SHOP" },
+    id: shop,
+    name: "SHOP",
     domains: [
       { domain: "hub", streams: ["ORDERS", "BOTH"] },
       { domain: "leaf", streams: ["BOTH"] },

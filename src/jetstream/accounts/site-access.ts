@@ -172,7 +172,8 @@ async function connectSystem(settings: ConnectionSettings, signal: AbortSignal |
   return await connect(settings, { signal }).catch((error: unknown) => {
     if (!isRelightError(error, "AUTH_FAILED")) throw error;
     throw new RelightError("AUTH_FAILED", `the system account's user is ${error.message}`, {
-      ...{ cause: error, context: error.context },
+      cause: error,
+      context: error.context,
       hint: "Check --system-creds, --system-nkey, --system-user and --system-password, or --system-context.",
     });
   });

@@ -17,7 +17,9 @@ for (const [version, size] of [
 ] as const) {
   test(`finds and opens the accounts of ${size} servers and a leaf on ${version}`, async () => {
     await using site = await TestSite.start({
-      ...{ version, size, leaf: true },
+      version,
+      size,
+      leaf: true,
       accounts: [
         { name: "SHOP", leaf: true },
         { name: "AUDIT", key: "scoped" },

@@ -72,8 +72,12 @@ export async function surveyServer(link: SystemLink, sender: Sender): Promise<Se
   const loaded = accountz.accounts ?? [];
   const leafz = varz.leafnodes ? await askOne<{ leafs?: readonly LeafLink[] | null }>(link, sender.id, "LEAFZ") : {};
   return {
-    ...{ sender, loaded, server: describeServer(sender, varz), leafs: leafz.leafs ?? [] },
-    ...{ operators: varz.trusted_operators_jwt ?? [], systemAccount: varz.system_account },
+    sender,
+    loaded,
+    server: describeServer(sender, varz),
+    leafs: leafz.leafs ?? [],
+    operators: varz.trusted_operators_jwt ?? [],
+    systemAccount: varz.system_account,
     meta: varz.jetstream?.meta ?? undefined,
     streams: varz.jetstream?.config ? await listStreams(link, sender.id, loaded) : new Map(),
   };
@@ -123,7 +127,10 @@ function describeServer(sender: Sender, varz: Varz): SiteServer {
   return {
     // A server without a name makes one up at each start.
     name: sender.name === sender.id ? `${varz.host}:${varz.port}` : sender.name,
-    ...{ version: sender.ver, cluster: sender.cluster ?? null, domain: sender.domain || null, tags: sender.tags ?? [] },
+    version: sender.ver,
+    cluster: sender.cluster ?? null,
+    domain: sender.domain || null,
+    tags: sender.tags ?? [],
     jetstream: config ? { maxMemory: config.max_memory ?? 0, maxStorage: config.max_storage ?? 0 } : null,
     settings: (tidy(told) ?? {}) as SiteServer["settings"],
   };

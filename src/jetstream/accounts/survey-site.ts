@@ -47,8 +47,12 @@ export async function surveySite(link: SystemLink): Promise<SiteSurvey> {
     return { id, name: (jwt && claimsOf(jwt).name) || id, jwt, domains: served };
   });
   return {
-    ...{ operators, accounts, gaps, listsAll },
-    ...{ systemAccount: own?.systemAccount ?? null, servers: servers.map(({ server }) => server) },
+    operators,
+    accounts,
+    gaps,
+    listsAll,
+    systemAccount: own?.systemAccount ?? null,
+    servers: servers.map(({ server }) => server),
   };
 }
 

@@ -58,7 +58,12 @@ export class WaysIn {
     const inDomain = { jsDomain: needs.domain ?? undefined, jsApiPrefix: undefined };
     const servers = base.servers.map(({ userInfo: _, ...server }) => server);
     const issued = (issue: (dedicated: boolean) => Promise<Credentials>): ConnectionSettings => ({
-      ...{ ...base, ...inDomain, servers, token: undefined, contextName: undefined, warnings: [] },
+      ...base,
+      ...inDomain,
+      servers,
+      token: undefined,
+      contextName: undefined,
+      warnings: [],
       credentials: { kind: "issued", issue },
     });
     const all = { ...needs, inboxPrefix: base.inboxPrefix };

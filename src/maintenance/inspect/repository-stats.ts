@@ -78,8 +78,13 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
   return {
     snapshots: names.map(({ id }) => id),
     streams: counted.sort((a, b) => b.storedBytes - a.storedBytes),
-    ...{ fullBytes, bytes: total(counted), added, spareBytes, ...(log && { log }) },
-    ...{ packs: needed.length + spare.length, storedBytes: total(needed) + spareBytes },
+    fullBytes,
+    bytes: total(counted),
+    added,
+    spareBytes,
+    ...(log && { log }),
+    packs: needed.length + spare.length,
+    storedBytes: total(needed) + spareBytes,
   };
 }
 

@@ -71,7 +71,9 @@ export function namedAlarm<Given extends Alarm>(alarm: Given, names: AccountName
   const { account, text, cause, cure } = alarm;
   const accountName = account === null ? null : names.nameOf(account);
   return {
-    ...{ ...alarm, text: names.inText(text), cure: names.inText(cure) },
+    ...alarm,
+    text: names.inText(text),
+    cure: names.inText(cure),
     ...(cause !== undefined && { cause: names.inText(cause) }),
     ...(accountName !== account && { accountName }),
   };
@@ -115,7 +117,11 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
   if (last !== "" && isInFuture(last, now)) {
     return [
       {
-        ...{ id: `no-backup ${label}`, kind: "no-backup", account: name, stream: null, until: null },
+        id: `no-backup ${label}`,
+        kind: "no-backup",
+        account: name,
+        stream: null,
+        until: null,
         text: `the last backup of ${who} is dated in the future, at ${timeText(last)}, so its age is unknown`,
         cure: "When the clocks are right, the next backup corrects the date. Compare them with: relight check",
       },
@@ -126,7 +132,11 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
     const hint = "Check the server and the credentials with: relight agent --check";
     const failure = repositoryFailure ?? (reason && reason.at > last ? { text: reason.text, hint } : undefined);
     alarms.push({
-      ...{ id: `no-backup ${label}`, kind: "no-backup", account: name, stream: null, until: null },
+      id: `no-backup ${label}`,
+      kind: "no-backup",
+      account: name,
+      stream: null,
+      until: null,
       since: overdueSince(last || began, strictest),
       ...overdue(`${who} ${since}, ${pastLimit(strictest)}`, failure, failures !== undefined),
     });
@@ -139,7 +149,9 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
         (one) => one.account === account && [stream, "*"].includes(one.stream) && one.at >= safeUntil,
       );
       alarms.push({
-        ...{ id: `stream-not-backed-up ${account}/${stream}`, kind: "stream-not-backed-up", ...about },
+        id: `stream-not-backed-up ${account}/${stream}`,
+        kind: "stream-not-backed-up",
+        ...about,
         since: overdueSince(safeUntil, target.loseAtMostMs),
         ...overdue(
           `${account}/${stream} has not been backed up since ${timeText(safeUntil)}, ${pastLimit(target.loseAtMostMs)}`,
@@ -150,7 +162,9 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
     }
     if (restoreMs !== null && target.backWithinMs !== null && restoreMs > target.backWithinMs) {
       alarms.push({
-        ...{ id: `slow-restore ${account}/${stream}`, kind: "slow-restore", ...about },
+        id: `slow-restore ${account}/${stream}`,
+        kind: "slow-restore",
+        ...about,
         text: `a restore of ${account}/${stream} would take about ${spanText(restoreMs)} by its last drill, but \`back within\` allows ${spanText(target.backWithinMs)}`,
         cure: "Give the stream limits, split it, or allow more time with `back within`.",
       });
@@ -172,7 +186,11 @@ function neverBackedUp(facts: RepositoryFacts, targets: Targets, now: number): r
       const key = keyOf({ account, stream });
       const failure = failures.get(key) ?? failures.get(keyOf({ account, stream: "*" }));
       return {
-        ...{ id: `stream-not-backed-up ${key}`, kind: "stream-not-backed-up", account, stream, until: null },
+        id: `stream-not-backed-up ${key}`,
+        kind: "stream-not-backed-up",
+        account,
+        stream,
+        until: null,
         since: overdueSince(since, targetOf({ account, stream }).loseAtMostMs),
         ...causedBy(
           `${key} has never been backed up`,

@@ -14,8 +14,14 @@ it("the proof of a stream is found behind 500 newer drills, and after the stream
   await createStream(story.server.nc, { name: "ORDERS" });
   await story.backUp(repository);
   await reportOf(repository, "targets", {
-    ...{ accounts: [], streams: null, exclude: [], exceptions: [], loseAtMostMs: 900_000 },
-    ...{ backWithinMs: null, verifiedWithinMs: null, provenWithinMs: 86_400_000 },
+    accounts: [],
+    streams: null,
+    exclude: [],
+    exceptions: [],
+    loseAtMostMs: 900_000,
+    backWithinMs: null,
+    verifiedWithinMs: null,
+    provenWithinMs: 86_400_000,
   });
   const drilled = { account: "$G", stream: "ORDERS", differences: [], messages: 0, restoreSeconds: 2 };
   await writeReport(repository, restoreDrill, { streams: [drilled] });

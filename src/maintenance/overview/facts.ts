@@ -233,7 +233,10 @@ export class FactReader {
       id === undefined ? undefined : await once<SiteFacts | undefined>(id, () => readSiteFacts(repository, id));
     this.#known = needed;
     return {
-      ...{ streams, drills, newest, site },
+      streams,
+      drills,
+      newest,
+      site,
       withoutAgent: targets
         ? undefined
         : { shards: await lateShards(repository, now), faults: faultsOfRuns(snapshots) },

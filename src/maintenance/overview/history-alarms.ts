@@ -41,8 +41,11 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
 /** The cure is made anew each time, because it depends on the other losses. */
 function withCures(alarms: readonly Alarm[], isWholeSite: boolean): readonly Alarm[] {
   const losses = alarms.map((alarm) => ({
-    ...{ alarm, account: alarm.account ?? "", stream: alarm.stream ?? "" },
-    ...{ code: alarm.id.slice(0, alarm.id.indexOf(" ")), at: foundAt(alarm) },
+    alarm,
+    account: alarm.account ?? "",
+    stream: alarm.stream ?? "",
+    code: alarm.id.slice(0, alarm.id.indexOf(" ")),
+    at: foundAt(alarm),
   }));
   const together = curesOfLostTogether(losses, isWholeSite);
   return losses.map((loss) => ({ ...loss.alarm, cure: cureOf(keyOf(loss), together.get(loss)) }));
@@ -63,15 +66,13 @@ function alarmOf(
 ): Alarm {
   const key = keyOf({ account, stream });
   return {
-    ...{
-      id: `${code} ${key} ${at}`,
-      kind: "history",
-      account,
-      stream,
-      text: `${key}: ${text}`,
-      since: at,
-      until: null,
-    },
+    id: `${code} ${key} ${at}`,
+    kind: "history",
+    account,
+    stream,
+    text: `${key}: ${text}`,
+    since: at,
+    until: null,
     cure: cureOf(key),
   };
 }
@@ -85,7 +86,12 @@ export function mergeAlarms({ abandoned, blocked, streams }: RepositoryFacts): r
     if (isSeenSince && !blocked.some((one) => keyOf(one) === key)) return [];
     return [
       {
-        ...{ id: `unfinished ${key} ${since}`, kind: "history", account, stream, since, until: null },
+        id: `unfinished ${key} ${since}`,
+        kind: "history",
+        account,
+        stream,
+        since,
+        until: null,
         text: `${key}: a merge that began at ${timeText(since)} has not ended, so the stream may be blocked or missing`,
         cure: `Continue it with \`${shellCommand`relight undo ${key}`}\`.`,
       },

@@ -12,26 +12,31 @@ const at = (time: string): string => `2026-12-18T${time}:00.000Z`;
 
 const targets: Targets = {
   accounts: [{ label: "context app", name: "APP" }],
-  ...{ streams: null, exclude: ["TMP_*"], loseAtMostMs: 15 * minute, backWithinMs: 10 * minute },
+  streams: null,
+  exclude: ["TMP_*"],
+  loseAtMostMs: 15 * minute,
+  backWithinMs: 10 * minute,
   exceptions: [{ match: "APP/VITAL", loseAtMostMs: 2 * minute, backWithinMs: null }],
-  ...{ verifiedWithinMs: 2 * day, provenWithinMs: 14 * day },
+  verifiedWithinMs: 2 * day,
+  provenWithinMs: 14 * day,
 };
 
 const entry = (stream: string, takenAt: string, more: Partial<StreamEntry> = {}): StreamEntry => ({
-  ...{
-    account: "APP",
-    stream,
-    record: { pack: "", offset: 0, length: 0 },
-    packs: [],
-    messages: 40_000,
-    lastSequence: 1,
-  },
-  ...{ takenAt: at(takenAt), vanishedAt: null },
+  account: "APP",
+  stream,
+  record: { pack: "", offset: 0, length: 0 },
+  packs: [],
+  messages: 40_000,
+  lastSequence: 1,
+  takenAt: at(takenAt),
+  vanishedAt: null,
   ...more,
 });
 
 const facts = (streams: readonly StreamEntry[], more: Partial<RepositoryFacts> = {}): RepositoryFacts => ({
-  ...{ ...noFacts, streams, newest: { targets: { at: at("08:00"), content: targets } } },
+  ...noFacts,
+  streams,
+  newest: { targets: { at: at("08:00"), content: targets } },
   ...more,
 });
 

@@ -70,11 +70,9 @@ export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOvervie
       return streamOverview(last, { target, drills: facts.drills.get(keyOf(entry)), now });
     });
   return {
-    ...{
-      at: now.toISOString(),
-      streams,
-      total: totalOf(streams, facts.newest["drill-site"]?.content.beyondStreamsMs ?? 0),
-    },
+    at: now.toISOString(),
+    streams,
+    total: totalOf(streams, facts.newest["drill-site"]?.content.beyondStreamsMs ?? 0),
     verifiedAt: facts.newest.verification?.at ?? null,
   };
 }
@@ -96,7 +94,12 @@ function streamOverview(entry: StreamEntry, { target, drills, now }: StreamConte
   const proven = drills?.proven;
   const growth = proven ? Math.max(1, messages / Math.max(proven.messages, fewMessages)) : 1;
   return {
-    ...{ account, stream, messages, safeUntil: takenAt, target, vanishedAt },
+    account,
+    stream,
+    messages,
+    safeUntil: takenAt,
+    target,
+    vanishedAt,
     lossMs: vanishedAt === null ? lossMs : 0,
     restoreMs: proven ? proven.restoreMs * growth : null,
     provenAt: proven?.at ?? null,

@@ -8,8 +8,15 @@ import { overviewOf } from "./overview.ts";
 
 const at = (time: string): string => `2026-12-18T${time}:00.000Z`;
 const targets: Targets = {
-  ...{ accounts: [{ label: "context app", name: "APP" }], streams: null, exclude: [], exceptions: [], shards: 2 },
-  ...{ loseAtMostMs: 15 * 60_000, backWithinMs: null, verifiedWithinMs: null, provenWithinMs: null },
+  accounts: [{ label: "context app", name: "APP" }],
+  streams: null,
+  exclude: [],
+  exceptions: [],
+  shards: 2,
+  loseAtMostMs: 15 * 60_000,
+  backWithinMs: null,
+  verifiedWithinMs: null,
+  provenWithinMs: null,
 };
 const streams = ["A", "B", "C", "D", "E", "F"].map((stream) => ({ account: "APP", stream }));
 const [ofSecond = assert.fail()] = streams.filter((one) => shardOf(one, 2) === 1);
@@ -19,13 +26,22 @@ function alarms(second: { backedUp: string; seen: string }, more: Partial<Reposi
   const facts: RepositoryFacts = {
     ...noFacts,
     streams: streams.map((one) => ({
-      ...{ ...one, record: { pack: "", offset: 0, length: 0 }, packs: [], messages: 1, lastSequence: 1 },
-      ...{ takenAt: at(shardOf(one, 2) === 0 ? "10:19" : second.backedUp), vanishedAt: null },
+      ...one,
+      record: { pack: "", offset: 0, length: 0 },
+      packs: [],
+      messages: 1,
+      lastSequence: 1,
+      takenAt: at(shardOf(one, 2) === 0 ? "10:19" : second.backedUp),
+      vanishedAt: null,
     })),
     newest: { targets: { at: at("08:00"), content: targets } },
     shards: ["10:20", second.seen].map((seen, index) => ({
-      ...{ index, count: 2, report: undefined },
-      ...{ isRunning: seen === "10:20", seenAt: at(seen), missedSince: at(seen) },
+      index,
+      count: 2,
+      report: undefined,
+      isRunning: seen === "10:20",
+      seenAt: at(seen),
+      missedSince: at(seen),
     })),
     ...more,
   };

@@ -58,7 +58,10 @@ export function sharedAlarms(facts: RepositoryFacts, overview: RepositoryOvervie
 }
 
 const ofCommand = (late: LateShard): Alarm => ({
-  ...{ id: `no-shard ${shardText(late.shard)}`, kind: "no-shard", ...general, text: lateShardText(late) },
+  id: `no-shard ${shardText(late.shard)}`,
+  kind: "no-shard",
+  ...general,
+  text: lateShardText(late),
   cure: `Read the log of its last run. Then repeat its backup, with --shard ${shardText(late.shard)}.`,
 });
 

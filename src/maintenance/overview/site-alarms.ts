@@ -75,7 +75,11 @@ function leftOutAlarms(facts: RepositoryFacts): readonly Alarm[] {
   const who = `${accounts.length > 1 ? "accounts" : "account"} ${shortNameList(accounts)}`;
   return [
     {
-      ...{ id: "not-covered", kind: "not-covered", account: null, stream: null, until: null },
+      id: "not-covered",
+      kind: "not-covered",
+      account: null,
+      stream: null,
+      until: null,
       text: `the agent does not back up the ${who}, with ${countText(streams.length, "stream")}`,
       cure: `Add \`all accounts: true\` and a way into them to the agent's file. If they need no backup here, list them under \`exclude\`, as "${keyOf({ account: accounts[0] ?? "", stream: "*" })}".`,
     },

@@ -29,7 +29,9 @@ function verificationAlarms({ newest, failures }: RepositoryFacts, now: number):
   const last = verification?.at ?? targets?.at ?? "";
   if (ageOf(last, now) > (targets?.content.verifiedWithinMs ?? Number.POSITIVE_INFINITY)) {
     alarms.push({
-      ...{ id: "no-verification", kind: "no-verification", ...general },
+      id: "no-verification",
+      kind: "no-verification",
+      ...general,
       since: overdueSince(last, targets?.content.verifiedWithinMs),
       ...overdue(
         `the repository has not been verified since ${timeText(last)}`,
@@ -72,14 +74,18 @@ function copyAlarms({ newest, failures }: RepositoryFacts, now: number): readonl
     if (failure || ageOf(doneAt ?? targets?.at ?? "", now) > (withinMs ?? Number.POSITIVE_INFINITY)) {
       const since = doneAt === null ? `was ever copied to ${name}` : `was copied to ${name} since ${timeText(doneAt)}`;
       alarms.push({
-        ...{ id: `no-copy ${name}`, kind: "no-copy", ...general },
+        id: `no-copy ${name}`,
+        kind: "no-copy",
+        ...general,
         since: overdueSince(doneAt ?? targets?.at, withinMs),
         ...overdue(`nothing ${since}`, failure ?? failures?.repository, failures !== undefined),
       });
     }
     if (damaged.length > 0) {
       alarms.push({
-        ...{ id: `damaged copy ${name}`, kind: "damaged", ...general },
+        id: `damaged copy ${name}`,
+        kind: "damaged",
+        ...general,
         text: `${countText(damaged.length, "snapshot")} cannot be copied to ${name}, as something in the repository is damaged`,
         cure: "See what is affected with: relight verify --read-data",
       });
@@ -95,7 +101,11 @@ function drillAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, no
   const failed = present.filter(({ hasFailedDrill }) => hasFailedDrill);
   const alarms = failed.map(
     ({ account, stream }): Alarm => ({
-      ...{ id: `failed-drill ${account}/${stream}`, kind: "failed-drill", account, stream, until: null },
+      id: `failed-drill ${account}/${stream}`,
+      kind: "failed-drill",
+      account,
+      stream,
+      until: null,
       since: drills.get(keyOf({ account, stream }))?.lastAt,
       ...causedBy(`the last drill of ${account}/${stream} did not bring everything back`, {
         text: drills.get(keyOf({ account, stream }))?.difference ?? "the restored stream differs from its backup",
@@ -107,7 +117,10 @@ function drillAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, no
   if (ofSite?.content.failure !== undefined) {
     const hint = "Mend that, and repeat the drill: relight drill restore latest --all-accounts";
     alarms.push({
-      ...{ id: "failed-drill site", kind: "failed-drill", since: ofSite.at, ...general },
+      id: "failed-drill site",
+      kind: "failed-drill",
+      since: ofSite.at,
+      ...general,
       ...causedBy("the last drill of the whole site did not bring everything back", {
         text: ofSite.content.failure,
         hint,
@@ -128,7 +141,9 @@ function drillAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, no
     const ofShard = facts.shards?.find(({ report }) => report?.failures.drill)?.report?.failures.drill;
     const failure = failures?.repository ?? failures?.drill ?? ofShard ?? (attempt && unfinishedFailure(attempt));
     alarms.push({
-      ...{ id: "no-drill", kind: "no-drill", ...general },
+      id: "no-drill",
+      kind: "no-drill",
+      ...general,
       since: overdueSince(unproven.map(waitsSince).sort()[0], withinMs),
       ...overdue(`no drill has restored ${names} for more than ${spanText(withinMs)}`, failure, failures !== undefined),
     });

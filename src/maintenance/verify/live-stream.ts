@@ -63,8 +63,10 @@ export async function compareLiveStream(context: Context, listed: StreamInfo): P
   ];
   const { consumers } = await session.api.consumers(info.config.name);
   return {
-    ...{ verdict: problems.length > 0 ? "damaged" : "ok", problems },
-    ...{ newer: live.above(record.through).count, removed: record.live.difference(live) },
+    verdict: problems.length > 0 ? "damaged" : "ok",
+    problems,
+    newer: live.above(record.through).count,
+    removed: record.live.difference(live),
     ...compareSettings(
       { config: record.config, consumers: record.consumers.filter(isDurable) },
       { config: info.config, consumers: consumers.filter(isDurable) },

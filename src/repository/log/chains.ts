@@ -72,7 +72,10 @@ export function followedRecord(
   const own = record.segments.flatMap((segment) => partOf(segment, 0, record.through));
   const marks = changes.flatMap((change) => change.marks).filter(({ sequence }) => sequence <= through);
   return {
-    ...{ ...record, takenAt: timeOfState(takenAt, last), state, through },
+    ...record,
+    takenAt: timeOfState(takenAt, last),
+    state,
+    through,
     config: states.findLast(({ seen }) => seen.config)?.seen.config ?? record.config,
     consumers: consumersAfter(record.consumers, states),
     segments: [...own, ...segmentsOf(changes, held).flatMap((one) => partOf(one, record.through + 1, through))],

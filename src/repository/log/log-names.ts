@@ -46,15 +46,14 @@ export const placeOf = (name: string): Pick<LogName, "writer" | "last"> =>
 function parse(object: StoredObject): LogName {
   const [time = "", writer = "", first, last = first, until] = object.name.slice(logPrefix.length).split("-");
   return {
-    ...{
-      ...object,
-      writer,
-      shard: shardOfId(writer),
-      first: Number(first),
-      last: Number(last),
-      isMerged: until !== undefined,
-    },
-    ...{ from: Number(timeOf(time)), until: Number(timeOf(until ?? time)) },
+    ...object,
+    writer,
+    shard: shardOfId(writer),
+    first: Number(first),
+    last: Number(last),
+    isMerged: until !== undefined,
+    from: Number(timeOf(time)),
+    until: Number(timeOf(until ?? time)),
   };
 }
 
@@ -107,6 +106,7 @@ export async function logExtent(store: Pick<Store, "list">): Promise<LogExtent |
   return {
     since: new Date(first.from).toISOString(),
     until: new Date(objects.reduce((last, { until }) => Math.max(last, until), 0)).toISOString(),
-    ...{ objects: all.length, bytes: all.reduce((sum, { bytes }) => sum + bytes, 0) },
+    objects: all.length,
+    bytes: all.reduce((sum, { bytes }) => sum + bytes, 0),
   };
 }

@@ -80,7 +80,9 @@ export async function readLog(
   };
   if (stored.formatVersion !== 1) throw damaged("was written by a newer release");
   return stored.changes.map(({ segments, came, seen, ...change }) => ({
-    ...{ ...change, came: fromText(came), seen: seen && { ...seen, gone: fromText(seen.gone) } },
+    ...change,
+    came: fromText(came),
+    seen: seen && { ...seen, gone: fromText(seen.gone) },
     segments: segments.map((segment) => ({ ...segment, pack: name })),
   }));
 }

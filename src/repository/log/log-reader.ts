@@ -38,12 +38,10 @@ const recentMs = 20_000;
 export function followedEntry(base: StreamEntry, change: SeenChange): StreamEntry {
   const { chain, number, seen } = change;
   return {
-    ...{
-      ...base,
-      takenAt: timeOfState(base.takenAt, change),
-      messages: seen.state.messages,
-      lastSequence: seen.through,
-    },
+    ...base,
+    takenAt: timeOfState(base.takenAt, change),
+    messages: seen.state.messages,
+    lastSequence: seen.through,
     record: { ...base.record, followed: { chain, number, since: base.takenAt, at: seen.at } },
   };
 }

@@ -68,9 +68,14 @@ export const restoreKind = "restore";
 const atOnce = 16;
 
 export const restoredState = ({ created, state }: StreamInfo): RestoredState => ({
-  ...{ created, messages: state.messages, bytes: state.bytes, subjects: state.num_subjects },
-  ...{ firstSequence: state.first_seq, firstTime: state.first_ts },
-  ...{ lastSequence: state.last_seq, lastTime: state.last_ts },
+  created,
+  messages: state.messages,
+  bytes: state.bytes,
+  subjects: state.num_subjects,
+  firstSequence: state.first_seq,
+  firstTime: state.first_ts,
+  lastSequence: state.last_seq,
+  lastTime: state.last_ts,
 });
 
 /** Records one stream, or several in one report. Throws the store's errors. */

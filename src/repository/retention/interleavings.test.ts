@@ -34,8 +34,14 @@ async function backUp(
       const record = await run.records.add(new Uint8Array());
       const packs = [...(before === undefined || isRewritten() ? [] : before.packs.slice(-2)), segment.pack];
       const entry: StreamEntry = {
-        ...{ account: "A", stream, record, packs, messages: 1, lastSequence: (before?.lastSequence ?? 0) + 1 },
-        ...{ takenAt: run.started.toISOString(), vanishedAt: null },
+        account: "A",
+        stream,
+        record,
+        packs,
+        messages: 1,
+        lastSequence: (before?.lastSequence ?? 0) + 1,
+        takenAt: run.started.toISOString(),
+        vanishedAt: null,
       };
       entries.set(`A/${stream}`, entry);
     }

@@ -47,7 +47,8 @@ export async function chooseRunTime(catalogue: Catalogue, serverClock?: ServerCl
   await timeline.correct(moves);
   const moved = moves.at(-1)?.time ?? storeTime;
   return {
-    ...{ started: new Date(Math.max(storeTime.getTime(), moved.getTime() + 1)), storeTime },
+    started: new Date(Math.max(storeTime.getTime(), moved.getTime() + 1)),
+    storeTime,
     warning: `a clock that was ahead has dated ${countText(future.length, "snapshot")} in the future; ${future.at(-1)?.id} now counts as made at ${moved.toISOString()}`,
   };
 }

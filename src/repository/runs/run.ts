@@ -164,11 +164,9 @@ export class Run implements AsyncDisposable {
     return await this.publish({
       ...content,
       ...(this.shard && { shard: this.shard }),
-      ...{
-        id: snapshotId(finished, randomPart(this.shard)),
-        started: this.started.toISOString(),
-        finished: finished.toISOString(),
-      },
+      id: snapshotId(finished, randomPart(this.shard)),
+      started: this.started.toISOString(),
+      finished: finished.toISOString(),
     });
   }
 

@@ -119,7 +119,10 @@ describe("a repository whose clock is wrong for a while", () => {
       const finished = wrong(snapshot.finished);
       store.aheadMs = offset;
       await repository.writeSnapshot({
-        ...{ ...snapshot, id: snapshotId(new Date(finished)), started: wrong(snapshot.started), finished },
+        ...snapshot,
+        id: snapshotId(new Date(finished)),
+        started: wrong(snapshot.started),
+        finished,
         streams: snapshot.streams.map((entry) => ({ ...entry, takenAt: wrong(entry.takenAt) })),
       });
       store.aheadMs = 0;

@@ -18,8 +18,13 @@ const account = (id: string, iat = 1, domains: SiteAccount["domains"] = []): Sit
   return { id, name: id, jwt: jwt(iat), domains };
 };
 const survey = (accounts: readonly SiteAccount[], more: Partial<SiteSurvey> = {}): SiteSurvey => ({
-  ...{ operators: [], systemAccount: null, servers: [server("n1", "hub")], gaps: [], listsAll: true },
-  ...{ accounts, ...more },
+  operators: [],
+  systemAccount: null,
+  servers: [server("n1", "hub")],
+  gaps: [],
+  listsAll: true,
+  accounts,
+  ...more,
 });
 const newRepository = (): Promise<Repository> => Repository.init(new MemoryStore(), undefined);
 

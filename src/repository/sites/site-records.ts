@@ -96,7 +96,9 @@ export async function writeSiteRecord(repository: Sites, survey: SiteSurvey, now
   // Names give the order, so a record's name follows the last one even if the clock has gone back.
   const id = snapshotId(new Date(Math.max(now.getTime(), Number(timeOf(ids.at(-1) ?? "") ?? 0) + 1)));
   const stored: StoredSite = {
-    ...{ format: "relight-site", formatVersion: 1, bases: bases.map((layer) => layer.id) },
+    format: "relight-site",
+    formatVersion: 1,
+    bases: bases.map((layer) => layer.id),
     parts: changes(partsOf(bases), parts),
   };
   await repository.writeNote(`${sitePrefix}${id}`, stored);
@@ -164,7 +166,9 @@ function recordOf(id: string, parts: Parts): SiteRecord {
     [...parts].flatMap(([key, value]) => (key.startsWith(`${kind}/`) ? [value as Part] : []));
   return {
     ...(parts.get("site") as Pick<Site, "operators" | "systemAccount">),
-    ...{ id, time: timeOf(id) as Date, servers: all<SiteServer>("server") },
+    id,
+    time: timeOf(id) as Date,
+    servers: all<SiteServer>("server"),
     accounts: all<Omit<RecordedAccount, "domains">>("account").map((account) => {
       return { ...account, domains: parts.get(`streams/${account.id}`) as SiteAccount["domains"] };
     }),

@@ -85,8 +85,14 @@ export class SegmentCutter {
     if (this.#messages === 0) return;
     const content = this.#content();
     this.#take({
-      ...{ first: this.#first, last: this.#last, messages: this.#messages, bytes: content.length },
-      ...{ firstTime: this.#firstTime, name: this.#hash.ofSegment(content), content, marks: this.marks },
+      first: this.#first,
+      last: this.#last,
+      messages: this.#messages,
+      bytes: content.length,
+      firstTime: this.#firstTime,
+      name: this.#hash.ofSegment(content),
+      content,
+      marks: this.marks,
       ...this.#outline.finish(),
     });
     this.#outline = new OutlineBuilder();

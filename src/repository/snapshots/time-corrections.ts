@@ -28,7 +28,10 @@ export function correctionOf(
   const from = newestTime([started, new Date(Date.parse(finished) - longestRunMs).toISOString()]);
   const own = streams.filter(({ takenAt }) => takenAt >= from && !isInFuture(takenAt, Date.parse(finished)));
   return {
-    ...{ id, time: time.toISOString(), from, to: newestTime([finished, ...own.map(({ takenAt }) => takenAt)]) },
+    id,
+    time: time.toISOString(),
+    from,
+    to: newestTime([finished, ...own.map(({ takenAt }) => takenAt)]),
     packs: [...new Set(own.map(({ record }) => record.pack))],
   };
 }

@@ -96,12 +96,15 @@ export class TunnelAgent extends Agent {
     const fail = (reason: number | Error): void => (done as (error: Error) => void)(new ProxyFailure(proxy, reason));
     const proxyHost = withoutBrackets(proxy.hostname);
     const tunnel = (proxy.protocol === "https:" ? secureRequest : plainRequest)({
-      ...{ method: "CONNECT", host: proxyHost, port: proxy.port, path, agent: false, timeout: tunnelMs },
-      ...{
-        headers: { host: path, ...proxyHeaders(proxy) },
-        servername: isIP(proxyHost) ? "" : proxyHost,
-        ...this.#trust,
-      },
+      method: "CONNECT",
+      host: proxyHost,
+      port: proxy.port,
+      path,
+      agent: false,
+      timeout: tunnelMs,
+      headers: { host: path, ...proxyHeaders(proxy) },
+      servername: isIP(proxyHost) ? "" : proxyHost,
+      ...this.#trust,
     });
     tunnel.on("timeout", () => tunnel.destroy(new Error("no answer"))).on("error", fail);
     tunnel.on("connect", ({ statusCode = 0 }, socket) => {

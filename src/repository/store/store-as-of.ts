@@ -40,7 +40,12 @@ export function storeAsOf(store: Store, time: Date): Store {
     );
   };
   return {
-    ...{ address, archive, asOf: time, put: refuse, delete: refuse, now: async () => new Date() },
+    address,
+    archive,
+    asOf: time,
+    put: refuse,
+    delete: refuse,
+    now: async () => new Date(),
     list: async (prefix) =>
       [...(await folderWith(prefix)).values()]
         .filter(({ name }) => name.startsWith(prefix))

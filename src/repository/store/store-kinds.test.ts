@@ -38,7 +38,9 @@ describe("the kinds of store", () => {
     useNoRealCloud();
     useS3Credentials();
     Object.assign(process.env, {
-      ...{ AWS_ENDPOINT_URL_S3: server.origin, AWS_REGION: "us-east-1", STORAGE_EMULATOR_HOST: server.origin },
+      AWS_ENDPOINT_URL_S3: server.origin,
+      AWS_REGION: "us-east-1",
+      STORAGE_EMULATOR_HOST: server.origin,
       AZURE_STORAGE_CONNECTION_STRING: connectionString(server.origin),
       NODE_OPTIONS: `${process.env.NODE_OPTIONS} --import=${new URL("../../../test/support/note-imports.ts", import.meta.url)}`,
     });

@@ -64,7 +64,10 @@ export function sumOfVerifications(parts: readonly VerifiedRepository[]): Verifi
   const sum = (field: "snapshots" | "packs" | "read" | "messages"): number =>
     parts.reduce((total, part) => total + part[field], 0);
   return {
-    ...{ snapshots: sum("snapshots"), packs: sum("packs"), read: sum("read"), messages: sum("messages") },
+    snapshots: sum("snapshots"),
+    packs: sum("packs"),
+    read: sum("read"),
+    messages: sum("messages"),
     damages: [...new Map(parts.flatMap(({ damages }) => damages).map((one) => [one.object, one])).values()],
     unavailable: parts.flatMap(({ unavailable = [] }) => unavailable),
   };

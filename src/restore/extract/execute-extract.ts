@@ -38,9 +38,16 @@ export async function executeExtract(plan: ExtractPlan, options: ExecuteExtract)
   await using staged = await StagedStream.create(plan.directory, plan.path, plan.owner);
   const { config, created, index, restoredOrigins, subjectRules } = plan;
   const archive = encodeArchive(options.source, {
-    ...{ format: "v1", config, created, index, restoredOrigins, cut: { subjectRules } },
+    format: "v1",
+    config,
+    created,
+    index,
+    restoredOrigins,
+    cut: { subjectRules },
     // It is decompressed again at once.
-    ...{ compress: false, signal: options.signal, onRead: options.onProgress },
+    compress: false,
+    signal: options.signal,
+    onRead: options.onProgress,
   });
   const inspector = new ArchiveInspector({ streamName: plan.stream });
   async function* pieces(): AsyncGenerator<Uint8Array> {

@@ -34,7 +34,14 @@ export function planExtract(
   }
   const restoredOrigins = originsTogether(config, options);
   const found = runChecks(extractChecks, {
-    ...{ source, store, options, self, account, config, lostOfSources, restoredOrigins },
+    source,
+    store,
+    options,
+    self,
+    account,
+    config,
+    lostOfSources,
+    restoredOrigins,
   });
   return {
     action: found.refusals.length > 0 ? "refuse" : "extract",

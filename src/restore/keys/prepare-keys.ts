@@ -48,7 +48,13 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
   const info = await api.streamInfo(stream);
   const live = await readLiveContents(api, info, reading);
   const planned = planKeys({
-    ...{ kind, live, backups: [...sources.keys()], to, selection, now: serverNow(info), maxPayload: maxPayloadOf(api) },
+    kind,
+    live,
+    backups: [...sources.keys()],
+    to,
+    selection,
+    now: serverNow(info),
+    maxPayload: maxPayloadOf(api),
     info: options.liftMaxAge ? { ...info, config: { ...info.config, max_age: 0 } } : info,
   });
   const misdirected = kind === "objects" && planned.writes.length > 0 ? await namesakeRefusals(api, info) : [];

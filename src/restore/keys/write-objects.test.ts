@@ -40,8 +40,11 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2
       await store.delete("東京.pdf");
       const prepared = await prepare(store, options);
       assert.deepEqual(actionsOf(prepared.plan), {
-        ...{ "a/b/report.v1.pdf": "change-back", "empty.pdf": "change-back", "link.pdf": "change-back" },
-        ...{ "new.pdf": "delete", "東京.pdf": "bring-back" },
+        "a/b/report.v1.pdf": "change-back",
+        "empty.pdf": "change-back",
+        "link.pdf": "change-back",
+        "new.pdf": "delete",
+        "東京.pdf": "bring-back",
       });
       assert.deepEqual(await execute(prepared), { changedBack: 3, broughtBack: 1, deleted: 1, left: [], notes: [] });
       assert.deepEqual(await store.contents(), { ...then, "link.pdf": "-> same.pdf", "other.txt": "bad" });

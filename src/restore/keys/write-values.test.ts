@@ -48,8 +48,12 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2
 
       const prepared = await prepare(kv, options);
       const actions = {
-        ...{ "db.gone": "delete", "db.größe": "change-back", "db.host": "change-back" },
-        ...{ "db.new": "delete", "db.port": "bring-back", "db.user": "bring-back" },
+        "db.gone": "delete",
+        "db.größe": "change-back",
+        "db.host": "change-back",
+        "db.new": "delete",
+        "db.port": "bring-back",
+        "db.user": "bring-back",
       };
       assert.deepEqual(actionsOf(prepared.plan), actions);
       assert.deepEqual([prepared.plan.unchanged, prepared.warnings], [1, []]);

@@ -60,8 +60,13 @@ export async function liveHistory(session: Session, seen: StreamInfo, signal?: A
   const { state, config, created } = info;
   const consumers = archivedConsumers(reported, state.last_seq);
   const description = {
-    ...{ config, created, storedBytes: state.bytes, warnings: [], inexact: [] },
-    ...{ facts: factsOfState({ ...state }, consumers.map(consumerFacts)), live: listed?.live },
+    config,
+    created,
+    storedBytes: state.bytes,
+    warnings: [],
+    inexact: [],
+    facts: factsOfState({ ...state }, consumers.map(consumerFacts)),
+    live: listed?.live,
   };
   const source: BackupSource = {
     stream: name,

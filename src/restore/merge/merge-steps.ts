@@ -81,7 +81,9 @@ export class MergeSteps {
     const { config, live, relatives, until, signal } = this.#options;
     const twins = twinsOf(this.#session, { config, older: given, newer }, relatives, signal);
     const { history: older, taken } = await extendByTwins(given, newer, this.#hasMoved ? [] : twins, {
-      ...{ ...options, until, staysWithin: step !== "last" },
+      ...options,
+      until,
+      staysWithin: step !== "last",
     });
     this.taken.push(...taken);
     const merging = { ...options, signal, after: await this.#after(older, newer, step, options) };
@@ -129,7 +131,8 @@ export class MergeSteps {
     const { older, returning, alignment } = merge;
     if (!config.sources?.length || returning.count === 0) return merge;
     const again = await copiedAgain(older, newer, {
-      ...{ signal, returning: alignment.older.placedIn(returning, older.sequences) },
+      signal,
+      returning: alignment.older.placedIn(returning, older.sequences),
       openOrigin: (name) => openOrigin(this.#session, name, relatives, signal),
     });
     this.isSettled &&= again.isSettled || alignment.relation === "continued";
@@ -157,7 +160,8 @@ function cannotMove({ name, mirror }: StreamConfig, { alignment }: Merge): Relig
   const context = { stream: name };
   if (alignment.relation === "went-back") {
     return new RelightError("RESTORE_REFUSED", `the mirror "${name}" is still copying messages that its backup has`, {
-      ...{ context, hint: "Run the command again once it has caught up with its origin." },
+      context,
+      hint: "Run the command again once it has caught up with its origin.",
     });
   }
   const origin = mirror?.name ?? "";
@@ -165,6 +169,7 @@ function cannotMove({ name, mirror }: StreamConfig, { alignment }: Merge): Relig
   const beside = "Restore its backup under another name: --if-exists side-by-side";
   const text = `the mirror "${name}" has other messages under the sequences of its backup, as "${origin}" was created again`;
   return new RelightError("RESTORE_REFUSED", `${text}, and a mirror cannot have other sequences than its origin`, {
-    ...{ context, hint: mirror?.external ? beside : `Merge both in one run: ${both}` },
+    context,
+    hint: mirror?.external ? beside : `Merge both in one run: ${both}`,
   });
 }

@@ -193,7 +193,8 @@ for (const [version, isCluster] of [
       const placeholder = placeholderOf({ name: "HELD", subjects: ["held.>"] }, nuid.next()) ?? assert.fail();
       await session.api.createStream(placeholder);
       const { snapshot } = await backupToRepository(scene.repository, session, {
-        ...{ tool: "test", streams: ["HELD", placeholder.name] },
+        tool: "test",
+        streams: ["HELD", placeholder.name],
       });
       await session.api.deleteStream(placeholder.name);
       assert.deepEqual(

@@ -87,7 +87,9 @@ function planMergedCopies(
   const { prepared, live, renumbering, merged, merge } = planned;
   const { target } = prepared;
   return planCopies({
-    ...{ copies, renumbering, version: target.version },
+    copies,
+    renumbering,
+    version: target.version,
     existing: live && { ...live.info, state: { ...live.info.state, last_seq: lastSequence } },
     last: renumbering ? merged.sequences.upTo(renumbering.last).last : merge.older.lastSequence,
     lastTime: merge.older.description.facts.lastTime,

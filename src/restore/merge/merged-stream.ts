@@ -19,16 +19,16 @@ export function mergedStream(
   const { stream } = prepared.plan;
   const whole = prepared.options.cut ? [] : backups.flatMap(({ whole }) => whole ?? []);
   return {
-    ...{
-      stream,
-      action: "merge",
-      returned: merge.returning.count,
-      source: backups[0] && sourceText(backups[0], stream),
-    },
-    ...{ backups: whole.map(({ takenAt }) => takenAt), backupsOf: whole[0]?.account },
+    stream,
+    action: "merge",
+    returned: merge.returning.count,
+    source: backups[0] && sourceText(backups[0], stream),
+    backups: whole.map(({ takenAt }) => takenAt),
+    backupsOf: whole[0]?.account,
     // The last one is the stream's last backup, which an undo takes anyway.
     saved: safety.savedTimes?.(stream).slice(0, -1),
-    ...{ safety: done.safetySnapshot, after: restoredState(done.info) },
+    safety: done.safetySnapshot,
+    after: restoredState(done.info),
     ...(renumbering && { renumbered: { ...renumbering, since: String(renumbering.since) } }),
   };
 }

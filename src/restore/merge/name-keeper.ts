@@ -87,7 +87,11 @@ export function placeholderOf({ name, subjects = [], placement }: StreamConfig, 
   return {
     name: interimNames.origin(name, id),
     subjects: [interimNames.originSubject(id), subject.replace(wildcard, id)],
-    ...{ storage: "file", num_replicas: 1, no_ack: true, max_msgs: 1, max_bytes: 1_024 },
+    storage: "file",
+    num_replicas: 1,
+    no_ack: true,
+    max_msgs: 1,
+    max_bytes: 1_024,
     ...(placement && { placement }),
   };
 }

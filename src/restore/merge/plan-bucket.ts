@@ -49,15 +49,24 @@ export async function planBucket(session: Session, bucket: LiveBucket, options: 
     ...(await missingConsumers(session, keys.info, new Set(durables.map(({ name }) => name)))),
   ];
   const plan: RestorePlan = {
-    ...{ stream, action, warnings, refusals: keys.refusals },
+    stream,
+    action,
+    warnings,
+    refusals: keys.refusals,
     keys: followsOrigin ? { ...keys.plan, newer: 0 } : keys.plan,
     config: lifts ? { ...config, max_age: 0 } : config,
     changes: lifts ? ["max_age is removed"] : [],
-    ...{ format: "v2", route: "by-message", settleConfig: false },
+    format: "v2",
+    route: "by-message",
+    settleConfig: false,
     consumerEdit: { leaveOut: [], change: [], dropFields: [] },
     expected: {
-      ...{ messages: state.messages, atLeast: 0, consumers: [] },
-      ...{ firstSequence: state.first_seq, lastSequence: state.last_seq, streamLastSequence: state.last_seq },
+      messages: state.messages,
+      atLeast: 0,
+      consumers: [],
+      firstSequence: state.first_seq,
+      lastSequence: state.last_seq,
+      streamLastSequence: state.last_seq,
     },
   };
   return { plan, keys, backups };

@@ -136,7 +136,8 @@ async function planOnce(
   const config = options.liftMaxAge ? { ...wanted, max_age: 0 } : wanted;
   const isRestored = live !== undefined && safety.isRestored(live.info);
   const found = await steps.find(older, newer, "last", {
-    ...{ select, limits: { config, now: Date.parse(info?.ts ?? "") || Date.now() } },
+    select,
+    limits: { config, now: Date.parse(info?.ts ?? "") || Date.now() },
     isRestored,
     mayHaveNewTimes,
   });
@@ -233,7 +234,11 @@ async function onlyConsumed(
   // Again, after the messages: each that was gone by then has been delivered by now.
   const after = await reportedConsumers(session, live.info);
   return wereConsumed({
-    ...{ config: live.info.config, gone: returning, before, after, spansMerge: restoredUpTo >= older.lastSequence },
+    config: live.info.config,
+    gone: returning,
+    before,
+    after,
+    spansMerge: restoredUpTo >= older.lastSequence,
     unseen: unseenAfter(
       // A merge can skip sequences, which no message had.
       Math.max(alignment.older.place(older.lastSequence) - alignment.newer.last, restoredUpTo),
@@ -245,5 +250,7 @@ async function onlyConsumed(
 
 const nothingOf = (merge: Merge): Merge => ({
   ...merge,
-  ...{ returning: new SequenceRanges(), comingBack: new Set<string>(), unacknowledged: new Map() },
+  returning: new SequenceRanges(),
+  comingBack: new Set<string>(),
+  unacknowledged: new Map(),
 });

@@ -60,7 +60,8 @@ export function twinsOf(
   const backedUp = relatives.backedUp
     .filter((one) => filtersOf(one.config))
     .map(({ config: { name }, source }) => ({
-      ...{ stream: name, lastSequence: Number.MAX_SAFE_INTEGER },
+      stream: name,
+      lastSequence: Number.MAX_SAFE_INTEGER,
       open: () => openHistory(source, signal).catch(unlessCancelled),
     }));
   const [origin, subjects] = [config.mirror, filtersOf(config)];

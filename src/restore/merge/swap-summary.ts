@@ -31,7 +31,8 @@ export function swapSummary(
   const { fromCopies = [] } = prepared.plan.merge ?? {};
   const summary = summaryOf({ merge, merged, live: kept, consumed: 0, fromCopies }, prepared.target);
   const repeats = deleted.map((one) => ({
-    ...{ saved: one.saved.history.consumers, last: one.consumers },
+    saved: one.saved.history.consumers,
+    last: one.consumers,
     outcomes: one === first ? [] : one.merged.outcomes,
   }));
   const late = others.reduce((sum, one) => sum + (one?.saved.history.sequences.count ?? 0), 0);

@@ -94,7 +94,10 @@ export class Swap {
     notes.push(...(await this.#copies.wake()));
     const place = this.#deleted[0]?.saved.place;
     return {
-      ...{ ...done, info, seconds: (Date.now() - started) / 1000, refusedSeconds },
+      ...done,
+      info,
+      seconds: (Date.now() - started) / 1000,
+      refusedSeconds,
       plan: { ...this.#copies.plan, expected: done.plan.expected, merge },
       outcome: { ...done.outcome, notes: [...notes, ...done.outcome.notes] },
       ...(place && placeFields(place)),
@@ -158,7 +161,9 @@ export class Swap {
       { ...merged.description, config: withoutLimits(config), created: this.#copies.createdOf(merged) },
       target,
       {
-        ...{ ifExists: "merge", config, liftInactiveThreshold: options.liftInactiveThreshold },
+        ifExists: "merge",
+        config,
+        liftInactiveThreshold: options.liftInactiveThreshold,
       },
     );
     const isStreamed = verifiesWhileSending(session, prepared);
@@ -167,8 +172,12 @@ export class Swap {
     if (!isStreamed) await free();
     const mayCancel = !taken && this.#deleted.length === 0;
     return await executeRestore(session, prepared, {
-      ...{ ...this.#options, signal: mayCancel ? this.#options.signal : undefined, safety: undefined },
-      ...{ pending: undefined, wait: replicaWait(), beforeRequest: isStreamed ? free : undefined },
+      ...this.#options,
+      signal: mayCancel ? this.#options.signal : undefined,
+      safety: undefined,
+      pending: undefined,
+      wait: replicaWait(),
+      beforeRequest: isStreamed ? free : undefined,
       scalesUp: this.#scalesUp,
     });
   }

@@ -88,8 +88,12 @@ export function writtenBucket(
   const used = backups.filter(({ takenAt = "" }) => !bucket?.to || takenAt <= bucket.to.toISOString());
   const whole = isPart ? [] : used.flatMap(({ source }) => source.whole ?? []);
   return {
-    ...{ stream: plan.stream, action: "keys", returned: changedBack + broughtBack, after: restoredState(info) },
-    ...{ backups: whole.map(({ takenAt }) => takenAt), backupsOf: whole[0]?.account },
+    stream: plan.stream,
+    action: "keys",
+    returned: changedBack + broughtBack,
+    after: restoredState(info),
+    backups: whole.map(({ takenAt }) => takenAt),
+    backupsOf: whole[0]?.account,
     source: backups[0] && sourceText(backups[0].source, plan.stream),
   };
 }
@@ -98,7 +102,8 @@ function withSnapshot(error: RelightError, snapshot: string | undefined): Religh
   if (snapshot === undefined) return error;
   const { code, message, context, hint } = error;
   return new RelightError(code, `${message}; what it had before is in the held snapshot ${snapshot}`, {
-    ...{ cause: error, hint },
+    cause: error,
+    hint,
     context: { ...context, snapshot },
   });
 }

@@ -47,8 +47,14 @@ export function startLine({ source, plan, facts }: PreparedRestore): JournalLine
     ({ name, config }) => config.durable_name && plan.expected.consumers.includes(name),
   );
   return {
-    ...{ stream: source.stream, as: plan.stream, state: plan.action === "replace" ? "replacing" : "creating" },
-    ...{ consumers: durable.length, settleConfig: plan.settleConfig, lastSequence, streamLastSequence, lastTime: null },
+    stream: source.stream,
+    as: plan.stream,
+    state: plan.action === "replace" ? "replacing" : "creating",
+    consumers: durable.length,
+    settleConfig: plan.settleConfig,
+    lastSequence,
+    streamLastSequence,
+    lastTime: null,
   };
 }
 

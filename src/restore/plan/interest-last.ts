@@ -37,7 +37,9 @@ export function configToSend({ api }: Session, prepared: PreparedRestore): Strea
   // 2.10 restores a missing max_consumers as 0, which no update can change.
   const max_consumers = Number(config.max_consumers ?? 0) || -1;
   return {
-    ...{ ...config, max_consumers, description: interimNames.description(nuid.next()) },
+    ...config,
+    max_consumers,
+    description: interimNames.description(nuid.next()),
     ...(isInterestLast ? { retention: "limits" } : {}),
     ...(prepared.isMaxBytesLast ? { max_bytes: -1 } : {}),
   };

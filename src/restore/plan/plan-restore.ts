@@ -76,7 +76,16 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
   const halfMade =
     existing && (restoreLeftover(existing.config) ?? target.halfMade?.find(({ name }) => name === stream));
   const found = runChecks(restoreChecks, {
-    ...{ source, target, options, rules, config, route, existing, halfMade, outcome, now },
+    source,
+    target,
+    options,
+    rules,
+    config,
+    route,
+    existing,
+    halfMade,
+    outcome,
+    now,
     consumers: [...consumers.warnings, ...lifetimes.warnings],
   });
   const { refusals } = found;

@@ -171,7 +171,9 @@ function estimate(basis: RestoreBasis): Content {
   const last = Math.min(facts.streamLastSequence, lastSequence);
   const live = basis.edit ? all.above(firstSequence - 1).upTo(last) : all;
   const said = {
-    ...{ last_seq: last, first_ts: facts.firstTime, last_ts: facts.lastTime },
+    last_seq: last,
+    first_ts: facts.firstTime,
+    last_ts: facts.lastTime,
     bytes: Math.round((facts.decodedBytes * live.count) / Math.max(1, all.count)),
   };
   const subjects = new SubjectMap(subjectRules);

@@ -102,12 +102,19 @@ export class ContentSurvey {
     const { withTtl, expired } = this.#evidence.ages;
     const facts = {
       ...factsOfSequences(kept, stateOf(edited.content), consumers.map(consumerFacts)),
-      ...{ firstTime: isoTime(report.firstTime), lastTime: isoTime(report.lastTime) },
+      firstTime: isoTime(report.firstTime),
+      lastTime: isoTime(report.lastTime),
       // An entry of a v2 archive is so much smaller than a record of a file store.
-      ...{ bytes: report.bytes, decodedBytes: report.bytes - 14 * report.messages, ttlMessages: withTtl.count },
+      bytes: report.bytes,
+      decodedBytes: report.bytes - 14 * report.messages,
+      ttlMessages: withTtl.count,
     };
     return {
-      ...{ basis: "verified", facts, expired: expired.count, setBack: report.setBack, kept },
+      basis: "verified",
+      facts,
+      expired: expired.count,
+      setBack: report.setBack,
+      kept,
       acknowledged: this.#acknowledged?.count,
       unpublishable: this.#unpublishable,
       ...(edit && { changes: editNotes(edit, report) }),

@@ -5,7 +5,10 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { replicaLag, replicasBehind } from "./replicas-behind.ts";
 
 const replica = (name: string, seen: Partial<ReplicaInfo> = {}): ReplicaInfo => ({
-  ...{ name, current: true, active: 300_000_000, lag: 0 },
+  name,
+  current: true,
+  active: 300_000_000,
+  lag: 0,
   ...seen,
 });
 const led = (...replicas: readonly ReplicaInfo[]): { readonly cluster: ClusterInfo } => ({

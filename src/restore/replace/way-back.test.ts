@@ -24,7 +24,8 @@ const tool = "relight test";
 const kib = 1024;
 
 const account = (name: string, jetstream: AccountConfig["jetstream"], deny: readonly string[] = []): AccountConfig => ({
-  ...{ name, jetstream: jetstream ?? true },
+  name,
+  jetstream: jetstream ?? true,
   users: [{ user: name, password: "x", permissions: { publish: { deny } } }],
 });
 
@@ -64,7 +65,10 @@ for (const version of testedVersions(["2.12"], "2.14")) {
       await publishAll(api.connection, second);
       const stored = await readBackup(directory);
       const [result] = await restoreStreams(session, {
-        ...{ sources: directorySources(stored), tool, ifExists: "replace", ...options },
+        sources: directorySources(stored),
+        tool,
+        ifExists: "replace",
+        ...options,
         onEvent: ({ kind }) => {
           if (losesArchive && kind === "safety-backup") rmSync(directory, { recursive: true });
         },

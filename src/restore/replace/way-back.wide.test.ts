@@ -29,7 +29,9 @@ describe("a stream whose max_bytes takes nearly all room on the servers of a clu
     const stored = await readBackup(directory);
     for (const losesArchive of [false, true]) {
       const [result] = await restoreStreams(session, {
-        ...{ sources: directorySources(stored), tool, ifExists: "replace" },
+        sources: directorySources(stored),
+        tool,
+        ifExists: "replace",
         onEvent: ({ kind }) => {
           if (losesArchive && kind === "safety-backup") rmSync(directory, { recursive: true });
         },

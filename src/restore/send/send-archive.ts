@@ -78,7 +78,12 @@ export async function sendArchive(session: Session, toSend: ToSend, options: Sen
     const garbage = connection.transient ? undefined : new GarbageNudge();
     await restoreStream(connection, {
       ...session.apiOptions,
-      ...{ config, archive, chunkSize: options.chunkSize, inFlight, signal, finishTimeoutMs: finishMs(toSend.size) },
+      config,
+      archive,
+      chunkSize: options.chunkSize,
+      inFlight,
+      signal,
+      finishTimeoutMs: finishMs(toSend.size),
       onProgress: ({ bytes }) => {
         garbage?.used(bytes - acknowledged);
         acknowledged = bytes;

@@ -98,7 +98,10 @@ export async function sendBackup(
       ...encodingOf(session, prepared, config, options.restored),
       // A million small messages take 2.4 s less CPU time without compression.
       compress: isNear ? false : "as-needed",
-      ...{ inUse, signal: options.signal, onRead: report, watch: survey?.begin },
+      inUse,
+      signal: options.signal,
+      onRead: report,
+      watch: survey?.begin,
       beforeEnd: async (edited) => {
         await proof;
         if (survey) accept(withContent(prepared, survey.content(edited)));

@@ -21,7 +21,12 @@ async function newScene(context: TestContext) {
   let plans = 0;
   const joinAs = (index: number, more: Partial<JoinOptions<number>> = {}): Promise<RestoreShard<number>> =>
     RestoreShard.join(repository, {
-      ...{ shard: { index, count: 3 }, words: [], site: ["prod"], keepsTogether: false, inherits: false, waitMs: 0 },
+      shard: { index, count: 3 },
+      words: [],
+      site: ["prod"],
+      keepsTogether: false,
+      inherits: false,
+      waitMs: 0,
       select: async () => ({ streams, facts: ++plans }),
       findStream: async ({ name }) => (onServers.has(name) ? ({ created: "then" } as StreamInfo) : undefined),
       ...more,

@@ -141,7 +141,11 @@ async function readPart(repository: Repository, plan: SharedPlan<unknown>, index
 async function makePlan<Facts>(repository: Repository, request: PlanRequest<Facts>, name: string, follows?: string) {
   const { streams, facts } = await request.select();
   const made: SharedPlan<Facts> = {
-    ...{ name, follows, facts, id: randomBytes(4).toString("hex"), site: request.site },
+    name,
+    follows,
+    facts,
+    id: randomBytes(4).toString("hex"),
+    site: request.site,
     since: (await repository.store.now()).toISOString(),
     streams: streams.length,
     bytes: streams.reduce((sum, { bytes }) => sum + bytes, 0),

@@ -33,9 +33,12 @@ export function accountWith(jwt: string, live: AccountInfo = unlimitedAccount): 
 }
 
 const limitsOf = (given: JwtLimits): AccountLimits => ({
-  ...{ max_memory: given.mem_storage ?? 0, max_storage: given.disk_storage ?? 0 },
-  ...{ max_streams: given.streams ?? 0, max_consumers: given.consumer ?? 0 },
-  ...{ memory_max_stream_bytes: given.mem_max_stream_bytes, storage_max_stream_bytes: given.disk_max_stream_bytes },
+  max_memory: given.mem_storage ?? 0,
+  max_storage: given.disk_storage ?? 0,
+  max_streams: given.streams ?? 0,
+  max_consumers: given.consumer ?? 0,
+  memory_max_stream_bytes: given.mem_max_stream_bytes,
+  storage_max_stream_bytes: given.disk_max_stream_bytes,
   max_bytes_required: given.max_bytes_required ?? false,
 });
 

@@ -68,7 +68,10 @@ export async function findSiteBackup(
   };
   let isOpen = earlier !== undefined;
   return {
-    ...{ backup: { ...backup, states }, at, lostAt, continues: earlier?.since },
+    backup: { ...backup, states },
+    at,
+    lostAt,
+    continues: earlier?.since,
     begin: async () => (isOpen ||= await write(false)),
     end: async ({ isCarriedOut, comparison, results, failedAccounts }) => {
       const isInterrupted = [...results, ...failedAccounts].some(({ error }) => error && isInterruption(error));

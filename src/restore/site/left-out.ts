@@ -46,7 +46,8 @@ export function findLeftOut(run: SiteRun, planned: Planned): Finding[] {
   const merge = shellCommand`relight restore latest ${named} --all-accounts --if-exists merge ${{ typed }}`;
   return [
     ...each([...lost].map(nameOf), {
-      ...{ code: "lost", text: "its old messages are left out, because the last backup was made after their loss" },
+      code: "lost",
+      text: "its old messages are left out, because the last backup was made after their loss",
       hint: `Bring them back, and keep the newer ones, with: ${merge}`,
     }),
     ...each(neverBackedUp.map(nameOf), { code: "no-backup", text: "the old site had it, but no backup has it" }),
@@ -56,7 +57,8 @@ export function findLeftOut(run: SiteRun, planned: Planned): Finding[] {
         .filter((key) => !lost.has(key))
         .map(nameOf),
       {
-        ...{ code: "gone", text: "it is left out, because the last backup found it deleted" },
+        code: "gone",
+        text: "it is left out, because the last backup found it deleted",
         hint: "To get its last backup, name it after the snapshot in this command. To get many, name an earlier time.",
       },
     ),

@@ -37,13 +37,15 @@ export function listRemainders({ plan, streams, leftOut }: PlannedSite, end: Sit
     ...each(
       results.filter(({ status }) => status === "skipped").map(({ name }) => name),
       {
-        ...{ code: "not-restored", text: "another stream has its name, and was left as it is" },
+        code: "not-restored",
+        text: "another stream has its name, and was left as it is",
         hint: "Pass --if-exists merge to bring the backup's messages into it.",
       },
     ),
     ...(comparison?.waiting ?? []).map(
       (one): Finding => ({
-        ...{ ...one, code: "copy-waits" },
+        ...one,
+        code: "copy-waits",
         hint: "Check that the origin is there, and that imports and leaf connections lead to it.",
       }),
     ),

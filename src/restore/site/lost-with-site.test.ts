@@ -9,7 +9,10 @@ function stream(key: string, times: { created?: number; seen: number; gone?: num
   const [account = "", name = ""] = key.split("/");
   const { created = 0, seen, gone, lostAfter } = times;
   return {
-    ...{ account, stream: name, created: time(created), takenAt: time(seen) },
+    account,
+    stream: name,
+    created: time(created),
+    takenAt: time(seen),
     vanishedAt: gone === undefined ? null : time(gone),
     beforeLosses: lostAfter === undefined ? undefined : [time(lostAfter)],
   };

@@ -44,13 +44,22 @@ export async function readHosts(link: SystemLink, servers: number): Promise<Host
   return answers.map(answerIn<Pong>).flatMap(({ server, statsz }): Host | [] => {
     const { config, stats = {}, meta } = statsz?.jetstream ?? {};
     const space = (kind: "storage" | "memory"): Space => ({
-      ...{ most: config?.[`max_${kind}`] ?? 0, used: stats[kind] ?? 0, reserved: stats[`reserved_${kind}`] ?? 0 },
+      most: config?.[`max_${kind}`] ?? 0,
+      used: stats[kind] ?? 0,
+      reserved: stats[`reserved_${kind}`] ?? 0,
     });
     if (!config) return [];
     return {
-      ...{ id: server.id, name: server.name, version: server.ver, tags: server.tags ?? [] },
-      ...{ cluster: server.cluster || null, domain: server.domain || null, uniqueTag: config.unique_tag || null },
-      ...{ isClustered: Boolean(meta), file: space("storage"), memory: space("memory") },
+      id: server.id,
+      name: server.name,
+      version: server.ver,
+      tags: server.tags ?? [],
+      cluster: server.cluster || null,
+      domain: server.domain || null,
+      uniqueTag: config.unique_tag || null,
+      isClustered: Boolean(meta),
+      file: space("storage"),
+      memory: space("memory"),
     };
   });
 }

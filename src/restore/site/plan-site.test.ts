@@ -55,7 +55,10 @@ describe("the steps of a site", () => {
   const steps = (links: Record<string, string>, { first = "", isMerge = false } = {}): string[] =>
     planSteps(
       Object.entries(links).map(([key, origins]) => ({
-        ...{ key, account: key.slice(0, 1), origins: origins.split(" "), priority: key === first ? 1 : 0 },
+        key,
+        account: key.slice(0, 1),
+        origins: origins.split(" "),
+        priority: key === first ? 1 : 0,
       })),
       isMerge,
     ).map(({ streams, after }) => `${streams.toSorted()}${after.length > 0 ? ` after ${after}` : ""}`);
@@ -77,8 +80,17 @@ describe("the steps of a site", () => {
 
 describe("the room of a site", () => {
   const host = (name: string, tags: string[], more: Partial<Host> = {}): Host => ({
-    ...{ id: name, name, version: "2.12.0", cluster: "C", domain: null, tags, uniqueTag: null, isClustered: true },
-    ...{ file: { most: 100, used: 0, reserved: 0 }, memory: { most: 10, used: 0, reserved: 0 }, ...more },
+    id: name,
+    name,
+    version: "2.12.0",
+    cluster: "C",
+    domain: null,
+    tags,
+    uniqueTag: null,
+    isClustered: true,
+    file: { most: 100, used: 0, reserved: 0 },
+    memory: { most: 10, used: 0, reserved: 0 },
+    ...more,
   });
   const three = [host("1", ["SSD", "az:1"]), host("2", ["ssd", "az:1"]), host("3", ["az:2"])];
   const lacks = (hosts: readonly Host[], ...demands: [number, object][]): string[] => {

@@ -176,9 +176,18 @@ export function warningsOf({ config, warnings }: RestorePlan): string[] {
 function unplanned({ key, account, stream, name, states, origins }: SiteStream): PlannedStream {
   const { entry, until } = states.at(-1) as StreamState;
   return {
-    ...{ key, account, stream, name, action: "refuse", messages: entry.messages, bytes: 0 },
-    ...{ asOf: until?.toISOString() ?? entry.takenAt, origins: [...new Set(origins.map(({ origin }) => origin.key))] },
-    ...{ changes: [], warnings: [], refusals: [] },
+    key,
+    account,
+    stream,
+    name,
+    action: "refuse",
+    messages: entry.messages,
+    bytes: 0,
+    asOf: until?.toISOString() ?? entry.takenAt,
+    origins: [...new Set(origins.map(({ origin }) => origin.key))],
+    changes: [],
+    warnings: [],
+    refusals: [],
   };
 }
 

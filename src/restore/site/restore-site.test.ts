@@ -12,7 +12,8 @@ it("brings a wiped site back with one command, and changes nothing when that is 
   const { site } = story;
   await addStream(site, "SHOP/ORDERS", 5);
   await jsRequest(await site.connect("SHOP"), "CONSUMER.DURABLE.CREATE.ORDERS.packer", {
-    ...{ stream_name: "ORDERS", config: { durable_name: "packer", ack_policy: "explicit" } },
+    stream_name: "ORDERS",
+    config: { durable_name: "packer", ack_policy: "explicit" },
   });
   await addMirror(site, "AUDIT/COPY", "SHOP/ORDERS");
   await addSourced(site, "AUDIT/ALL", ["SHOP/ORDERS"]);

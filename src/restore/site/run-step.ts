@@ -100,13 +100,15 @@ async function restoreOnce(
     await using elsewhere = new OtherAccounts(run, own, (one) => context.outcomeOf(one) !== undefined);
     await elsewhere.look(isMerge);
     await restoreStreams(session, {
-      ...{ ...run.optionsFor(isMerge ? "merge" : "fail"), parallel, tool, onUnrecorded, signal },
-      ...{
-        elsewhere,
-        isPart: run.options.part !== undefined,
+      ...run.optionsFor(isMerge ? "merge" : "fail"),
+      parallel,
+      tool,
+      onUnrecorded,
+      signal,
+      elsewhere,
+      isPart: run.options.part !== undefined,
 
-        repository: isMerge || isRecorded ? repository : undefined,
-      },
+      repository: isMerge || isRecorded ? repository : undefined,
       sources: own.flatMap(({ states }) => states.map((state) => run.sourceOf(state))),
       target: isChanged ? await run.observe(session, account) : target,
       restored: restoredOrigins(own, context),

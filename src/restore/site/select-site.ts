@@ -71,7 +71,9 @@ export async function selectSite(repository: Repository, selection: SiteSelectio
   const chosen = new Set(states.map(({ entry }) => keyOf(entry)));
   const others = all.filter(({ entry }) => !chosen.has(keyOf(entry)));
   return {
-    ...{ record, states, others: others.filter(isThere) },
+    record,
+    states,
+    others: others.filter(isThere),
     accounts: [...ids].sort().map((id) => jwts.get(id) ?? { id, name: id, jwt: null }),
     lost: isLatest ? [...lost].filter((key) => chosen.has(key)) : undefined,
     gone: isWhole ? others.map(({ entry }) => entry) : [],

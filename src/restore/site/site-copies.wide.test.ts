@@ -56,8 +56,11 @@ for (const [version, size] of sites) {
         await addStream(site, own, 2, { sources: [{ ...linkTo(site, other, own), filter_subject: filter }] });
       }
       const counts = (orders: number, more: number) => ({
-        ...{ "AUDIT/COPY": orders, "SHOP/leaf/NEAR": orders, "SHOP/ALL": orders + 3 + more },
-        ...{ "SHOP/EAST": 4 + 2 * more, "AUDIT/WEST": 4 + 2 * more },
+        "AUDIT/COPY": orders,
+        "SHOP/leaf/NEAR": orders,
+        "SHOP/ALL": orders + 3 + more,
+        "SHOP/EAST": 4 + 2 * more,
+        "AUDIT/WEST": 4 + 2 * more,
       });
       const publishMore = async (): Promise<void> => {
         for (const path of ["SHOP/ORDERS", "SHOP/leaf/TILL", "SHOP/EAST", "AUDIT/WEST"] as const)

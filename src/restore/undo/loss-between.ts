@@ -27,8 +27,12 @@ export interface LaterStream {
 
 /** A stream as a backup has it. Pure. */
 export const laterIn = ({ config, created, state, live, consumers, takenAt }: StreamRecord): LaterStream => ({
-  ...{ info: { config, created, state }, live, consumers },
-  ...{ isEarly: true, at: takenAt, isRestored: false },
+  info: { config, created, state },
+  live,
+  consumers,
+  isEarly: true,
+  at: takenAt,
+  isRestored: false,
 });
 
 /**

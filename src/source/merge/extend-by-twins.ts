@@ -115,11 +115,16 @@ function withParts(
   const sequences = older.sequences.union(added.sequences);
   const end = { lastSequence: sequences.last, lastTime: added.lastTime };
   const said = {
-    ...{ last_seq: end.lastSequence, first_ts: before.facts.firstTime, last_ts: isoTime(end.lastTime) },
+    last_seq: end.lastSequence,
+    first_ts: before.facts.firstTime,
+    last_ts: isoTime(end.lastTime),
     bytes: (before.facts.bytes ?? before.facts.decodedBytes) + added.bytes,
   };
   const description: BackupDescription = {
-    ...{ ...before, archive: undefined, live: sequences, storedBytes: before.storedBytes + added.bytes },
+    ...before,
+    archive: undefined,
+    live: sequences,
+    storedBytes: before.storedBytes + added.bytes,
     facts: factsOfSequences(sequences, said, consumers.map(consumerFacts)),
   };
   const all = [{ source: older.source, sequences: older.sequences, shift: 0 }, ...parts];

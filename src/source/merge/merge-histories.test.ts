@@ -49,7 +49,9 @@ function historyOf({ created, messages, last, floor, pending }: Moment): History
     inexact: [],
   };
   const source: BackupSource = {
-    ...{ stream: "S", location: "model", close: async () => {} },
+    stream: "S",
+    location: "model",
+    close: async () => {},
     describe: async () => description,
     consumers: async () => consumers,
     async *read(take, { kernels = Kernels.create() }) {

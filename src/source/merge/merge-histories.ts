@@ -60,8 +60,11 @@ export async function findMerge(older: History, newer: History, options: MergeOp
   const all = { older, alignment, returning: alignment.older.placeAll(lacking) };
   const { returning, removed } = limits
     ? await withinLimits({
-        ...{ ...limits, returning: all.returning, returningBytes: bytesOf(older, lacking.count) },
-        ...{ staying, stayingBytes: bytesOf(newer, staying.count) },
+        ...limits,
+        returning: all.returning,
+        returningBytes: bytesOf(older, lacking.count),
+        staying,
+        stayingBytes: bytesOf(newer, staying.count),
         read: (only, take) => drain(readParts(partsOf(all, newer), take, { only, signal })),
         firstSince: (time) => firstSince(older, time).then((first) => first && alignment.older.place(first.sequence)),
       })
@@ -73,11 +76,17 @@ export async function findMerge(older: History, newer: History, options: MergeOp
       (relation !== "continued" || older.comingBack?.has(name)) && config.durable_name && !live.has(name),
   );
   const open = await unacknowledged([...newer.consumers, ...gone], {
-    ...{ older, signal, returning: alignment.older.placedIn(returning, lacking) },
+    older,
+    signal,
+    returning: alignment.older.placedIn(returning, lacking),
     hasSameSequences: relation === "continued" && alignment.older.last === alignment.newer.last,
   });
   return {
-    ...{ older, alignment, returning, removed, comingBack: new Set(gone.map(({ name }) => name)) },
+    older,
+    alignment,
+    returning,
+    removed,
+    comingBack: new Set(gone.map(({ name }) => name)),
     startsAtFloors: options.mayHaveNewTimes,
     unacknowledged: new Map([...open].map(([name, sequences]) => [name, alignment.older.placeAll(sequences)])),
   };
@@ -95,7 +104,9 @@ export function applyMerge(merge: Merge, newer: History): Merged {
   const histories = newer.sequences.count > 0 ? [older, newer] : [older];
   const lastTime = histories.at(-1)?.description.facts.lastTime ?? null;
   const said = {
-    ...{ last_seq: lastSequence, first_ts: older.description.facts.firstTime, last_ts: lastTime },
+    last_seq: lastSequence,
+    first_ts: older.description.facts.firstTime,
+    last_ts: lastTime,
     bytes: bytesOf(older, returning.count) + bytesOf(newer, newer.sequences.count),
   };
   const description: BackupDescription = {

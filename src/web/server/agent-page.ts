@@ -14,7 +14,8 @@ export async function prepareAgentPage(settings: AgentSettings, tool: string): P
   const access = await readAccess(page);
   if (access.users.size > 0 || access.proxy) refuseOpenDoor(listen.host, access);
   return {
-    ...{ address: (port) => addressOf({ ...listen, port }, access), tls: access.tls },
+    address: (port) => addressOf({ ...listen, port }, access),
+    tls: access.tls,
     open: (repository, view, agent) => {
       const opened = new WebPage({ repository, view, access, ...agent, servers: agentServers(settings, view, tool) });
       return {

@@ -91,8 +91,15 @@ export class PageFront implements Disposable {
 }
 
 const statuses: Partial<Record<ErrorCode, number>> = {
-  ...{ STREAM_NOT_FOUND: 404, SNAPSHOT_NOT_FOUND: 404, MESSAGE_NOT_FOUND: 404, OBJECT_MISSING: 404 },
-  ...{ NOT_SIGNED_IN: 401, WRONG_KEY: 403, NOT_ALLOWED: 403, LOCKED: 409, PLAN_OUTDATED: 409 },
+  STREAM_NOT_FOUND: 404,
+  SNAPSHOT_NOT_FOUND: 404,
+  MESSAGE_NOT_FOUND: 404,
+  OBJECT_MISSING: 404,
+  NOT_SIGNED_IN: 401,
+  WRONG_KEY: 403,
+  NOT_ALLOWED: 403,
+  LOCKED: 409,
+  PLAN_OUTDATED: 409,
 };
 
 function statusOf({ code, exitCode }: RelightError): number {

@@ -74,7 +74,11 @@ export class PageView {
     const known = this.#trouble ? { ...failures, repository: failureOf(this.#trouble) } : failures;
     const facts = { ...this.#view.facts, failures: known };
     return overviewDocument({
-      ...{ facts, now, whereabouts, address: this.repository.store.address, trouble: this.#trouble },
+      facts,
+      now,
+      whereabouts,
+      address: this.repository.store.address,
+      trouble: this.#trouble,
       histories: this.histories,
     });
   }

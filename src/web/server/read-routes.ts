@@ -66,7 +66,10 @@ async function stream({ words: [account = "", name = ""], view }: Ask): Promise<
   const isLeftOut = targets && strictestLossMs(targets) < followedBelowMs && row.target.loseAtMostMs >= followedBelowMs;
   return streamDocument({
     row: record.followed ? { ...row, bytes: record.state.bytes } : row,
-    ...{ record, points: histories.pointsOf(key), unexpected: histories.unexpected, drills: await drills.list() },
+    record,
+    points: histories.pointsOf(key),
+    unexpected: histories.unexpected,
+    drills: await drills.list(),
     restores: await readRestores(repository),
     momentsSince: isLeftOut && !record.followed ? undefined : facts.followed?.since,
     alarms: [...(await view.alarms.list()), ...(facts.newest.alarms?.content.lasting ?? [])],
@@ -83,7 +86,10 @@ async function messages({ words, query, view, signal }: Ask): Promise<MessagesDo
   const at = typed === null ? undefined : requireMoment(typed).time;
   await view.repository.checkPlace();
   return await messagesDocument(view.repository, {
-    ...{ stream: words.join("/"), at, signal, subject: query.get("subject") ?? undefined },
+    stream: words.join("/"),
+    at,
+    signal,
+    subject: query.get("subject") ?? undefined,
     before: number("before", Number.MAX_SAFE_INTEGER),
     limit: Math.min(number("limit", 50), mostMessages),
   });

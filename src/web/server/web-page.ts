@@ -64,8 +64,13 @@ export class WebPage implements AsyncDisposable {
     const route = findRoute([...readRoutes, ...changeRoutes], method, url.pathname);
     const document = await route
       ?.answer({
-        ...{ words: route.words, query: url.searchParams, session, body: await body() },
-        ...{ view: this.#view, services: this.#services, work: this.#work },
+        words: route.words,
+        query: url.searchParams,
+        session,
+        body: await body(),
+        view: this.#view,
+        services: this.#services,
+        work: this.#work,
         signal: AbortSignal.any([signal, this.#end.signal]),
       })
       .catch((thrown: unknown) => {

@@ -6,8 +6,16 @@ import { planRound, type Round } from "./plan-round.ts";
 import { playRounds, tellRound } from "./play-rounds.ts";
 
 const purge: Round = {
-  ...{ seed: 0, number: 1, setting: { version: "2.15", servers: 1 }, accident: "purge", messages: 40 },
-  ...{ config: { storage: "file" }, retries: true, controllerMs: undefined, witness: "none", command: "undo" },
+  seed: 0,
+  number: 1,
+  setting: { version: "2.15", servers: 1 },
+  accident: "purge",
+  messages: 40,
+  config: { storage: "file" },
+  retries: true,
+  controllerMs: undefined,
+  witness: "none",
+  command: "undo",
   workers: [{ name: "worker", filter: undefined, isPush: false, progress: 30, holdsEvery: 0, resumes: "end" }],
   kill: undefined,
   isRepeated: false,
@@ -23,7 +31,12 @@ describe("random accidents", () => {
 
   it("are judged by a reader that notices a missing, a doubled and a moved message", () => {
     const sent = ["a", "b"].map((text, at) => ({
-      ...{ text, subject: "S", seq: at + 1, firstBegan: 2 * at, began: 2 * at, ended: 2 * at + 1 },
+      text,
+      subject: "S",
+      seq: at + 1,
+      firstBegan: 2 * at,
+      began: 2 * at,
+      ended: 2 * at + 1,
       outcome: "acknowledged" as const,
     }));
     const times = { backupBegan: 10, accidentBegan: 11, accidentEnded: 12, undoEnded: 13, uncounted: [] };
@@ -40,7 +53,10 @@ describe("random accidents", () => {
 
   it("MG-20: are undone while publishers and consumers run, also after a kill", async () => {
     const queue: Round = {
-      ...{ ...purge, number: 2, accident: "deletion", config: { storage: "file", retention: "workqueue" } },
+      ...purge,
+      number: 2,
+      accident: "deletion",
+      config: { storage: "file", retention: "workqueue" },
       workers: purge.workers.map((worker) => ({ ...worker, resumes: "undo" })),
       kill: { after: "open", requests: 0, isSent: true },
     };

@@ -4,8 +4,16 @@ import type { Round } from "./plan-round.ts";
 import { playRounds, tellRound } from "./play-rounds.ts";
 
 const purge: Omit<Round, "number" | "setting"> = {
-  ...{ seed: 0, accident: "purge", messages: 300, config: { storage: "file" }, retries: true },
-  ...{ controllerMs: 20, witness: "none", command: "undo", kill: undefined, isRepeated: true },
+  seed: 0,
+  accident: "purge",
+  messages: 300,
+  config: { storage: "file" },
+  retries: true,
+  controllerMs: 20,
+  witness: "none",
+  command: "undo",
+  kill: undefined,
+  isRepeated: true,
   workers: [{ name: "worker", filter: undefined, isPush: false, progress: 30, holdsEvery: 37, resumes: "undo" }],
 };
 const queue = { ...purge, accident: "re-creation", config: { storage: "file", retention: "workqueue" } } as const;
@@ -35,8 +43,13 @@ describe("accidents with a controller", () => {
 
   it("MG-07: come back once if the consumer of a new interest stream kept up until it was blocked", async () => {
     const round: Round = {
-      ...{ ...purge, number: 1, setting: { version: "2.15", servers: 1 }, accident: "re-creation", witness: "backup" },
-      ...{ config: { storage: "file", retention: "interest" }, command: "restore" },
+      ...purge,
+      number: 1,
+      setting: { version: "2.15", servers: 1 },
+      accident: "re-creation",
+      witness: "backup",
+      config: { storage: "file", retention: "interest" },
+      command: "restore",
       workers: purge.workers.map((worker) => ({ ...worker, holdsEvery: 0, resumes: "accident" })),
     };
     for (const played of await playRounds([round])) assert.deepEqual(played.faults, [], tellRound(played).join("\n"));
@@ -45,8 +58,14 @@ describe("accidents with a controller", () => {
   it("MG-09: are undone after a kill while a stream in memory mirrors its temporary one", async () => {
     const rounds = [3, 4, 5, 6].map(
       (requests): Round => ({
-        ...{ ...purge, number: requests, setting: { version: "2.14", servers: 1 }, accident: "re-creation" },
-        ...{ config: { storage: "memory" }, controllerMs: undefined, witness: "backup", command: "restore" },
+        ...purge,
+        number: requests,
+        setting: { version: "2.14", servers: 1 },
+        accident: "re-creation",
+        config: { storage: "memory" },
+        controllerMs: undefined,
+        witness: "backup",
+        command: "restore",
         kill: { after: "delete", requests, isSent: true },
       }),
     );

@@ -19,7 +19,7 @@ export class Application implements AsyncDisposable {
   readonly publishers: readonly [Publisher, Publisher];
   readonly #nc: NatsConnection;
   readonly #round: Round;
-  readonly #config: { readonly name: string };
+  readonly #config: { readonly name: string; readonly [setting: string]: unknown };
   readonly #first: Publisher;
   #stopController: (() => Promise<void>) | undefined;
 
@@ -31,7 +31,7 @@ export class Application implements AsyncDisposable {
     this.stream = isKeys ? "KV_conf" : "ORDERS";
     this.bucket = isKeys ? new RawBucket(nc, this.stream) : undefined;
     const subjects = [isKeys ? "$KV.conf.>" : "ORDERS.>"];
-    this.#config = { name: this.stream, ...{ subjects, num_replicas: round.setting.servers, ...round.config } };
+    this.#config = { name: this.stream, subjects, num_replicas: round.setting.servers, ...round.config };
     const subjectOf = (number: number, text: string): string =>
       isKeys ? `$KV.conf.app.${text}` : `ORDERS.${"ab"[number % 2]}`;
     const publisher = (name: string, on: NatsConnection): Publisher =>

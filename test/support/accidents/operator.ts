@@ -42,7 +42,8 @@ export class Operator {
   async startAgent(): Promise<AgentProcess> {
     const home = await this.#home();
     return new AgentProcess(home, join(home, "relight.yaml"), [
-      ...[`server: ${this.#urlOf(this.#port)}`, `repository: ${this.#repository}`],
+      `server: ${this.#urlOf(this.#port)}`,
+      `repository: ${this.#repository}`,
       ...["listen: 0", "lose at most: 10s", "drill: {every: never}"],
     ]);
   }

@@ -73,7 +73,11 @@ export function planRound(seed: number, number: number, options: RoundOptions = 
   ]);
   const own = { plain: {}, limited: limit, workqueue: { retention: kind }, interest: { retention: kind } }[kind];
   const round: Round = {
-    ...{ seed, number, setting: settings[place] as Setting, accident, messages },
+    seed,
+    number,
+    setting: settings[place] as Setting,
+    accident,
+    messages,
     config: {
       ...(isKeys ? { max_msgs_per_subject: 10, allow_rollup_hdrs: true, discard: "new" } : own),
       ...(dice.chance(20) && { max_age: 3_600e9 }),
@@ -95,7 +99,9 @@ function planWorkers(dice: Dice, kind: string): WorkerPlan[] {
   // The consumers of a work queue must not overlap.
   const filters = kind === "workqueue" ? dice.pick([[undefined], ["a", "b"]]) : [undefined, "a", "b"];
   return filters.slice(0, kind === "workqueue" ? 2 : dice.between(1, 3)).map((filter, at) => ({
-    ...{ name: `worker${at + 1}`, filter, isPush: dice.chance(35) },
+    name: `worker${at + 1}`,
+    filter,
+    isPush: dice.chance(35),
     // A queue whose consumers keep up has nothing to lose.
     progress: dice.pick(isQueue ? [0, 30, 60] : [0, 30, 100, 100]),
     holdsEvery: dice.pick([0, 0, 37]),

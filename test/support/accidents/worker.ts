@@ -29,7 +29,10 @@ export class Worker {
     this.#next = `$JS.API.CONSUMER.MSG.NEXT.${stream}.${plan.name}`;
     this.plan = plan;
     this.config = {
-      ...{ durable_name: plan.name, ack_policy: "explicit", ack_wait: ackWaitMs * 1e6, max_ack_pending: 200 },
+      durable_name: plan.name,
+      ack_policy: "explicit",
+      ack_wait: ackWaitMs * 1e6,
+      max_ack_pending: 200,
       ...(plan.filter && { filter_subject: `${stream}.${plan.filter}` }),
       ...(plan.isPush && { deliver_subject: `deliver.${plan.name}` }),
     };

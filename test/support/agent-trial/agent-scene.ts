@@ -41,7 +41,8 @@ export class AgentScene implements AsyncDisposable {
     this.#settings = [
       ...[`server: ${story.server.url}`, "repository: store", "listen: 0", "drill: {every: never}"],
       "expect purges: [ORDERS, USERS]",
-      ...[`lose at most: ${loseAtMostMs / 1_000}s`, `alarms: {webhook: ${hookUrl}}`],
+      `lose at most: ${loseAtMostMs / 1_000}s`,
+      `alarms: {webhook: ${hookUrl}}`,
     ];
     this.streams = new BusyStreams(() => this.#session, dice);
     this.#agents = [this.#newAgent(0), this.#newAgent(1)];

@@ -55,7 +55,8 @@ export async function judgeMoments(
       const { name } = before;
       try {
         const [state = assert.fail("it is not there")] = await selectStreams(repository, {
-          ...{ snapshot: snapshot.id, streams: [name] },
+          snapshot: snapshot.id,
+          streams: [name],
         });
         await exportStream(new RepositorySource(repository, state), `${directory}/${name}`);
         const stored = await readBackup(`${directory}/${name}`);

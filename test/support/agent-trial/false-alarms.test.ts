@@ -4,7 +4,13 @@ import type { AlarmKind, RaisedAlarm } from "../../../src/maintenance/overview/a
 import { falseAlarms } from "./false-alarms.ts";
 
 const raised = (kind: AlarmKind, second: number, stream: string | null = null): RaisedAlarm => ({
-  ...{ id: `${kind} ${second}`, kind, account: "$G", stream, text: "", cure: "", until: null },
+  id: `${kind} ${second}`,
+  kind,
+  account: "$G",
+  stream,
+  text: "",
+  cure: "",
+  until: null,
   since: new Date(second * 1_000).toISOString(),
 });
 const backup = (visible: number, times: Readonly<Record<string, number>>) => ({
@@ -18,7 +24,8 @@ const truth = {
     backup(201, { ORDERS: 200 }),
   ],
   outages: [{ from: 203_000, to: 204_000 }],
-  ...{ loseAtMostMs: 10_000, replaced: [{ stream: "LOG", at: 130_000 }] },
+  loseAtMostMs: 10_000,
+  replaced: [{ stream: "LOG", at: 130_000 }],
 };
 
 describe("false alarms", () => {

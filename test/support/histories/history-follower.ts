@@ -24,7 +24,10 @@ export class HistoryFollower implements AsyncDisposable {
       return { sessions: [this.#session as Session], unreachable: [] };
     };
     this.#running = followStreams(repository, {
-      ...{ tool: "relight test", connect, snapshotEveryMs, signal: this.#stop.signal },
+      tool: "relight test",
+      connect,
+      snapshotEveryMs,
+      signal: this.#stop.signal,
       onEvent: (event) => this.#said.push(followText(event)),
       onSnapshot: ({ snapshot }) =>
         this.#said.push(["snapshot", ...snapshot.unexpected.map(({ code }) => code)].join(" ")),

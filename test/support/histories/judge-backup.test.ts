@@ -5,7 +5,9 @@ import { type Evidence, judgeBackup, type Seen } from "./judge-backup.ts";
 import { chunkSubject, digestOf, objectInfoPrefix } from "./writer.ts";
 
 const message = (seq: number, subject: string, text = `value ${seq}`): LeaderMessage & { data: string } => ({
-  ...{ seq, subject, time: `time ${seq}` },
+  seq,
+  subject,
+  time: `time ${seq}`,
   data: Buffer.from(text).toString("base64"),
 });
 const stream = (lastSeq: number, ...messages: readonly LeaderMessage[]): Seen => ({ lastSeq, messages });
@@ -30,8 +32,12 @@ describe("the judge of backups", () => {
     const cold = message(1, "cold");
     const hot = (seq: number): ReturnType<typeof message> => message(seq, "hot");
     const evidence: Evidence = {
-      ...{ kind: "bucket", before: stream(2, cold, hot(2)), after: stream(6, cold, hot(6)) },
-      ...{ written: [3, 4, 5, 6].map(hot), batches: [], acknowledged: 4 },
+      kind: "bucket",
+      before: stream(2, cold, hot(2)),
+      after: stream(6, cold, hot(6)),
+      written: [3, 4, 5, 6].map(hot),
+      batches: [],
+      acknowledged: 4,
     };
     for (const seq of [4, 5, 6]) assert.equal(verdict(evidence, stream(seq, cold, hot(seq))), "");
     assert.match(verdict(evidence, stream(5, cold, hot(3))), /older one \(1\): hot/);
@@ -50,8 +56,11 @@ describe("the judge of backups", () => {
     ];
     const [first, second] = [version("first", 1), version("second", 3)];
     const evidence: Evidence = {
-      ...{ kind: "objects", before: stream(2, ...first), after: stream(4, ...second) },
-      ...{ ...quiet, written: second },
+      kind: "objects",
+      before: stream(2, ...first),
+      after: stream(4, ...second),
+      ...quiet,
+      written: second,
     };
     assert.equal(verdict(evidence, stream(3, ...first, ...second.slice(0, 1))), "");
     assert.match(verdict(evidence, stream(4, ...second.slice(1))), /not whole \(1\): x/);
@@ -61,8 +70,12 @@ describe("the judge of backups", () => {
   it("finds a batch that is cut, and a hole in a log", () => {
     const all = [1, 2, 3, 4].map((seq) => message(seq, "s"));
     const evidence: Evidence = {
-      ...{ kind: "batches", before: stream(0), after: stream(4, ...all) },
-      ...{ written: all, batches: [all.slice(0, 2), all.slice(2)], acknowledged: 0 },
+      kind: "batches",
+      before: stream(0),
+      after: stream(4, ...all),
+      written: all,
+      batches: [all.slice(0, 2), all.slice(2)],
+      acknowledged: 0,
     };
     assert.equal(verdict(evidence, stream(2, ...all.slice(0, 2))), "");
     assert.match(verdict(evidence, stream(3, ...all.slice(0, 3))), /batches are cut \(1\): 1\/2 from 3/);

@@ -49,20 +49,34 @@ export class ControlPlane implements AsyncDisposable {
     writeFileSync(this.#path("accounts.key"), privateKey.export({ type: "pkcs1", format: "pem" }));
     writeFileSync(this.#path("tokens.csv"), `${this.#token},test,test,system:masters\n`);
     this.#run("etcd", {
-      ...{ "data-dir": "etcd", "listen-client-urls": clients, "advertise-client-urls": clients },
-      ...{ "listen-peer-urls": peers, "initial-advertise-peer-urls": peers, "initial-cluster": `default=${peers}` },
+      "data-dir": "etcd",
+      "listen-client-urls": clients,
+      "advertise-client-urls": clients,
+      "listen-peer-urls": peers,
+      "initial-advertise-peer-urls": peers,
+      "initial-cluster": `default=${peers}`,
       "unsafe-no-fsync": true,
     });
     this.#run("kube-apiserver", {
-      ...{ "etcd-servers": clients, "bind-address": "127.0.0.1", "advertise-address": "127.0.0.1" },
-      ...{ "secure-port": port, "cert-dir": ".", "token-auth-file": "tokens.csv", "authorization-mode": "RBAC" },
-      ...{ "service-account-key-file": "accounts.key", "service-account-signing-key-file": "accounts.key" },
-      ...{ "service-account-issuer": this.#url, "service-cluster-ip-range": "10.0.0.0/24" },
+      "etcd-servers": clients,
+      "bind-address": "127.0.0.1",
+      "advertise-address": "127.0.0.1",
+      "secure-port": port,
+      "cert-dir": ".",
+      "token-auth-file": "tokens.csv",
+      "authorization-mode": "RBAC",
+      "service-account-key-file": "accounts.key",
+      "service-account-signing-key-file": "accounts.key",
+      "service-account-issuer": this.#url,
+      "service-cluster-ip-range": "10.0.0.0/24",
       "endpoint-reconciler-type": "none",
     });
     await this.#until(() => this.#send("GET", "/readyz"));
     this.#run("kube-controller-manager", {
-      ...{ kubeconfig: this.kubeconfig("default"), controllers, "secure-port": 0, "leader-elect": false },
+      kubeconfig: this.kubeconfig("default"),
+      controllers,
+      "secure-port": 0,
+      "leader-elect": false,
     });
     await this.#until(() => this.call("GET", "/api/v1/namespaces/default/serviceaccounts/default"));
   }
@@ -92,7 +106,9 @@ export class ControlPlane implements AsyncDisposable {
   kubeconfig(namespace: string): string {
     const path = this.#path(`${namespace}.kubeconfig`);
     const config = {
-      ...{ apiVersion: "v1", kind: "Config", "current-context": "test" },
+      apiVersion: "v1",
+      kind: "Config",
+      "current-context": "test",
       clusters: [
         { name: "test", cluster: { server: this.#url, "certificate-authority": this.#path("apiserver.crt") } },
       ],

@@ -107,7 +107,8 @@ export class RunningPod {
   async #report(phase: string, state: object): Promise<void> {
     const [{ name, image }] = this.pod.spec.containers;
     const status = {
-      ...{ phase, podIP: this.address },
+      phase,
+      podIP: this.address,
       conditions: [{ type: "Ready", status: this.isReady ? "True" : "False", lastTransitionTime: now() }],
       containerStatuses: [
         { name, image, imageID: image, state, ready: this.isReady, restartCount: Math.max(0, this.#runs.length - 1) },

@@ -23,14 +23,20 @@ export function streamRow(stream: string, own: Partial<StreamRow> = {}): StreamR
   const lossMs = own.lossMs ?? 2 * minute;
   const messages = own.messages ?? 48_211;
   return {
-    ...{ account: "APP", stream, messages, lossMs, safeUntil: ago(lossMs), restoreMs: 9_000, state: "safe", note: "" },
-    ...{
-      target: { loseAtMostMs: 15 * minute, backWithinMs: 10 * minute },
-      provenAt: ago(day),
-      comparedAt: ago(day),
-      hasFailedDrill: false,
-    },
-    ...{ vanishedAt: null, bytes: messages * 340 },
+    account: "APP",
+    stream,
+    messages,
+    lossMs,
+    safeUntil: ago(lossMs),
+    restoreMs: 9_000,
+    state: "safe",
+    note: "",
+    target: { loseAtMostMs: 15 * minute, backWithinMs: 10 * minute },
+    provenAt: ago(day),
+    comparedAt: ago(day),
+    hasFailedDrill: false,
+    vanishedAt: null,
+    bytes: messages * 340,
     trend: Array.from({ length: 16 }, (_, step) => {
       const kind = messages % 4;
       const share = [0.4 + step / 25, 0.9 + 0.1 * Math.sin(step), 0.5 + (step % 8) / 16, step / 15][kind] ?? 1;
@@ -71,50 +77,57 @@ export function streamRows(count: number): readonly StreamRow[] {
 
 export function overviewDocument(streams: readonly StreamRow[], own: Partial<OverviewDocument> = {}): OverviewDocument {
   return {
-    ...{
-      user: null,
-      allow: ["restore", "recover"],
-      at: ago(0),
-      repository: "s3://backups/nats",
-      state: "safe",
-      alarms: [],
-      shards: [],
-    },
+    user: null,
+    allow: ["restore", "recover"],
+    at: ago(0),
+    repository: "s3://backups/nats",
+    state: "safe",
+    alarms: [],
+    shards: [],
     headline: [
       `${streams.length} streams are safe.`,
       "If everything were lost now, 4 minutes of messages would be gone, and you would be back in about 6 minutes (proven yesterday).",
     ],
     total: { streams: streams.length, lossMs: 4 * minute, restoreMs: 6 * minute, provenAt: ago(day) },
-    ...{ verifiedAt: ago(5 * hour), streams },
+    verifiedAt: ago(5 * hour),
+    streams,
     ...own,
   };
 }
 
 export const alarms: readonly AlarmRow[] = [
   {
-    ...{ id: "created-anew APP/ORDERS", kind: "history", account: "APP", stream: "ORDERS", since: ago(25 * minute) },
-    ...{ until: ago(-day), state: "wrong" },
+    id: "created-anew APP/ORDERS",
+    kind: "history",
+    account: "APP",
+    stream: "ORDERS",
+    since: ago(25 * minute),
+    until: ago(-day),
+    state: "wrong",
     text: "APP/ORDERS: it was deleted and created anew, with 48,211 messages fewer",
     cure:
       "Bring the messages back with `relight undo APP/ORDERS --repository s3://backups/nats --context app`. " +
       "If the change was intended, end this alarm with `relight release APP/ORDERS --repository s3://backups/nats --context app`.",
   },
   {
-    ...{ id: "no-backup PAYMENTS", kind: "stream-not-backed-up", account: "APP", stream: "PAYMENTS", since: ago(hour) },
-    ...{ until: null, state: "wrong" },
+    id: "no-backup PAYMENTS",
+    kind: "stream-not-backed-up",
+    account: "APP",
+    stream: "PAYMENTS",
+    since: ago(hour),
+    until: null,
+    state: "wrong",
     text: "APP/PAYMENTS has not been backed up since 2026-12-18 03:10:00 UTC: it has no leader",
     cure: "See what is wrong with the stream: relight cluster status",
   },
   {
-    ...{
-      id: "no-drill",
-      kind: "no-drill",
-      account: null,
-      stream: null,
-      since: ago(3 * day),
-      until: null,
-      state: "late",
-    },
+    id: "no-drill",
+    kind: "no-drill",
+    account: null,
+    stream: null,
+    since: ago(3 * day),
+    until: null,
+    state: "late",
     text: "no drill has restored APP/TELEMETRY for more than 14 days",
     cure: "See why with: relight drill restore",
   },
@@ -134,7 +147,8 @@ export function troubledOverview(): OverviewDocument {
   };
   const streams = streamRows(20).map((row) => (own[row.stream] ? streamRow(row.stream, own[row.stream]) : row));
   return overviewDocument([...streams, streamRow("ORDERS", { account: "TEST" })], {
-    ...{ state: "wrong", alarms },
+    state: "wrong",
+    alarms,
     headline: ["ORDERS has lost data.", "18 streams are safe."],
   });
 }
@@ -147,12 +161,10 @@ export function streamDocument(row: StreamRow): StreamDocument {
     return { at, snapshot: at, messages, lastSequence: 12_000 + index * 140 };
   });
   return {
-    ...{
-      row,
-      consumers: [{ name: "billing", filters: ["orders.>"], ackFloor: 48_000, unacknowledged: 11, undelivered: 200 }],
-      kind: "stream",
-      backups,
-    },
+    row,
+    consumers: [{ name: "billing", filters: ["orders.>"], ackFloor: 48_000, unacknowledged: 11, undelivered: 200 }],
+    kind: "stream",
+    backups,
     events: [
       { at: ago(5.2 * day), kind: "drill", text: "everything came back" },
       { at: ago(3 * day), kind: "failed", text: "it had no leader" },
@@ -170,14 +182,15 @@ export function streamDocument(row: StreamRow): StreamDocument {
 
 export const messagesDocument = (): MessagesDocument => ({
   warnings: [],
-  ...{ at: ago(2 * minute), next: 48_191 },
+  at: ago(2 * minute),
+  next: 48_191,
   messages: Array.from({ length: 20 }, (_, index) => ({
-    ...{
-      sequence: 48_211 - index,
-      time: ago((3 + index) * minute),
-      subject: `orders.${index % 3 === 0 ? "paid" : "new"}`,
-    },
-    ...{ name: null, bytes: 148 + index, headers: [["Nats-Msg-Id", `order-${48_211 - index}`]] as const },
+    sequence: 48_211 - index,
+    time: ago((3 + index) * minute),
+    subject: `orders.${index % 3 === 0 ? "paid" : "new"}`,
+    name: null,
+    bytes: 148 + index,
+    headers: [["Nats-Msg-Id", `order-${48_211 - index}`]] as const,
     // Somebody's payload must never become part of the page.
     text:
       index === 1
@@ -197,24 +210,26 @@ export const restorePlan: RestorePlanDocument = {
   warnings: ["Its subjects overlap with those of ORDERS, so it gets none of its own."],
   refusals: [],
   command: "relight restore latest APP/ORDERS --at 2026-12-18T14:32:10Z --as ORDERS_RESTORED -r s3://backups/nats",
-  ...{ plan: "4c1f", confirm: "ORDERS_RESTORED" },
+  plan: "4c1f",
+  confirm: "ORDERS_RESTORED",
 };
 
 export const undoPlan: RestorePlanDocument = {
   found: ["ORDERS was deleted and created again after its backup of 2026-12-18 03:10:00 UTC."],
   steps: ["48,211 messages come back (sequences 1 to 48,211).", "Publishers get errors for about 2 s."],
-  ...{ warnings: [], refusals: [], plan: "77aa", confirm: "ORDERS" },
+  warnings: [],
+  refusals: [],
+  plan: "77aa",
+  confirm: "ORDERS",
   command: "relight undo APP/ORDERS --repository s3://backups/nats --context app",
 };
 
 export const restoreJob: JobDocument = {
-  ...{
-    id: "7",
-    what: "Restore of ORDERS as ORDERS_RESTORED",
-    state: "running",
-    text: "12,000 of 48,211 messages",
-    hint: "",
-  },
+  id: "7",
+  what: "Restore of ORDERS as ORDERS_RESTORED",
+  state: "running",
+  text: "12,000 of 48,211 messages",
+  hint: "",
   steps: [
     { text: "Create ORDERS_RESTORED", state: "done", note: "" },
     { text: "Restore 48,211 messages", state: "running", note: "" },
@@ -245,7 +260,9 @@ export const clusterDocument: ClusterDocument = {
     { name: "n4", state: "safe", version: "2.15.3", text: "spare" },
   ],
   steps: [{ text: "Start n3 again", state: "blocked", note: "A person has to do it." }],
-  ...{ command: "relight cluster apply --system-context sys", plan: null, confirm: [] },
+  command: "relight cluster apply --system-context sys",
+  plan: null,
+  confirm: [],
 };
 
 /** The same, with n3 given up. */
@@ -257,19 +274,30 @@ export const clusterWithoutServer: ClusterDocument = {
     { text: "Delete the empty AUDIT that the cluster created", state: "planned", note: "" },
     { text: "Restore AUDIT from its backup of 14:30", state: "planned", note: "1,999 messages" },
   ],
-  ...{ command: "relight cluster apply --system-context sys --gone n3 --yes", plan: "9a", confirm: ["n3"] },
+  command: "relight cluster apply --system-context sys --gone n3 --yes",
+  plan: "9a",
+  confirm: ["n3"],
 };
 
 export const recoveryJob: JobDocument = {
-  ...{ id: "8", what: "Recovery of the cluster", state: "running", text: "n4 catches up", hint: "" },
+  id: "8",
+  what: "Recovery of the cluster",
+  state: "running",
+  text: "n4 catches up",
+  hint: "",
   steps: clusterWithoutServer.steps.map((step, index) => ({ ...step, state: index === 0 ? "running" : "planned" })),
 };
 
 export const drills: readonly DrillDocument[] = Array.from({ length: 8 }, (_, index) => {
   const passed = index !== 2;
   return {
-    ...{ id: `d${index}`, at: ago((1 + index * 7) * day), passed, streams: 20, messages: 2_404_118 - index * 80_412 },
-    ...{ totalMs: 372_000 - index * 9_000, serverVersion: "2.15.3" },
+    id: `d${index}`,
+    at: ago((1 + index * 7) * day),
+    passed,
+    streams: 20,
+    messages: 2_404_118 - index * 80_412,
+    totalMs: 372_000 - index * 9_000,
+    serverVersion: "2.15.3",
     phases: [
       { name: "Restore", ms: 214_000 },
       { name: "Start after a kill", ms: 4_100 },

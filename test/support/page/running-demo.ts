@@ -16,7 +16,8 @@ export class RunningDemo implements AsyncDisposable {
 
   constructor(env: NodeJS.ProcessEnv = {}) {
     this.#child = spawn(process.execPath, [join(root, "scripts", "run.mjs"), "scripts/demo-agent.ts"], {
-      ...{ cwd: root, env: { ...process.env, ...env } },
+      cwd: root,
+      env: { ...process.env, ...env },
       stdio: ["pipe", "pipe", "inherit"],
       // A process group of its own, which gets Ctrl-C as from a terminal.
       detached: true,

@@ -29,14 +29,17 @@ export const many: Answers = { ...shop, "GET overview": made.overviewDocument(ma
 export const empty: Answers = {
   "GET overview": made.overviewDocument([], {
     headline: ["Nothing is backed up here yet. Begin with: relight backup"],
-    ...{ state: "late", total: null, verifiedAt: null },
+    state: "late",
+    total: null,
+    verifiedAt: null,
   }),
   "GET drills": { drills: [] },
 };
 
 export const unreadable: Answers = {
   "GET overview": new Refusal(502, {
-    ...{ code: "STORE_UNREACHABLE", message: "the repository s3://backups/nats cannot be read: connection refused" },
+    code: "STORE_UNREACHABLE",
+    message: "the repository s3://backups/nats cannot be read: connection refused",
     hint: "See whether the store runs, and whether this host reaches it.",
   }),
 };

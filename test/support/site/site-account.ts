@@ -60,7 +60,11 @@ export class SiteAccount {
       type: "account",
       limits: {
         ...unlimited,
-        ...{ imports: -1, exports: -1, wildcards: true, conn: -1, leaf: -1 },
+        imports: -1,
+        exports: -1,
+        wildcards: true,
+        conn: -1,
+        leaf: -1,
         ...(jetStream ? { ...storage, ...jetStream } : {}),
       },
       signing_keys: [key === "scoped" ? { kind: "user_scope", key: signer, role: "backup", template } : signer],

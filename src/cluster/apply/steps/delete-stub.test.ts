@@ -33,8 +33,14 @@ async function stub(name: string) {
   const request = sketchRequest(situation);
   let ledger = noteBegun(request.ledger, step, now);
   const context: StepContext = {
-    ...{ step, view: viewOf({ ...request, ledger }), system: server.nc, account: server.session },
-    ...{ newBackups: server.path(name), tool: "test", signal: undefined, say: () => {} },
+    step,
+    view: viewOf({ ...request, ledger }),
+    system: server.nc,
+    account: server.session,
+    newBackups: server.path(name),
+    tool: "test",
+    signal: undefined,
+    say: () => {},
     note: async (change) => {
       ledger = change(ledger);
     },

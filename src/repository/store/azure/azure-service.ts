@@ -154,7 +154,11 @@ const isLocked = (mode: string | undefined): boolean => mode?.toLowerCase() === 
 function listed({ name, versionId, isCurrentVersion, properties }: BlobItem, withVersions = false): ListedObject {
   const { contentLength = 0, lastModified, contentMD5, accessTier, immutabilityPolicyExpiresOn: until } = properties;
   return {
-    ...{ key: name, version: versionId, bytes: contentLength, modified: lastModified, created: properties.createdOn },
+    key: name,
+    version: versionId,
+    bytes: contentLength,
+    modified: lastModified,
+    created: properties.createdOn,
     tag: contentMD5?.length ? Buffer.from(contentMD5).toString("base64") : undefined,
     archiveTier: accessTier === "Archive" ? { name: accessTier, isCertain: true } : undefined,
     lock: until && { until, isFinal: isLocked(properties.immutabilityPolicyMode) },

@@ -119,8 +119,11 @@ describe("a store in Azure Blob Storage", () => {
       `<Properties><Creation-Time>${day(created)}</Creation-Time><Last-Modified>${day(id)}</Last-Modified>` +
       "<Content-Length>1</Content-Length></Properties></Blob>";
     const blobs = [
-      ...[blob("config", 1, 1), blob("config", 2, 2, true), blob("keys/1", 3, 3)],
-      ...[blob("snapshots/1", 4, 4), blob("snapshots/1", 5, 4, true)],
+      blob("config", 1, 1),
+      blob("config", 2, 2, true),
+      blob("keys/1", 3, 3),
+      blob("snapshots/1", 4, 4),
+      blob("snapshots/1", 5, 4, true),
     ];
     proxy.meddle = async ({ url }) => {
       const headers = { "x-ms-request-id": "1", etag: "1", date: day(9) };

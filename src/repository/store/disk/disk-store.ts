@@ -136,7 +136,9 @@ export class DiskStore implements Store {
     if (code === undefined && error instanceof RelightError) return error;
     const mine = `Give the user that runs Relight (id ${process.getuid?.() ?? "unknown"}) access to all of ${this.address}.`;
     const hints: Readonly<Record<string, string>> = {
-      ...{ EACCES: mine, EPERM: mine, EROFS: "Mount the repository's volume for writing." },
+      EACCES: mine,
+      EPERM: mine,
+      EROFS: "Mount the repository's volume for writing.",
       ENOSPC: "The disk is full. Free some space, or enlarge the repository's volume.",
     };
     const message = `${what}: ${code === undefined ? cause?.message : `${reason} (${code})`}`;

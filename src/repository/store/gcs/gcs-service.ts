@@ -177,7 +177,10 @@ export class GcsService implements RemoteService {
 function listed(item: FileMetadata): ListedObject {
   const until = item.retention?.retainUntilTime ?? item.retentionExpirationTime;
   return {
-    ...{ key: item.name ?? "", version: String(item.generation), bytes: Number(item.size ?? 0), tag: item.md5Hash },
+    key: item.name ?? "",
+    version: String(item.generation),
+    bytes: Number(item.size ?? 0),
+    tag: item.md5Hash,
     modified: new Date(item.timeCreated ?? 0),
     lock: until
       ? { until: new Date(until), isFinal: item.retention ? item.retention.mode === "Locked" : undefined }

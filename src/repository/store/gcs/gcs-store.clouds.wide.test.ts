@@ -127,8 +127,11 @@ describe("a store in Google Cloud Storage", () => {
       t.mock.property(process, "env", { ...process.env, HOME: directory });
       await fails({}, /no credentials for it were found/);
       const identity = {
-        ...{ type: "external_account", audience: "//iam.example/pool", token_url: `${proxy.origin}/token` },
-        ...{ subject_token_type: "urn:ietf:params:oauth:token-type:jwt", credential_source: { file: token } },
+        type: "external_account",
+        audience: "//iam.example/pool",
+        token_url: `${proxy.origin}/token`,
+        subject_token_type: "urn:ietf:params:oauth:token-type:jwt",
+        credential_source: { file: token },
       };
       writeFileSync(file, JSON.stringify(identity));
       writeFileSync(token, valid);

@@ -120,9 +120,11 @@ describe("an S3 store with Amazon's answers", () => {
     await using server = await UnrulyS3.start();
     const store = open(server);
     const tiers = [
-      ...[{ storageClass: "GLACIER" }, { storageClass: "DEEP_ARCHIVE" }],
+      { storageClass: "GLACIER" },
+      { storageClass: "DEEP_ARCHIVE" },
       { storageClass: "INTELLIGENT_TIERING", accessTier: "ARCHIVE_ACCESS" },
-      ...[{ storageClass: "INTELLIGENT_TIERING" }, { storageClass: "GLACIER_IR" }],
+      { storageClass: "INTELLIGENT_TIERING" },
+      { storageClass: "GLACIER_IR" },
     ];
     for (const [index, tier] of tiers.entries()) {
       await store.put(packName(index), Buffer.from("cold"));
@@ -172,7 +174,8 @@ describe("an S3 store with Amazon's answers", () => {
       await store.now();
       server.fault = () => s3Error(400, "ExpiredToken");
       await assert.rejects(new S3Store("s3://backups", { endpoint: server.endpoint }, new SleeplessClock()).list(""), {
-        ...{ code: "STORE_DENIED", message: /expired/ },
+        code: "STORE_DENIED",
+        message: /expired/,
       });
     });
   });

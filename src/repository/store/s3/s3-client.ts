@@ -60,7 +60,8 @@ export async function openClient({ endpoint, profile }: ClientSettings, region?:
     // `S3Connection` does the retries, because it also handles truncated responses.
     maxAttempts: 1,
     requestHandler: {
-      ...{ connectionTimeout: 5_000, socketTimeout: idleMs },
+      connectionTimeout: 5_000,
+      socketTimeout: idleMs,
       ...(needsAgent ? { httpsAgent: new TunnelAgent(bundle && (await readBundle(bundle))) } : {}),
     },
     // Otherwise the SDK prints a warning for every failed streaming upload.
@@ -92,7 +93,8 @@ async function readBundle(path: string): Promise<string> {
     return text;
   } catch (cause) {
     throw new RelightError("USAGE", `${path} cannot be read as certificates in PEM`, {
-      ...{ cause, hint: "Correct AWS_CA_BUNDLE, or ca_bundle in the AWS profile." },
+      cause,
+      hint: "Correct AWS_CA_BUNDLE, or ca_bundle in the AWS profile.",
     });
   }
 }

@@ -15,7 +15,8 @@ const atOnce = 16;
 
 const notRenewed = (text: string, permission: string, cause: RelightError, renewed = 0): RelightError =>
   new RelightError("LOCKS_NOT_RENEWED", `${text}. ${cause.message}`, {
-    ...{ cause, context: { renewed } },
+    cause,
+    context: { renewed },
     hint: `Allow this user ${permission}. Then, before the locks end, run: relight prune`,
   });
 

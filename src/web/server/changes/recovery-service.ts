@@ -44,7 +44,13 @@ export class RecoveryService {
       repository: this.#repository,
       // It is closed here.
       connect: async () => ({ ...session, [Symbol.asyncDispose]: async () => {} }),
-      ...{ ledger: undefined, backups: [], accept: [], words, signal, onWait: () => {}, onReading: () => {} },
+      ledger: undefined,
+      backups: [],
+      accept: [],
+      words,
+      signal,
+      onWait: () => {},
+      onReading: () => {},
     });
     const isForRelight = plan.steps.some(
       ({ by, state, kind }) => by === "relight" && state !== "blocked" && kind !== "wait",
@@ -73,7 +79,10 @@ export class RecoveryService {
       throw new RelightError("USAGE", `to confirm it, these have to be typed: ${wanted.join(", ")}`);
     }
     const job = await this.#jobs.begin({
-      ...{ user, command, what: "Recovery of the cluster", steps: steps.map(({ text }) => text) },
+      user,
+      command,
+      what: "Recovery of the cluster",
+      steps: steps.map(({ text }) => text),
       work: (running, signal) => this.#recover(open, running, signal, user),
     });
     this.#open = undefined;
@@ -83,9 +92,14 @@ export class RecoveryService {
   async #recover({ plan, words }: OpenPlan, job: RunningJob, signal: AbortSignal, user: string): Promise<string> {
     const outcome = await applyRecovery(
       {
-        ...{ connect: () => this.#servers.openCluster(signal), words, backups: [], accept: [], ledger: undefined },
+        connect: () => this.#servers.openCluster(signal),
+        words,
+        backups: [],
+        accept: [],
+        ledger: undefined,
         repository: this.#repository,
-        ...{ only: new Set(plan.steps.map(({ id }) => id)), tool: this.#servers.tool },
+        only: new Set(plan.steps.map(({ id }) => id)),
+        tool: this.#servers.tool,
         occasion: `${user} ordered it on the page`,
       },
       { signal, onEvent: stepReporter(job) },

@@ -87,7 +87,9 @@ export class RestoreService implements AsyncDisposable {
     this.#open = undefined;
     const what = request.isUndo ? "Undo of the loss" : request.merge ? "Merge" : "Restore";
     const order: JobOrder = {
-      ...{ user, steps: open.steps, command: document.command },
+      user,
+      steps: open.steps,
+      command: document.command,
       what: `${what} of ${shortNameList(namesOf(request))}${request.as ? ` as ${request.as}` : ""}`,
       work: (job, signal) => this.#restore(open, { job, signal }),
     };
@@ -160,7 +162,9 @@ export class RestoreService implements AsyncDisposable {
     const warnings: string[] = [];
     const isSeveral = namesOf(request).length > 1;
     const results = await restoreStreams(session, {
-      ...{ ...this.#optionsOf(request, chosen), safetySnapshot: true, signal },
+      ...this.#optionsOf(request, chosen),
+      safetySnapshot: true,
+      signal,
       onUnrecorded: (warning) => warnings.push(`Warning: ${warning}.`),
       pending: await PendingRestores.open(session.api, {
         registry: defaultNotesDirectory(),
@@ -200,14 +204,13 @@ export class RestoreService implements AsyncDisposable {
   #optionsOf(request: Request, { states, endsLoss, evenIfConsumed }: Chosen): Omit<RestoreStreamsOptions, "signal"> {
     const repository = this.#repository;
     return {
-      ...{
-        repository,
-        endsLoss,
-        evenIfConsumed,
-        tool: this.#servers.tool,
-        sources: repositorySources(repository, states),
-      },
-      ...{ ifExists: ifExistsOf(request) ?? "fail", as: request.as ?? undefined },
+      repository,
+      endsLoss,
+      evenIfConsumed,
+      tool: this.#servers.tool,
+      sources: repositorySources(repository, states),
+      ifExists: ifExistsOf(request) ?? "fail",
+      as: request.as ?? undefined,
     };
   }
 
@@ -237,8 +240,10 @@ function plannedOf(
   if (!plan)
     throw result && "error" in result ? result.error : new RelightError("INTERNAL", `there is no plan for ${stream}`);
   return {
-    ...{ refusals: refusalsOf(plan, chosen), warnings: planWarnings(plan) },
-    ...{ steps: planSteps(plan, account), jobSteps: jobSteps(plan, account) },
+    refusals: refusalsOf(plan, chosen),
+    warnings: planWarnings(plan),
+    steps: planSteps(plan, account),
+    jobSteps: jobSteps(plan, account),
   };
 }
 

@@ -48,13 +48,20 @@ function rowOf({ id, finished, streams, unexpected, addedBytes }: Snapshot): Rea
   const notes = unexpected.map((one) => `${one.stream === "*" ? one.account : keyOf(one)}: ${one.text}`);
   const more = notes.length - mostNotes;
   return {
-    ...{ id, at: finished, streams: present.length, addedBytes },
+    id,
+    at: finished,
+    streams: present.length,
+    addedBytes,
     messages: present.reduce((sum, { messages }) => sum + messages, 0),
     notes: [...notes.slice(0, mostNotes), ...(more > 0 ? [`and ${more} more`] : [])],
   };
 }
 
 const unreadable = ({ id, time }: SnapshotName): Read => ({
-  ...{ id, at: time.toISOString(), streams: 0, messages: 0, addedBytes: 0 },
+  id,
+  at: time.toISOString(),
+  streams: 0,
+  messages: 0,
+  addedBytes: 0,
   notes: ["this snapshot cannot be read"],
 });

@@ -28,8 +28,11 @@ describe("the cluster's document", () => {
 
   it("says which server is silent, and what a person has to do", () => {
     const { servers, steps, findings } = documentOf({
-      ...{ servers: ["n1", "n2", "!n3", "n4"], offline: ["n3"], words: { gone: ["n3"] } },
-      ...{ streams: [whole(), unanswered("AUDIT")], memory: [remembered("AUDIT", ["n3"])] },
+      servers: ["n1", "n2", "!n3", "n4"],
+      offline: ["n3"],
+      words: { gone: ["n3"] },
+      streams: [whole(), unanswered("AUDIT")],
+      memory: [remembered("AUDIT", ["n3"])],
     });
     assert.equal(servers.find(({ name }) => name === "n3")?.state, "wrong");
     assert.equal(findings[0]?.severity, "wrong");

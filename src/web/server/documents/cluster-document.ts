@@ -55,7 +55,11 @@ export function standaloneDocument({
   return {
     summary: "This server belongs to no cluster, so there is nothing to recover but streams.",
     servers: [{ name, version, state: "safe", text: "it answers" }],
-    ...{ findings: [], steps: [], command: "", plan: null, confirm: [] },
+    findings: [],
+    steps: [],
+    command: "",
+    plan: null,
+    confirm: [],
   };
 }
 

@@ -8,7 +8,7 @@ import type { DrillDocument, DrillRow } from "../api.ts";
 /** Pure. */
 export function drillRow({ id, at, report: { passed, streams, seconds } }: PastDrillReport): DrillRow {
   const messages = streams.reduce((sum, one) => sum + one.messages, 0);
-  return { ...{ id, at, passed, messages }, streams: streams.length, totalMs: seconds.total * 1_000 };
+  return { id, at, passed, messages, streams: streams.length, totalMs: seconds.total * 1_000 };
 }
 
 const phases = {
@@ -22,12 +22,17 @@ const phases = {
 export function drillDocument(drill: PastDrillReport): Omit<DrillDocument, "signature"> {
   const { serverVersion, streams, site, seconds } = drill.report;
   return {
-    ...{ ...drillRow(drill), serverVersion, site },
+    ...drillRow(drill),
+    serverVersion,
+    site,
     phases: Object.entries(phases).map(([phase, name]) => ({
-      ...{ name, ms: seconds[phase as keyof typeof phases] * 1_000 },
+      name,
+      ms: seconds[phase as keyof typeof phases] * 1_000,
     })),
     results: streams.map(({ differences, notes, messages, ...stream }) => ({
-      ...{ stream: keyOf(stream), messages, passed: differences.length === 0 },
+      stream: keyOf(stream),
+      messages,
+      passed: differences.length === 0,
       text: [...differences, ...notes].join("; ") || "the same",
     })),
   };

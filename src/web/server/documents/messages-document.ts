@@ -102,7 +102,10 @@ function messageDocument(message: ArchivedMessage, kind: BucketKind | undefined)
   const object = kind === "objects" ? objectDescription(message) : undefined;
   const name = object ? object.name : kind && subject.split(".").slice(2).join(".");
   return {
-    ...{ sequence, time: isoTime(time) ?? "", subject, name: name ?? null },
+    sequence,
+    time: isoTime(time) ?? "",
+    subject,
+    name: name ?? null,
     headers: headers.map((field) => [field.name, field.value]),
     text: textOf(payload),
     bytes: object?.size ?? payload.length,

@@ -80,8 +80,12 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     const { state, note } = fault ? { ...kinds[fault], ...(isDeleted && { note: "deleted" }) } : usual;
     const accountName = nameOf(stream.account);
     return {
-      ...{ ...stream, state, note, ...(accountName !== stream.account && { accountName }) },
-      ...{ bytes: histories.bytesOf(key), trend: trendOf(histories.pointsOf(key), times) },
+      ...stream,
+      state,
+      note,
+      ...(accountName !== stream.account && { accountName }),
+      bytes: histories.bytesOf(key),
+      trend: trendOf(histories.pointsOf(key), times),
     };
   });
   const shown = ({ account, accountName = account, stream }: StreamRow): string =>
@@ -104,7 +108,13 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     .map(({ shard }) => ({ shard: shardText(shard), state: "wrong" as const }));
   const isWhole = total !== null && withoutBackup.length + stopped.length + unseen.length === 0;
   return {
-    ...{ at, repository: address, alarms, total, verifiedAt, streams, shards },
+    at,
+    repository: address,
+    alarms,
+    total,
+    verifiedAt,
+    streams,
+    shards,
     trouble: trouble ? { code: trouble.code, message: trouble.message, hint: trouble.hint } : null,
     headline: headline({
       now,
@@ -182,8 +192,13 @@ function judgedFacts(facts: RepositoryFacts): RepositoryFacts {
   const at = newestTime(streams.map(({ takenAt }) => takenAt));
   const content = {
     accounts: accounts.map((name) => ({ label: `account ${name}`, name })),
-    ...{ streams: null, exclude: [], loseAtMostMs: usualLossMs, backWithinMs: null, exceptions: [] },
-    ...{ verifiedWithinMs: null, provenWithinMs: null },
+    streams: null,
+    exclude: [],
+    loseAtMostMs: usualLossMs,
+    backWithinMs: null,
+    exceptions: [],
+    verifiedWithinMs: null,
+    provenWithinMs: null,
   };
   return { ...facts, newest: { ...newest, targets: { at, content } } };
 }

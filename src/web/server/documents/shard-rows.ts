@@ -20,7 +20,10 @@ export function shardRows(
     const { index, isRunning, seenAt, report } = one;
     const [shard, own = []] = [shardText(one), stored.get(index)];
     return {
-      ...{ shard, isRunning, seenAt, host: report?.host ?? null },
+      shard,
+      isRunning,
+      seenAt,
+      host: report?.host ?? null,
       state: alarms.some(({ id }) => id === `no-shard ${shard}`) ? "wrong" : isRunning ? "safe" : "late",
       streams: own.length + (waiting.get(index)?.length ?? 0),
       safeUntil: own.map(({ safeUntil }) => safeUntil).sort()[0] ?? null,

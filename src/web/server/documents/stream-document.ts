@@ -28,7 +28,10 @@ export interface StreamSource {
 }
 
 const kinds: Readonly<Record<Unexpected["code"], StreamEvent["kind"]>> = {
-  ...{ vanished: "vanished", "created-anew": "created-anew", "went-back": "went-back", failed: "failed" },
+  vanished: "vanished",
+  "created-anew": "created-anew",
+  "went-back": "went-back",
+  failed: "failed",
   "messages-lost": "purge",
   "consumers-missing": "failed",
   differed: "differed",
@@ -68,10 +71,15 @@ export function streamDocument(source: StreamSource): StreamDocument {
     }),
   ];
   return {
-    ...{ row, kind: kind === "key-value" ? "bucket" : (kind ?? "stream"), backups: points },
+    row,
+    kind: kind === "key-value" ? "bucket" : (kind ?? "stream"),
+    backups: points,
     ...(momentsSince && { momentsSince }),
     consumers: record.consumers.map(({ name, config, ack_floor, num_ack_pending, num_pending }) => ({
-      ...{ name, ackFloor: ack_floor.stream_seq, unacknowledged: num_ack_pending, undelivered: num_pending },
+      name,
+      ackFloor: ack_floor.stream_seq,
+      unacknowledged: num_ack_pending,
+      undelivered: num_pending,
       filters: [config.filter_subjects ?? config.filter_subject ?? []].flat().map(String),
     })),
     events: events.sort((a, b) => (a.at < b.at ? -1 : 1)),

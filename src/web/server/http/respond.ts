@@ -36,7 +36,10 @@ export async function respond(
   // The quickest level: an overview of 10,000 streams has some megabytes.
   const sent = isSmaller ? await promisify(gzip)(bytes, { level: 1 }) : bytes;
   response.writeHead(status, {
-    ...{ ...safeHeaders, ...headers, "content-type": type, "content-length": sent.length },
+    ...safeHeaders,
+    ...headers,
+    "content-type": type,
+    "content-length": sent.length,
     ...(isSmaller ? { "content-encoding": "gzip" } : {}),
   });
   response.end(request.method === "HEAD" ? undefined : sent);

@@ -5,7 +5,11 @@ import { useDocument } from "../use-document.ts";
 import { TroubleNote } from "./mark.tsx";
 
 const signs: Readonly<Record<ClusterStep["state"], string>> = {
-  ...{ planned: "", running: "…", done: "✓", failed: "✗", blocked: "–" },
+  planned: "",
+  running: "…",
+  done: "✓",
+  failed: "✗",
+  blocked: "–",
 };
 
 /** Steps of a plan, or of a job that runs. */

@@ -64,7 +64,9 @@ export class TimelineChart {
     const ticks = { show: false };
     this.#chart = new uPlot(
       {
-        ...{ width: holder.clientWidth, height, legend: { show: false } },
+        width: holder.clientWidth,
+        height,
+        legend: { show: false },
         cursor: { y: false, drag: { dist: 5 } },
         scales: { y: { range: (_, __, most) => [0, Math.max(1, most * 1.1)] } },
         axes: [
