@@ -7,18 +7,14 @@ import { join } from "node:path";
 import { buildBinaries } from "./binary/build-binaries.ts";
 import { root, runOnServers } from "./run-on-servers.ts";
 import { startsRelight } from "./test-needs.ts";
-import { isLongOnly } from "./test-order.ts";
+import { isFullOnly } from "./test-order.ts";
 
 process.chdir(root);
 const filters = process.argv.slice(2);
 const isChosen = (file: string): boolean =>
-  filters.length === 0
-    ? !isLongOnly(file) || file.startsWith("src/cli/")
-    : filters.some((filter) => file.includes(filter));
+  filters.length === 0 ? !isFullOnly(file) : filters.some((filter) => file.includes(filter));
 const own = globSync("scripts/binary/*-tests.ts").filter(isChosen).sort();
-const commands = globSync("{src,test}/**/*.test.ts").filter(
-  (file) => !file.endsWith(".wide.test.ts") && isChosen(file) && startsRelight(file),
-);
+const commands = globSync("{src,test}/**/*.test.ts").filter((file) => isChosen(file) && startsRelight(file));
 if (own.length + commands.length === 0) {
   console.error(`no test of the one file matches ${filters.join(" ")}`);
   process.exit(2);

@@ -6,7 +6,7 @@ import { root, runOnServers } from "./run-on-servers.ts";
 
 process.env.RELIGHT_CLUSTER = "all";
 const parts = process.argv.slice(2);
-const stories = ["src/cluster/{apply/scenarios,change,verify}/*.test.ts", "src/cli/cluster-*.wide.test.ts"];
+const stories = ["src/cluster/{apply/scenarios,change,verify}/*.test.ts", "src/cli/cluster-*.test.ts"];
 const files = globSync(stories, { cwd: root }).filter(
   (file) => parts.length === 0 || parts.some((part) => file.includes(part)),
 );

@@ -18,7 +18,7 @@ try {
 buildIfStale();
 Object.assign(process.env, { RELIGHT_TEST_KUBERNETES: "1", RELIGHT_IS_BUILT: "1" });
 const [word = ""] = process.argv.slice(2);
-const stories = globSync("test/stories/kubernetes-*.wide.test.ts", { cwd: root }).sort();
+const stories = globSync("test/stories/kubernetes-*.full.test.ts", { cwd: root }).sort();
 const files = ["scripts/deploy-helm.test.ts", ...stories].filter((file) => file.includes(word));
 if (files.length === 0) {
   console.error(`No test file has "${word}" in its path.`);

@@ -7,5 +7,5 @@ it("the needs of a test file follow from what it imports", () => {
   assert.deepEqual(needsOf("src/backup/repository/evidence.test.ts"), { servers: true, build: false });
   assert.deepEqual(needsOf("src/cli/repository-commands.test.ts"), { servers: true, build: true });
   assert.equal(needsOf("src/web/page-files.ts").build, true);
-  assert.deepEqual(needsOf("scripts/install.test.ts"), { servers: true, build: true });
+  assert.deepEqual(needsOf("scripts/install.full.test.ts"), { servers: true, build: true });
 });

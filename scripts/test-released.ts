@@ -22,4 +22,4 @@ function buildReleased(): string {
 
 const [built] = process.argv.slice(2);
 process.env.RELIGHT_TEST_RELEASED = built ? resolve(built) : buildReleased();
-await runOnServers(["2.15"], ["test/stories/released-version.wide.test.ts"]);
+await runOnServers(["2.15"], ["test/stories/released-version.test.ts"]);

@@ -51,4 +51,4 @@ function findMinio(): string {
 
 const [wanted] = process.argv.slice(2);
 process.env.RELIGHT_TEST_S3 = wanted === "minio" ? findMinio() : (wanted ?? process.env.VERSITYGW ?? findVersitygw());
-await runOnServers(["2.15"], ["src/repository/store/s3/s3-store.wide.test.ts", "src/cli/amazon-buckets.wide.test.ts"]);
+await runOnServers(["2.15"], ["src/repository/store/s3/s3-store.full.test.ts", "src/cli/amazon-buckets.test.ts"]);

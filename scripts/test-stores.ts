@@ -5,4 +5,4 @@ import { installAzurite, installFakeGcs } from "../test/support/clouds/install-e
 import { root, runOnServers } from "./run-on-servers.ts";
 
 await Promise.all([installAzurite(), installFakeGcs()]);
-await runOnServers(["2.15"], globSync("src/**/*.clouds.wide.test.ts", { cwd: root }).sort());
+await runOnServers(["2.15"], globSync("src/**/*.clouds.full.test.ts", { cwd: root }).sort());

@@ -1,8 +1,8 @@
 // npm test: runs the formatter, linter, type check, build and all tests. With parts of paths as arguments, it runs only
 // those files, and prepares only what they need. --unit (npm run test:unit) takes the files that need no server.
-// --all (npm run test:all) adds the files that test-order.ts leaves out for lack of time.
+// --all (npm run test:all) adds the *.full.test.ts files.
 // --long (npm run test:long) adds the long loops of some tests, like RELIGHT_LONG=1, and shares no processes.
-// --wide (npm run test:wide) takes the *.wide.test.ts files instead. The last line is plain text:
+// The last line is plain text:
 // "N passed, N failed", and ", N skipped" if some were.
 import { spawn } from "node:child_process";
 import { once, setMaxListeners } from "node:events";
@@ -13,7 +13,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { prepareServers } from "./prepare-servers.ts";
 import { needsOf } from "./test-needs.ts";
-import { inStartOrder, isLongOnly } from "./test-order.ts";
+import { inStartOrder, isFullOnly } from "./test-order.ts";
 import { longLimits, type TestFileResult, TestRunner, testLimits } from "./test-runner.ts";
 import { keepScratchInMemory } from "./test-scratch.ts";
 
@@ -27,7 +27,7 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 process.chdir(root);
 // With this cache, processes and worker threads do not strip the types again.
 process.env.NODE_COMPILE_CACHE ??= join(root, "node_modules", ".cache", "node-compile");
-const filters = process.argv.slice(2).filter((argument) => !["--all", "--long", "--unit", "--wide"].includes(argument));
+const filters = process.argv.slice(2).filter((argument) => !["--all", "--long", "--unit"].includes(argument));
 const unit = process.argv.includes("--unit");
 const long = process.argv.includes("--long");
 if (long) process.env.RELIGHT_LONG = "1";
@@ -37,10 +37,9 @@ else {
   process.env.GLIBC_TUNABLES ??= "glibc.malloc.hugetlb=1";
 }
 const all = long || process.argv.includes("--all");
-const wide = process.argv.includes("--wide");
 /** 2.9 has no wheel, so it may have to be compiled. */
-const versions = [...(long || wide ? ["2.9"] : []), "2.10", "2.12", "2.14", "2.15"];
-const limits = long || wide ? longLimits : testLimits;
+const versions = [...(long ? ["2.9"] : []), "2.10", "2.11", "2.12", "2.14", "2.15"];
+const limits = long ? longLimits : testLimits;
 const count = { passed: 0, failed: 0, skipped: 0 };
 const interrupted = new AbortController();
 setMaxListeners(0, interrupted.signal);
@@ -85,9 +84,9 @@ const indent = (text: string): string => text.replace(/^/gm, "         ");
 
 // The wide files of the stores and of the matrix need what their own scripts set up.
 const chosen = globSync("{src,test,scripts}/**/*.test.ts")
-  .filter((file) => file.endsWith(".wide.test.ts") === wide && !(wide && /s3-store|\.clouds\.|matrix/.test(file)))
+  .filter((file) => !/s3-store\.full|\.clouds\./.test(file))
   .filter((file) =>
-    filters.length === 0 ? all || !isLongOnly(file) : filters.some((filter) => file.includes(filter)),
+    filters.length === 0 ? all || !isFullOnly(file) : filters.some((filter) => file.includes(filter)),
   );
 const files = inStartOrder(chosen)
   .map((file) => ({ file, ...needsOf(file) }))

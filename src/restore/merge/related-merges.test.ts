@@ -1,14 +1,20 @@
-import { it } from "node:test";
+import { describe, it } from "node:test";
 import { CopiedOrders } from "../../../test/support/copied-orders.ts";
 import { mergedCopies } from "../../../test/support/merged-copies.ts";
+import { testedCases, testedVersions } from "../../../test/support/tested-versions.ts";
 
-// The other cases wait for servers to find an origin again: see related-merges.wide.test.ts.
-for (const title of [
-  "takes what a purge left only in a mirror, from those that keep the subjects",
-  "gives copies that were created again with their origin each message once",
-] as const) {
-  it(`MG-11, MG-12: a merge ${title}`, async () => {
-    await using site = await CopiedOrders.start("2.15");
-    await mergedCopies[title](site);
-  });
+for (const version of testedVersions(["2.15"], "2.10", "2.14")) {
+  for (const replicas of testedCases<1 | 3>([1], 3)) {
+    // Copies look for their origin again only after 10 to 30 s, so the cases wait side by side.
+    describe(`MG-11, MG-12, MG-13, MG-14: a merge with copies on ${version}, R${replicas}`, {
+      concurrency: replicas === 1 ? 6 : 2,
+    }, () => {
+      for (const [title, run] of Object.entries(mergedCopies)) {
+        it(title, async () => {
+          await using site = await CopiedOrders.start(version, replicas);
+          await run(site);
+        });
+      }
+    });
+  }
 }

@@ -1,4 +1,5 @@
 /** Lost streams whose applications kept running: they published, made streams and consumers again, and mirrored. */
+
 import assert from "node:assert/strict";
 import { existsSync, readdirSync } from "node:fs";
 import { describe, it } from "node:test";
@@ -10,6 +11,7 @@ import { RecoveryCluster } from "../../../../test/support/recovery-cluster.ts";
 import { runRelight } from "../../../../test/support/relight-process.ts";
 import { runKilled, Watcher } from "../../../../test/support/run-killed.ts";
 import { createConsumer, createStream } from "../../../../test/support/stream-setup.ts";
+import { testedVersions } from "../../../../test/support/tested-versions.ts";
 import { UndoScene } from "../../../../test/support/undo-scene.ts";
 import { watchedStore } from "../../../../test/support/watched-store.ts";
 import { backupToRepository } from "../../../backup/repository/backup-to-repository.ts";
@@ -50,7 +52,7 @@ function madeBackups(on: RecoveryCluster): readonly string[] {
   return existsSync(newBackups) ? readdirSync(newBackups) : [];
 }
 
-for (const version of ["2.15", "2.10"]) {
+for (const version of testedVersions(["2.15"], "2.10")) {
   describe(`a recovery of streams that are in use, on ${version}`, () => {
     for (const how of ["--restore", "--if-exists"]) {
       it(`CA-20: ${how} merges streams that were created again`, async () => {

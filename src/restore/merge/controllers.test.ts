@@ -6,6 +6,7 @@ import { jsRequest } from "../../../test/support/js-request.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { StoryCluster } from "../../../test/support/story-cluster.ts";
 import { createConsumer, purgeStream } from "../../../test/support/stream-setup.ts";
+import { testedVersions } from "../../../test/support/tested-versions.ts";
 import { mergeOf, UndoScene } from "../../../test/support/undo-scene.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
@@ -26,12 +27,8 @@ function isReplicated({ nc, name }: UndoScene, config: { readonly durable_name: 
 }
 
 describe("a merge beside a controller", () => {
-  for (const [version, everyMs] of [
-    ["2.10", 20],
-    ["2.12", 20],
-    ["2.14", 20],
-    ["2.15", 20],
-  ] as const) {
+  const everyMs = 20;
+  for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
     it(`MG-16: keeps messages and positions in a cluster of ${version}, if it looks every ${everyMs} ms`, async () => {
       await using story = await RepositoryStory.start(version);
       await using cluster = await StoryCluster.start(version);
@@ -64,7 +61,7 @@ describe("a merge beside a controller", () => {
     });
   }
 
-  for (const version of ["2.14", "2.15"]) {
+  for (const version of testedVersions(["2.15"], "2.14")) {
     it(`MG-21: gives the stream its replicas although a server of ${version} is down`, async () => {
       await using story = await RepositoryStory.start(version);
       await using cluster = await StoryCluster.start(version);

@@ -4,13 +4,16 @@ import { readStream } from "../../test/support/read-stream.ts";
 import { runRelight, startRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { StoryCluster } from "../../test/support/story-cluster.ts";
+import { testedCases } from "../../test/support/tested-versions.ts";
 
 describe("a restore to a cluster that is killed in the middle of a stream", { concurrency: true }, () => {
-  for (const [version, storage] of [
+  for (const [version, storage] of testedCases<readonly [string, "file" | "memory"]>(
+    [
+      ["2.15", "file"],
+      ["2.15", "memory"],
+    ],
     ["2.10", "file"],
-    ["2.15", "file"],
-    ["2.15", "memory"],
-  ] as const) {
+  )) {
     it(`continues with the same command: ${version}, ${storage}`, async () => {
       await using story = await RepositoryStory.start(version, { encrypted: false });
       await using target = await StoryCluster.start(version);

@@ -1,4 +1,5 @@
 /** One server's snapshot of the meta group has a flipped bit, so the server no longer knows its own streams. */
+
 import assert from "node:assert/strict";
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
@@ -7,6 +8,7 @@ import { flipByteOfMeta } from "../../../../test/support/cluster-harness/flip-by
 import { assertRecovered, stepsDone } from "../../../../test/support/cluster-harness/recovery-outcome.ts";
 import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery-scene.ts";
 import { jsRequest } from "../../../../test/support/js-request.ts";
+import { testedVersions } from "../../../../test/support/tested-versions.ts";
 import type { LocalServer } from "../../../drill/servers/local-server.ts";
 import { isRelightError } from "../../../errors.ts";
 import { isKnown } from "../../state/known.ts";
@@ -43,7 +45,7 @@ async function damage(scene: RecoveryScene): Promise<LocalServer> {
   return server;
 }
 
-for (const version of ["2.9", "2.10"]) {
+for (const version of testedVersions(["2.10"], "2.9")) {
   describe(`a server of ${version} with a damaged snapshot of the meta group`, () => {
     it("a server with a damaged meta snapshot serves a stream that it should not have, then deletes it; Relight does nothing until a person removes the snapshot", async () => {
       await using scene = await RecoveryScene.start({ version });

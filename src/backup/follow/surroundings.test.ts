@@ -12,11 +12,12 @@ import { runRelight, startRelight } from "../../../test/support/relight-process.
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer, createStream } from "../../../test/support/stream-setup.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
+import { testedVersions } from "../../../test/support/tested-versions.ts";
 import { Repository } from "../../repository/repository.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 
 describe("following in its surroundings", () => {
-  for (const version of ["2.10", "2.11", "2.12", "2.14", "2.15"]) {
+  for (const version of testedVersions(["2.10", "2.15"], "2.11", "2.12", "2.14")) {
     it(`FO-6: ${version}: a program gets the last consumer slot, and a full stream is followed too`, async () => {
       await using story = await RepositoryStory.start(version);
       const { nc, session } = story.server;
@@ -46,7 +47,7 @@ describe("following in its surroundings", () => {
     });
   }
 
-  for (const version of ["2.10", "2.15"]) {
+  for (const version of testedVersions(["2.15"], "2.10")) {
     it(`${version}: works through a leaf node whose payloads are small, and never cuts its connection`, async () => {
       await using pair = await startLeafPair(version, 64 * 1024);
       await inTemporaryDirectory(async (directory) => {

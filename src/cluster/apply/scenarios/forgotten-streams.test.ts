@@ -1,4 +1,5 @@
 /** Streams that servers forget, or delete from their own disks without being asked. */
+
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -14,6 +15,7 @@ import { eventually } from "../../../../test/support/eventually.ts";
 import { JsApiError, jsRequest } from "../../../../test/support/js-request.ts";
 import { openTestSession } from "../../../../test/support/open-test-session.ts";
 import { readStream } from "../../../../test/support/read-stream.ts";
+import { testedVersions } from "../../../../test/support/tested-versions.ts";
 import { backupAccount } from "../../../backup/account/backup-account.ts";
 import { LocalServer } from "../../../drill/servers/local-server.ts";
 
@@ -33,7 +35,7 @@ async function killAll({ cluster }: RecoveryScene): Promise<void> {
   await cluster.ready();
 }
 
-for (const version of ["2.10", "2.15"]) {
+for (const version of testedVersions(["2.15"], "2.10")) {
   describe(`streams that a cluster of ${version} forgets`, () => {
     it("a single server joins a new cluster and deletes its streams: Relight mentions the backups, and restores the named ones", async () => {
       const directory = await mkdtemp(join(tmpdir(), "relight-alone-"));

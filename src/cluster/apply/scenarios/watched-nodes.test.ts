@@ -10,11 +10,12 @@ import { eventually } from "../../../../test/support/eventually.ts";
 import { RecoveryCluster } from "../../../../test/support/recovery-cluster.ts";
 import { runRelight } from "../../../../test/support/relight-process.ts";
 import { pauseServer, resumeServer } from "../../../../test/support/server-signals.ts";
+import { testedVersions } from "../../../../test/support/tested-versions.ts";
 import { WatchProcess } from "../../../../test/support/watch-process.ts";
 
 const quick = ["--interval", "1s", "--auto", "--json"];
 
-for (const version of ["2.10", "2.15"]) {
+for (const version of testedVersions(["2.15"], "2.10")) {
   describe(`an automatic watch on a cluster of ${version}`, { concurrency: 2 }, () => {
     it("WA-07: does not replace a suspended node, neither after 20 s nor when the cluster reports it as offline", async () => {
       await using on = await RecoveryCluster.start({ version, size: 4 });

@@ -1,4 +1,5 @@
 /** A recovery whose host dies again and again. Each run has a new ledger, and only the repository connects them. */
+
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { eventually } from "../../../../test/support/eventually.ts";
@@ -8,6 +9,7 @@ import type { StreamContents } from "../../../../test/support/read-stream.ts";
 import { RecoveryCluster } from "../../../../test/support/recovery-cluster.ts";
 import { runRelight } from "../../../../test/support/relight-process.ts";
 import { runKilled, Watcher } from "../../../../test/support/run-killed.ts";
+import { testedVersions } from "../../../../test/support/tested-versions.ts";
 import { backupToRepository } from "../../../backup/repository/backup-to-repository.ts";
 import { Repository } from "../../../repository/repository.ts";
 import { DiskStore } from "../../../repository/store/disk/disk-store.ts";
@@ -20,7 +22,7 @@ const messagesOf = ({ messages }: StreamContents = assert.fail()): readonly stri
   );
 
 describe("a recovery with a repository that is killed (SIGKILL) and continued on another host", () => {
-  for (const version of ["2.15", "2.10"]) {
+  for (const version of testedVersions(["2.15"], "2.10")) {
     it(`CA-17, CA-18, ${version}: brings back messages, replicas and consumers, after a kill at every step`, async () => {
       await using on = await RecoveryCluster.start({ version, size: 5 });
       const gone = await on.fillReplicated("PAIR", 2);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { testedVersions } from "../tested-versions.ts";
 import type { Round } from "./plan-round.ts";
 import { playRounds, tellRound } from "./play-rounds.ts";
 
@@ -27,7 +28,7 @@ async function areUndone(version: string, some: readonly Omit<Round, "number" | 
 }
 
 describe("accidents with a controller", () => {
-  for (const version of ["2.10", "2.15"]) {
+  for (const version of testedVersions(["2.15"], "2.10")) {
     it(`MG-21: are undone on ${version} after a kill while the stream has one replica`, () =>
       areUndone(
         version,
