@@ -7,7 +7,9 @@ export const isFullOnly = (file: string): boolean => file.endsWith(".full.test.t
 const clustersWithin = 0.7;
 
 const startsCluster = (file: string): boolean =>
-  /Cluster\.start\(|RecoveryScene|TestSite|CopiedOrders|playRounds?\(/.test(readFileSync(file, "utf8"));
+  /Cluster\.start\(|Recovery(Cluster|Scene)|TestSite|SiteStory|CopiedOrders|playRounds?\(/.test(
+    readFileSync(file, "utf8"),
+  );
 
 /**
  * The order in which test files start, so that no core is idle. Files with clusters mostly wait, so they are spread

@@ -79,7 +79,7 @@ describe("relight backup --follow", () => {
   });
 
   for (const isFirst of [false, true]) {
-    it(`ends soon when it is stopped, although ${isFirst ? "its first" : "a"} snapshot waits for the store`, async (t) => {
+    it(`FO-17: ends soon when it is stopped, although ${isFirst ? "its first" : "a"} snapshot waits for the store`, async (t) => {
       await using story = await StoryServer.start("2.15");
       await using s3 = await UnrulyS3.start();
       const where = ["-r", `s3://${s3.bucket}/nats`, "--s3-endpoint", s3.endpoint, "--password-command", "echo x"];
@@ -109,7 +109,7 @@ describe("relight backup --follow", () => {
     });
   }
 
-  it("names the streams that are not stored when the agent is stopped while its store hangs", async () => {
+  it("FO-17: names the streams that are not stored when the agent is stopped while its store hangs", async () => {
     await using story = await StoryServer.start("2.15");
     await using s3 = await UnrulyS3.start();
     const address = `s3://${s3.bucket}/nats`;

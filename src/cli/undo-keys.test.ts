@@ -53,7 +53,7 @@ describe("relight undo of buckets and object stores", () => {
     return { run, json, nc: admin.api.connection };
   }
 
-  it("takes keys back to a moment with the documented permissions, and a second run writes nothing", async () => {
+  it("KY-01, KY-03: takes keys back to a moment with the documented permissions, and a second run writes nothing", async () => {
     const { run, json, nc } = await begin("undoer");
     const kv = await RawBucket.create(nc, "conf", { max_msgs_per_subject: 2 });
     await kv.putAll({ "db.host": "backed up", "db.port": "1", other: "old" });

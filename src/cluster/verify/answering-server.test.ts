@@ -9,7 +9,7 @@ const trace = (name: string, types: readonly string[], hops?: number): MessageTr
 });
 
 describe("the server that answered a request", () => {
-  it("is the one that got the request, if it did not forward it", () => {
+  it("CV-10: is the one that got the request, if it did not forward it", () => {
     assert.equal(answeringServer([trace("n1", ["in"])]), "n1");
   });
 
@@ -18,7 +18,7 @@ describe("the server that answered a request", () => {
     assert.equal(answeringServer([trace("n3", ["in"]), trace("n1", ["in", "eg"], 1)]), "n3", "in any order");
   });
 
-  it("is unknown until all traces have arrived", () => {
+  it("CV-10: is unknown until all traces have arrived", () => {
     assert.equal(answeringServer([]), undefined);
     assert.equal(answeringServer([trace("n1", ["in", "eg"], 1)]), undefined);
     assert.equal(answeringServer([trace("n1", ["in", "eg", "eg"], 2), trace("n2", ["in"])]), undefined);

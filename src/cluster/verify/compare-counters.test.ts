@@ -26,7 +26,7 @@ const verdicts = ({ replicas }: VerifiedStream): object =>
   Object.fromEntries(replicas.map(({ server, verdict }) => [server, verdict]));
 
 describe("compareCounters", () => {
-  it("proves equal counters, but not equal content", () => {
+  it("CV-01: proves equal counters, but not equal content", () => {
     const found = compare(probeOf(three.map((name) => replica(name))));
     assert.equal(found.verdict, "proven");
     assert.equal(found.content, null);
@@ -40,7 +40,7 @@ describe("compareCounters", () => {
     assert.deepEqual(verdicts(found), { n1: "proven", n2: "damaged", n3: "proven" });
   });
 
-  it("does not prove a stream from one probe, or while its counters change", () => {
+  it("CV-02: does not prove a stream from one probe, or while its counters change", () => {
     const whole = probeOf(three.map((name) => replica(name)));
     const off = (by: number): Probe => probeOf([replica("n1"), replica("n2", 10, 10 - by), replica("n3")]);
     assert.equal(compare(off(1), whole).verdict, "unproven");

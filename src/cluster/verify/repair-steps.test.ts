@@ -70,7 +70,7 @@ describe("the steps of a repair", () => {
     assert.ok(!two.some((step) => /peer-remove/.test(step)));
   });
 
-  it("deletes nothing if no replica is whole", () => {
+  it("CV-08: deletes nothing if no replica is whole", () => {
     const steps = repairSteps(verified(["damaged", "damaged", "unproven"]), clusterState());
     assert.match(steps[0] ?? "", /^Delete nothing: no replica is proven whole/);
     assert.ok(!steps.some((step) => /move|stop/i.test(step)));

@@ -110,7 +110,7 @@ for (const version of clusterVersions("2.10", "2.15")) {
       for (const name of ["TIGHT", "ROOMY"]) await session.api.deleteStream(name);
     });
 
-    it("reads a stream's only copy only if it is named, because reading a damaged block loses the messages after it", async () => {
+    it("CV-07: reads a stream's only copy only if it is named, because reading a damaged block loses the messages after it", async () => {
       const one = streamOf(await verify(), "ONE");
       assert.equal(one.verdict, "unproven");
       assert.match(one.reason, /relight stream backup ONE /);
@@ -220,7 +220,7 @@ for (const version of clusterVersions("2.10", "2.15")) {
       assert.ok(Date.now() - started > 1_500 + 1_200, `took ${Date.now() - started} ms`);
     });
 
-    it("leaves no consumer behind when it is cancelled", async () => {
+    it("CV-05: leaves no consumer behind when it is cancelled", async () => {
       const controller = new AbortController();
       const cancelled = verify({
         streams: ["ORDERS"],
@@ -238,7 +238,7 @@ for (const version of clusterVersions("2.10", "2.15")) {
       assert.equal(result.verdict, "proven", JSON.stringify(result));
     });
 
-    it("names the replica and its unreadable sequences, although all counters look right", async () => {
+    it("CV-03: names the replica and its unreadable sequences, although all counters look right", async () => {
       const { cluster: group } = await session.api.streamInfo("ORDERS");
       const node = cluster.servers.find(({ name }) => name !== group?.leader);
       assert.ok(node);
@@ -289,7 +289,7 @@ for (const version of clusterVersions("2.10", "2.15")) {
       }
     });
 
-    it("advises a repair that copies the replica anew and makes it whole", async () => {
+    it("CV-09: advises a repair that copies the replica anew and makes it whole", async () => {
       assert.ok(damaged);
       const clusterState = await readClusterState({ account: session.api, system, gapMs: 0 });
       const stream = clusterState.later.accounts

@@ -53,7 +53,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2
       assert.deepEqual((await prepare(store, options)).plan.keys, []);
     });
 
-    it("leaves an object alone that was written after the plan, and one whose backup is wrong", async () => {
+    it("KY-02, KY-05: leaves an object alone that was written after the plan, and one whose backup is wrong", async () => {
       const store = await RawObjectStore.create(story.nc, "race");
       await store.put("a", "the old content");
       await store.put("wrong", "the old content", { digest: "SHA-256=AAAA" });
@@ -85,7 +85,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2
       assert.deepEqual(await store.orphans(), []);
     });
 
-    it("removes the chunks that its earlier runs have left, and not those of another client's upload", async () => {
+    it("KY-06: removes the chunks that its earlier runs have left, and not those of another client's upload", async () => {
       const store = await RawObjectStore.create(story.nc, "orphans");
       await store.put("a", "the old content");
       const options = { backups: [await backUp(store)], to: await thisMoment() };

@@ -23,7 +23,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2
       prepareKeys(story.session.api, stream, options);
     const execute = (prepared: PreparedKeys): Promise<ExecutedKeys> => executeKeys(story.session.api, prepared);
 
-    it("goes back to a moment with new revisions, which a watcher sees, and writes nothing the second time", async () => {
+    it("KY-01: goes back to a moment with new revisions, which a watcher sees, and writes nothing the second time", async () => {
       const kv = await RawBucket.create(story.nc, "moment", { max_msgs_per_subject: 3 });
       const then = { "db.host": "a", "db.port": "1", "db.user": "u", "db.same": "s", "db.größe": "", other: "o" };
       await kv.putAll({ ...then, "db.gone": "g" });
@@ -64,7 +64,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2
       assert.deepEqual((await prepare(kv, options)).plan.keys, []);
     });
 
-    it("leaves a key alone that was written after the plan", async () => {
+    it("KY-02: leaves a key alone that was written after the plan", async () => {
       const kv = await RawBucket.create(story.nc, "race");
       await kv.putAll({ a: "1", b: "1", c: "1" });
       const options = { backups: [await backUp(kv)], to: await thisMoment() };
@@ -104,7 +104,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2
       assert.deepEqual(actionsOf(plan), { a: "impossible" });
     });
 
-    it("brings back only what has no entry, from the newest backup that knows it", async () => {
+    it("KY-04: brings back only what has no entry, from the newest backup that knows it", async () => {
       const kv = await RawBucket.create(story.nc, "missing");
       await kv.putAll({ lost: "1", newer: "1", deleted: "1", twice: "1", deletedBetween: "1" });
       const first = await backUp(kv);
