@@ -5,6 +5,7 @@ import type { Session } from "../jetstream/session.ts";
 import { unfinished } from "../restore/pending/pending-restore.ts";
 import type { PendingRestores, PendingRestoresOptions } from "../restore/pending/pending-restores.ts";
 import { failureJson } from "../results/summary-json.ts";
+import { systemClock } from "../system/clock.ts";
 import { didYouMean } from "../text/nearest-name.ts";
 import { commandPath } from "./command-path.ts";
 import type { StreamsToRestore } from "./open-account.ts";
@@ -60,9 +61,10 @@ export async function runCommand(
   const controller = new AbortController();
   let interruptedAt = Number.NEGATIVE_INFINITY;
   const interrupt = (): void => {
+    const now = systemClock.monotonic();
     // Under an old Node, Ctrl-C comes twice: from the terminal, and from bin/relight.js, which forwards signals.
-    if (process.env.RELIGHT_LAUNCHER === String(process.ppid) && performance.now() - interruptedAt < 500) return;
-    interruptedAt = performance.now();
+    if (process.env.RELIGHT_LAUNCHER === String(process.ppid) && now - interruptedAt < 500) return;
+    interruptedAt = now;
     const error = new RelightError("CANCELLED", "cancelled");
     if (controller.signal.aborted) {
       if (json) printJson(failureJson(name, error));
@@ -144,7 +146,7 @@ export interface SessionContext {
   readonly pending: PendingRestores;
 }
 
-interface SessionSettings extends CommandSettings {
+interface SessionRequest {
   /** Where a restore records what it still has to bring back. */
   readonly pending?: PendingRestoresOptions | undefined;
   /** With the flags of a site, the session is that of these streams' account. */
@@ -154,24 +156,35 @@ interface SessionSettings extends CommandSettings {
 /** Connects as the command's flags say, then does the work as {@link runCommand}. */
 export async function runWithSession(
   command: Command,
-  settings: SessionSettings,
+  settings: CommandSettings & SessionRequest,
   work: (context: SessionContext) => Promise<ExitCode>,
 ): Promise<void> {
   // The journal of a restore may give "2h" the meaning that it had in an earlier run.
   await runCommand(command, { ...settings, printsMoments: settings.pending !== undefined }, async ({ signal }) => {
-    // Loaded here, as the NATS client is half of the program, and commands without a server do not need it.
-    const { openSession } = await import("./open-session.ts");
-    const { reportPending } = await import("./report-pending.ts");
-    checkSiteFlags(command);
-    const streams = usesSite(command) ? await settings.restores?.() : undefined;
-    await using session = streams
+    await using opened = new AsyncDisposableStack();
+    return await withSession({ command, signal, use: opened.use.bind(opened) }, settings, work);
+  });
+}
+
+/** Connects as the command's flags say, and does the work. `use` keeps the session open. */
+export async function withSession<Result>(
+  { command, signal, use }: Pick<SessionContext, "command" | "signal"> & { readonly use: AsyncDisposableStack["use"] },
+  request: SessionRequest,
+  work: (context: SessionContext) => Promise<Result>,
+): Promise<Result> {
+  // Loaded here, as the NATS client is half of the program, and commands without a server do not need it.
+  const { openSession } = await import("./open-session.ts");
+  const { reportPending } = await import("./report-pending.ts");
+  checkSiteFlags(command);
+  const streams = usesSite(command) ? await request.restores?.() : undefined;
+  const session = use(
+    streams
       ? await (await import("./open-account.ts")).openAccountOf(command, streams, signal)
-      : await openSession(connectionFlags(command), signal);
-    const pending = await reportPending(session.api, settings.pending);
-    // Awaited here: the session is closed when this returns.
-    return await work({ command, session, signal, pending }).catch(async (error: unknown) => {
-      throw await withNearestStream(session, command, error);
-    });
+      : await openSession(connectionFlags(command), signal),
+  );
+  const pending = await reportPending(session.api, request.pending);
+  return await work({ command, session, signal, pending }).catch(async (error: unknown) => {
+    throw await withNearestStream(session, command, error);
   });
 }
 
