@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { TestClock } from "../../test/support/test-clock.ts";
 import { Silence } from "./silence.ts";
 
 it("a silence is none while something is heard, nor where the process itself stood still", async () => {
@@ -15,4 +16,17 @@ it("a silence is none while something is heard, nor where the process itself sto
   silence.heard();
   await verdict.promise;
   assert.deepEqual(looks.slice(-5), [false, false, false, false, true]);
+});
+
+it("a silence goes by the context's clock, and may be ended by its own check", async () => {
+  const clock = new TestClock();
+  const reported: number[] = [];
+  const check = (tooLong: boolean): void => {
+    if (!tooLong) return;
+    reported.push(clock.now());
+    silence[Symbol.dispose]();
+  };
+  const silence = new Silence(10_000, check, { clock });
+  await clock.advance(20_000);
+  assert.deepEqual(reported, [10_250]);
 });

@@ -1,20 +1,26 @@
+import { type Context, clockOf } from "../system/context.ts";
+
 /** How often to check, unless the limit is shorter. */
 const everyMs = 250;
 
 /**
- * Reports when nothing was heard for longer than a limit. It counts checks instead of using the clock. If this process
+ * Reports when nothing was heard for longer than a limit. It counts checks instead of reading the time. If this process
  * stood still, on a busy machine or a sleeping laptop, the messages of that time still wait to be read.
  */
 export class Silence implements Disposable {
-  readonly #timer: NodeJS.Timeout;
+  #stop: () => void;
   #checks = 0;
 
-  constructor(limitMs: number, check: (tooLong: boolean) => void) {
-    const pause = Math.min(everyMs, Math.max(1, limitMs / 4));
-    this.#timer = setInterval(() => {
+  constructor(limitMs: number, check: (tooLong: boolean) => void, context: Context = {}) {
+    const clock = clockOf(context);
+    const pauseMs = Math.min(everyMs, Math.max(1, limitMs / 4));
+    // Unlike `every`, this keeps the process alive, so that a closed connection ends with an error.
+    const look = (): void => {
+      this.#stop = clock.after(pauseMs, look);
       this.#checks++;
-      check(this.#checks * pause > limitMs);
-    }, pause);
+      check(this.#checks * pauseMs > limitMs);
+    };
+    this.#stop = clock.after(pauseMs, look);
   }
 
   heard(): void {
@@ -22,6 +28,6 @@ export class Silence implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    clearInterval(this.#timer);
+    this.#stop();
   }
 }

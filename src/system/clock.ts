@@ -1,4 +1,4 @@
-import { setTimeout } from "node:timers/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 
 /** Time, for code whose tests move it instead of waiting. All values are in milliseconds. */
 export interface Clock {
@@ -8,14 +8,26 @@ export interface Clock {
   monotonic(): number;
   /** Resolves after `ms`, or as soon as the signal is aborted. Never rejects. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
+  /** Calls `act` once after `ms`, unless the returned function is called first. It is the timer of a time-out. */
+  after(ms: number, act: () => void, options?: TimerOptions): () => void;
   /** Calls `tick` every `ms` until the returned function is called. Does not keep the process alive. */
   every(ms: number, tick: () => void): () => void;
+}
+
+export interface TimerOptions {
+  /** The timer does not keep the process alive. */
+  readonly inBackground?: boolean;
 }
 
 export const systemClock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),
-  sleep: (ms, signal) => setTimeout(ms, undefined, { signal }).catch(() => {}),
+  sleep: (ms, signal) => sleep(ms, undefined, { signal }).catch(() => {}),
+  after: (ms, act, options) => {
+    const timer = setTimeout(act, ms);
+    if (options?.inBackground) timer.unref();
+    return () => clearTimeout(timer);
+  },
   every: (ms, tick) => {
     const timer = setInterval(tick, ms).unref();
     return () => clearInterval(timer);

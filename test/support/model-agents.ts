@@ -148,6 +148,7 @@ export class ModelAgent {
       now,
       monotonic: now,
       sleep: (ms: number) => this.pause(ms / this.#rate),
+      after: () => assert.fail(),
       every: () => assert.fail(),
     };
     const lease = new (isReleased ? ReleasedLease : Lease)(this.#store, Buffer.from(this.name), clock);

@@ -1,5 +1,5 @@
 import { setImmediate as turn } from "node:timers/promises";
-import type { Clock } from "../../src/system/clock.ts";
+import { type Clock, systemClock } from "../../src/system/clock.ts";
 
 interface Timer {
   readonly at: number;
@@ -29,6 +29,16 @@ export class TestClock implements Clock {
     });
   }
 
+  after(ms: number, act: () => void): () => void {
+    const wake = (): void => {
+      this.#timers.delete(timer);
+      act();
+    };
+    const timer = { at: this.time + Math.max(0, ms), wake };
+    this.#timers.add(timer);
+    return () => void this.#timers.delete(timer);
+  }
+
   every(ms: number, tick: () => void): () => void {
     const stopped = new AbortController();
     const next = async (): Promise<void> => {
@@ -56,6 +66,11 @@ export class TestClock implements Clock {
 /** A clock that its sleepers move, for code that also does real I/O. Only sleeping takes time. */
 export class SleeplessClock extends TestClock {
   longestSleep = 0;
+
+  /** A time-out waits for the real I/O, so it takes real time. */
+  override after(...timer: Parameters<Clock["after"]>): () => void {
+    return systemClock.after(...timer);
+  }
 
   override async sleep(ms: number): Promise<void> {
     this.longestSleep = Math.max(this.longestSleep, ms);
