@@ -2,6 +2,7 @@ import { RelightError } from "../../errors.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
+import { runTasks } from "../job/schedule.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { known } from "../restore-run.ts";
 import { compareSite, type SiteComparison } from "./compare-site.ts";
@@ -9,11 +10,10 @@ import { listLeftOut, listRemainders } from "./list-remainders.ts";
 import { type PlannedSite, planSite } from "./plan-site.ts";
 import { Resolvers } from "./resolvers.ts";
 import { failed, runStep } from "./run-step.ts";
-import { isChanging, isSent, type Remainder, type SitePlan, type SiteStep } from "./site-plan.ts";
+import { isChanging, isSent, type Remainder, type SitePlan } from "./site-plan.ts";
 import { type RestoreSiteOptions, SiteRun, type SiteStreamResult } from "./site-run.ts";
 import type { SiteStream } from "./site-streams.ts";
 import { Tally } from "./tally.ts";
-import { Turns } from "./turns.ts";
 
 export type { RestoreSiteOptions, SiteStreamResult };
 
@@ -71,7 +71,7 @@ export async function restoreSite(access: SiteAccess, options: RestoreSiteOption
     if (error) tally.settle(stream, failed(error));
     else if (action === "skip") tally.settle(stream, { status: "skipped", messages: 0, notes: [] });
   }
-  await runSteps(run, planned, tally);
+  await restoreSteps(run, planned, tally);
   const there = plan.accounts.filter(({ target }) => !failures.has(target));
   const isThere = (origin: SiteStream): boolean => tally.outcomeOf(origin)?.status !== "failed";
   const end = {
@@ -112,33 +112,46 @@ async function pushAccounts(
   return { pushed, failures };
 }
 
-/** Starts the steps in their order, each once its origins are done. One that waits lets later ones pass. */
-async function runSteps(run: SiteRun, { plan, streams }: PlannedSite, tally: Tally): Promise<void> {
-  const { signal, part, parallel } = run.options;
+/** Restores the streams that have no result yet, step by step. */
+async function restoreSteps(run: SiteRun, { plan, streams }: PlannedSite, tally: Tally): Promise<void> {
+  const { signal, part, parallel, priority } = run.options;
   const sizes = new Map(plan.streams.map((one) => [one.key, isSent(one) ? one.bytes : 0]));
-  const turns = new Turns(small.steps);
-  // A server may crash if two restores of one account overlap: see `Connections.turn`.
-  const inAccount = new Map(plan.steps.map(({ account }) => [account, new Turns(1)]));
   const garbage = new GarbageNudge({ everyBytes: 10 });
-  const ends: Promise<void>[] = [];
-  const carryOut = async (step: SiteStep, index: number): Promise<void> => {
-    const own = step.streams.map((key) => streams.get(key) as SiteStream).filter((one) => !tally.outcomeOf(one));
-    try {
-      await Promise.all(step.after.map((earlier) => ends[earlier]));
-      for (const { origin, copy } of own.flatMap(({ origins }) => origins)) {
-        if (origin.isMeant && !run.isOwn(origin)) await part?.before?.(origin.key, copy.key, signal);
-      }
-      const isLarge = own.length > small.mostStreams || own.some(({ key }) => (sizes.get(key) ?? 0) > largeBytes);
-      const isAlone = isLarge || parallel !== undefined;
-      using _account = await (inAccount.get(step.account) as Turns).take(index, 1);
-      using _turn = await turns.take(index, isAlone ? small.steps : 1);
-      signal?.throwIfAborted();
-      if (own.length > 0) await runStep(run, { streams: own, parallel: isAlone ? parallel : small.streamsEach }, tally);
-      garbage.used(own.length);
-    } catch (error) {
-      for (const one of own) if (!tally.outcomeOf(one)) tally.settle(one, failed(known(error, signal)));
-    }
+  const tasks = plan.steps.map((step, index) => {
+    const all = step.streams.map((key) => streams.get(key) as SiteStream);
+    const own = all.filter((one) => !tally.outcomeOf(one));
+    const isLarge = own.length > small.mostStreams || own.some(({ key }) => (sizes.get(key) ?? 0) > largeBytes);
+    const isAlone = isLarge || parallel !== undefined;
+    const priorities = all.flatMap(({ states }) => states.map(({ entry }) => priority?.(entry) ?? 0));
+    return {
+      key: String(index),
+      after: step.after.map(String),
+      // A server may crash if two restores of one account overlap.
+      account: step.account,
+      priority: priorities.reduce((one, other) => Math.max(one, other), Number.MIN_SAFE_INTEGER),
+      weight: isAlone ? small.steps : 1,
+      streams: own,
+      parallel: isAlone ? parallel : small.streamsEach,
+    };
+  });
+  const fail = (own: readonly SiteStream[], error: unknown): void => {
+    for (const one of own) if (!tally.outcomeOf(one)) tally.settle(one, failed(known(error, signal)));
   };
-  for (const [index, step] of plan.steps.entries()) ends.push(carryOut(step, index));
-  await Promise.all(ends);
+  await runTasks(tasks, {
+    capacity: small.steps,
+    waitFor: ({ streams: own }) => {
+      const links = own.flatMap(({ origins }) => origins).filter(({ origin }) => origin.isMeant && !run.isOwn(origin));
+      if (links.length === 0) return undefined;
+      const wait = async (): Promise<void> => {
+        for (const { origin, copy } of links) await part?.before?.(origin.key, copy.key, signal);
+      };
+      return wait().catch((error: unknown) => fail(own, error));
+    },
+    work: async (task) => {
+      const own = task.streams.filter((one) => !tally.outcomeOf(one));
+      if (signal?.aborted) fail(own, signal.reason);
+      else if (own.length > 0) await runStep(run, { streams: own, parallel: task.parallel }, tally);
+      garbage.used(own.length);
+    },
+  });
 }

@@ -47,7 +47,7 @@ export interface RestoreSiteOptions extends Omit<RestoreOptions, "ifExists" | "a
   readonly wrap?: ((source: BackupSource, state: StreamState) => BackupSource) | undefined;
   /** If set, damaged messages are left out, and reported here. */
   readonly onLost?: ((lost: LostMessages) => void) | undefined;
-  /** Streams with a higher priority begin first, after their origins. */
+  /** Streams with a higher priority are back before the others begin. An origin has at least that of its copies. */
   readonly priority?: ((stream: StreamState["entry"]) => number) | undefined;
   /** How many streams of one account are restored at once. Then accounts take turns. */
   readonly parallel?: number | undefined;

@@ -5,13 +5,13 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { directorySources } from "../../source/directory-source.ts";
+import { runTasks, streamTask } from "../job/schedule.ts";
 import type { PendingRestores } from "../pending/pending-restores.ts";
 import { configRefusals, sourceRefusals } from "../plan/config-refusals.ts";
 import { withRoomForConsumers } from "../plan/consumer-fit.ts";
 import { observeAllowed } from "../plan/observe-target.ts";
 import { planConfig } from "../plan/plan-config.ts";
 import type { RestoreOptions, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
-import { restoreOrder } from "../plan/schedule.ts";
 import { startNote, startWithin } from "../publish/start-within.ts";
 import { SafetyPlace } from "../replace/safety-place.ts";
 import { restoreStreams } from "../restore-streams.ts";
@@ -58,20 +58,24 @@ export async function restoreConfiguration(
   const restored = new Map<string, number>();
   const target = await observeAllowed(session);
   const safety = new SafetyPlace(options);
-  for (const stored of restoreOrder(options.streams)) {
-    if (options.signal?.aborted)
-      throw new RelightError("CANCELLED", "the restore was cancelled; streams that are already restored stay");
-    let result: ConfigurationRestoreResult;
-    try {
-      result = await restoreOne(session, stored, { ...options, restored, target, safety });
-    } catch (error) {
-      const known = asRelightError(error);
-      if (known.code === "CANCELLED") throw known;
-      result = { stream: stored.stream, status: "failed", changes: [], error: known };
-    }
-    results.push(result);
-    options.onResult?.(result);
-  }
+  const tasks = options.streams.map((stored) => ({ ...streamTask(stored.config), stored }));
+  await runTasks(tasks, {
+    capacity: 1,
+    work: async ({ stored }) => {
+      if (options.signal?.aborted)
+        throw new RelightError("CANCELLED", "the restore was cancelled; streams that are already restored stay");
+      let result: ConfigurationRestoreResult;
+      try {
+        result = await restoreOne(session, stored, { ...options, restored, target, safety });
+      } catch (error) {
+        const known = asRelightError(error);
+        if (known.code === "CANCELLED") throw known;
+        result = { stream: stored.stream, status: "failed", changes: [], error: known };
+      }
+      results.push(result);
+      options.onResult?.(result);
+    },
+  });
   return results;
 }
 
