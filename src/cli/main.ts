@@ -8,6 +8,7 @@ import { buildProgram, everyCommand } from "./build-program.ts";
 import { commandPath, subcommand } from "./command-path.ts";
 import { askedHelp, correctCommand } from "./correction/correct-command.ts";
 import { forgetMoments } from "./options/moments.ts";
+import { recordTypedOptions } from "./options/typed-options.ts";
 import { printJson, printMessage, reportError, terminalText } from "./output/print-text.ts";
 import { showNames } from "./output/shown-names.ts";
 import { lastCommand } from "./run-command.ts";
@@ -30,6 +31,7 @@ export async function main(typed: readonly string[]): Promise<ExitCode> {
     parserMessage += text;
   };
   for (const command of everyCommand(program)) command.exitOverride().configureOutput({ writeErr });
+  recordTypedOptions(everyCommand(program));
   program.hook("preAction", (_program, command) => useConfiguration(command));
   forgetMoments();
   showNames(AccountNames.none);

@@ -2,8 +2,19 @@ import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { describe, it } from "node:test";
 import type { Environment } from "../../jetstream/connection/file-reference.ts";
-import { buildProgram } from "../build-program.ts";
+import { buildProgram, everyCommand } from "../build-program.ts";
 import { restoreCommand } from "./restore-command.ts";
+import type { TypedOption } from "./typed-options.ts";
+import { recordTypedOptions, typedOptions } from "./typed-options.ts";
+
+/** The options of a command line. The command does not run. */
+function optionsOf(line: string): readonly TypedOption[] {
+  const program = buildProgram();
+  recordTypedOptions(everyCommand(program));
+  for (const command of everyCommand(program)) if (command.commands.length === 0) command.action(() => {});
+  program.parse(line.split(" "), { from: "user" });
+  return typedOptions();
+}
 
 describe("the command that restores a safety backup", () => {
   const account = buildProgram().commands.find((one) => one.name() === "account");
@@ -11,7 +22,7 @@ describe("the command that restores a safety backup", () => {
   const home = { HOME: "/nowhere" };
   const made = (words: string, environment: Environment = home, anew = false): string => {
     assert.ok(restore);
-    return restoreCommand(restore, words.split(" "), environment)("/safe/ORDERS", "skip", anew);
+    return restoreCommand(restore, optionsOf(words), environment)("/safe/ORDERS", "skip", anew);
   };
   const back = "relight stream restore /safe/ORDERS --if-exists skip";
 
@@ -27,7 +38,7 @@ describe("the command that restores a safety backup", () => {
     const fromRepository = buildProgram().commands.find((one) => one.name() === "restore");
     assert.ok(fromRepository);
     const repeated = (words: string, environment: Environment = home): string =>
-      restoreCommand(fromRepository, words.split(" "), environment, ["latest", "ORDERS"])(
+      restoreCommand(fromRepository, optionsOf(words), environment, ["latest", "ORDERS"])(
         "/tmp/x/ORDERS",
         "replace",
         true,
@@ -47,13 +58,24 @@ describe("the command that restores a safety backup", () => {
   it("names the account and the store of a safety snapshot, if the system account opens it", () => {
     const fromRepository = buildProgram().commands.find((one) => one.name() === "restore") ?? assert.fail();
     fromRepository.setOptionValue("signingKeys", "/keys");
-    const words = "restore latest A/S -r s3://b --s3-endpoint http://store --signing-keys /keys --replicas 1".split(
-      " ",
-    );
+    const words = "restore latest A/S -r s3://b --s3-endpoint http://store --signing-keys /keys --replicas 1";
     assert.equal(
-      restoreCommand(fromRepository, words, home)({ snapshot: "5f1c", stream: "S", account: "A@hub" }, "skip", false),
+      restoreCommand(fromRepository, optionsOf(words), home)(
+        { snapshot: "5f1c", stream: "S", account: "A@hub" },
+        "skip",
+        false,
+      ),
       "relight restore 5f1c A@hub/S --if-exists skip --repository s3://b --s3-endpoint http://store --signing-keys /keys " +
         "--server nats://127.0.0.1:4222",
+    );
+  });
+
+  it("repeats every value of a flag that takes several, and no value as a flag", () => {
+    const fromRepository = buildProgram().commands.find((one) => one.name() === "restore") ?? assert.fail();
+    const typed = optionsOf("restore latest -r s3://b --account-context a b -- --creds");
+    assert.equal(
+      restoreCommand(fromRepository, typed, home)("/safe/ORDERS", "skip", false),
+      `${back} --account-context a --account-context b --server nats://127.0.0.1:4222`,
     );
   });
 

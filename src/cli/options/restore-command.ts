@@ -9,6 +9,9 @@ import { isConfigured } from "./configured-options.ts";
 import { connectionHeading, connectionVariables } from "./connection-options.ts";
 import { fixedTime } from "./moments.ts";
 import { usesSite } from "./site-options.ts";
+import { type TypedOption, typedOptions } from "./typed-options.ts";
+
+export { typedOptions };
 
 /** Options that must not be written down. The new command takes them from the environment again. */
 const secret = new Set(["password", "token", "seed", "jwt", "systemPassword"]);
@@ -19,14 +22,9 @@ const files = new Set([
 /** Options of the restore itself, which the new command does not repeat. */
 const notRepeated = new Set(["ifExists", "safetyDir", "updateStreams", "progress", "json", "dryRun"]);
 
-const opensRepository = ({ option }: Typed): boolean =>
+const opensRepository = ({ option }: TypedOption): boolean =>
   /^(?:repository|passwordFile|identity|signingKeys|credentialsCommand|system[A-Z]\w+)$/.test(option.attributeName()) ||
   storeOptions.some(({ name }) => name === option.attributeName());
-
-interface Typed {
-  readonly option: Option;
-  readonly value: string | undefined;
-}
 
 /**
  * Builds a command that restores a directory into the same account later, from any directory and shell. It includes the
@@ -35,15 +33,14 @@ interface Typed {
  */
 export function restoreCommand(
   command: Command,
-  words?: readonly string[],
+  typed: readonly TypedOption[] = typedOptions(),
   environment: Environment = process.env,
   source?: readonly string[],
 ): (from: RestoredFrom, ifExists: string, allFlags: boolean) => string {
-  const typed = typedOptions(command, words);
   const hasPassword = environment.NATS_PASSWORD || typed.some(({ option }) => option.long === "--password");
   // A user without a password is a token.
   const hidden = hasPassword ? secret : new Set([...secret, "user"]);
-  const isConnection = ({ option }: Typed): boolean => option.helpGroupHeading === connectionHeading;
+  const isConnection = ({ option }: TypedOption): boolean => option.helpGroupHeading === connectionHeading;
   const connection = [...typed.filter(isConnection), ...fromEnvironment(command, typed, hidden, environment)];
   return (from, ifExists, allFlags) => {
     const isSnapshot = typeof from !== "string";
@@ -61,34 +58,15 @@ export function restoreCommand(
   };
 }
 
-/** The options that were typed, also those before the command's name. */
-export function typedOptions(command: Command, words: readonly string[] = process.argv.slice(2)): readonly Typed[] {
-  const known: Option[] = [];
-  for (let one: Command | null = command; one; one = one.parent) known.push(...one.options);
-  const typed: Typed[] = [];
-  for (let index = 0; index < words.length; index++) {
-    const word = words[index] as string;
-    if (word === "--") break;
-    const [, long, inside] = /^(--[^=]+)(?:=(.*))?$/s.exec(word) ?? [];
-    const short = long === undefined && /^-[a-zA-Z]/.test(word) ? word.slice(0, 2) : undefined;
-    const option = known.find((one) => (long ? one.long === long : short !== undefined && one.short === short));
-    if (!option) continue;
-    const attached = inside ?? (short && word.length > 2 ? word.slice(2) : undefined);
-    const takes = option.required || option.optional;
-    typed.push({ option, value: takes ? (attached ?? words[++index]) : undefined });
-  }
-  return typed;
-}
-
 function fromEnvironment(
   command: Command,
-  typed: readonly Typed[],
+  typed: readonly TypedOption[],
   hidden: ReadonlySet<string>,
   environment: Environment,
-): readonly Typed[] {
+): readonly TypedOption[] {
   const given = new Set(typed.map(({ option }) => option.attributeName()));
   const named = (name: string): Option | undefined => command.options.find((option) => option.long === name);
-  const found: Typed[] = [];
+  const found: TypedOption[] = [];
   const add = (name: string, value: string | undefined): void => {
     const option = named(name);
     if (!option || !value || given.has(option.attributeName())) return;
@@ -106,13 +84,21 @@ function fromEnvironment(
 }
 
 /** The repository of the environment or the agent's file, unless one was typed. */
-function repositoryOf(command: Command, typed: readonly Typed[], environment: Environment): readonly Typed[] {
+function repositoryOf(
+  command: Command,
+  typed: readonly TypedOption[],
+  environment: Environment,
+): readonly TypedOption[] {
   const option = command.options.find(({ long }) => long === "--repository");
-  if (!option || typed.some((one) => one.option === option)) return [];
+  if (!option || typed.some((one) => one.option.long === option.long)) return [];
   return [{ option, value: environment.RELIGHT_REPOSITORY || command.getOptionValue("repository") }];
 }
 
-function wordsOf({ option, value }: Typed, hidden: ReadonlySet<string>, environment: Environment): readonly string[] {
+function wordsOf(
+  { option, value }: TypedOption,
+  hidden: ReadonlySet<string>,
+  environment: Environment,
+): readonly string[] {
   const name = option.attributeName();
   const long = option.long ?? `${option.short}`;
   if (value === undefined) return [long];

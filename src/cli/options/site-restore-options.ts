@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { RelightError } from "../../errors.ts";
-import { typedOptions } from "./restore-command.ts";
 import { addSiteOptions, checkSiteFlags, usesSite } from "./site-options.ts";
+import { typedOptions } from "./typed-options.ts";
 
 export interface SiteRestoreFlags {
   readonly allAccounts?: boolean;
@@ -60,7 +60,7 @@ export function checkSiteRestoreFlags(command: Command): void {
     }
     return;
   }
-  const typed = typedOptions(command).map(({ option }) => option.long ?? "");
+  const typed = typedOptions().map(({ option }) => option.long ?? "");
   const mode = ifExists === "replace" || ifExists === "side-by-side" ? `--if-exists ${ifExists}` : undefined;
   const flag = mode ?? typed.find((long) => forOneAccount.includes(long));
   if (flag === undefined) return;
