@@ -11,7 +11,7 @@ const src = fileURLToPath(new URL(".", import.meta.url));
  * a folder have no place in its list. What they import counts for the folders that use them.
  */
 const order: Readonly<Record<string, string>> = {
-  "": "cli results web agent library drill cluster maintenance restore backup source archive repository jetstream formats system hints time text",
+  "": "cli results web agent library drill cluster maintenance restore backup source archive repository jetstream formats system time hints text",
   agent: "notifications http configuration",
   archive: "edit read salvage check",
   backup: "follow import repository account stream",
@@ -189,9 +189,11 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
           .map((line) => `${file}: ${line.trim()}`),
       );
 
-  it("puts values into suggested commands only with shellCommand", () => {
-    const command = /(?<!shellCommand`)\b(?:relight|nats)(?: [a-z-]+)+ [^ `"(]*\$\{(?!shellCommand)/;
-    const flag = /(?<!shellCommand`[^`]*)--(?:accept|account|as|backups|drain|gone|release|restore|stream) \$\{/;
+  it("puts values into suggested commands only with shellCommand or suggested", () => {
+    const command =
+      /(?<!(?:shellCommand|suggested)`)\b(?:relight|nats)(?: [a-z-]+)+ [^ `"(]*\$\{(?!shellCommand|suggested)/;
+    const flag =
+      /(?<!(?:shellCommand|suggested)`[^`]*)--(?:accept|account|as|backups|drain|gone|release|restore|stream) \$\{/;
     assert.deepEqual([...linesWith(command), ...linesWith(flag)], []);
   });
 

@@ -5,6 +5,9 @@
  * is thrown adds a `message` with the details, a `context` of plain values, and the `cause` if there is one.
  */
 
+import { type Hint, hintText, hintWith } from "./hints/hint.ts";
+import { suggested } from "./hints/shell-command.ts";
+
 /** The exit codes of the command line. They do not change between releases: see docs/errors.md. */
 export const ExitCode = {
   ok: 0,
@@ -26,10 +29,10 @@ export type ExitCode = (typeof ExitCode)[keyof typeof ExitCode];
 interface CatalogueEntry {
   readonly exit: ExitCode;
   readonly meaning: string;
-  readonly hint: string;
+  readonly hint: Hint | string;
 }
 
-export const catalogue = {
+const entries = {
   USAGE: {
     exit: ExitCode.usage,
     meaning: "The command line, or an option of the library, is invalid.",
@@ -53,7 +56,7 @@ export const catalogue = {
   CONFIGURATION_INVALID: {
     exit: ExitCode.usage,
     meaning: "The agent's configuration has errors. The message names their lines and columns.",
-    hint: "Correct these lines. All keys are explained by: relight agent example",
+    hint: hintWith`Correct these lines. All keys are explained by: ${suggested`relight agent example`}`,
   },
 
   // Connecting
@@ -90,7 +93,7 @@ export const catalogue = {
   SITE_INCOMPLETE: {
     exit: ExitCode.incomplete,
     meaning: "A server does not answer the system account, or an account does not list one of its streams.",
-    hint: "Bring the server back, or remove it from its cluster. See what is wrong with: relight cluster status",
+    hint: hintWith`Bring the server back, or remove it from its cluster. See what is wrong with: ${suggested`relight cluster status`}`,
   },
   JETSTREAM_UNAVAILABLE: {
     exit: ExitCode.unreachable,
@@ -117,7 +120,7 @@ export const catalogue = {
   STREAM_NOT_FOUND: {
     exit: ExitCode.failed,
     meaning: "The account has no stream with this name.",
-    hint: "Choose one of the account's streams: relight stream ls",
+    hint: hintWith`Choose one of the account's streams: ${suggested`relight stream ls`}`,
   },
   NO_STREAMS: {
     exit: ExitCode.failed,
@@ -194,7 +197,7 @@ export const catalogue = {
   REPOSITORY_NOT_FOUND: {
     exit: ExitCode.noRepository,
     meaning: "There is no repository at this address.",
-    hint: "Check -r or RELIGHT_REPOSITORY. To make a new one: relight init.",
+    hint: hintWith`Check -r or RELIGHT_REPOSITORY. To make a new one: ${suggested`relight init`}.`,
   },
   PASSWORD_COMMAND_FAILED: {
     exit: ExitCode.failed,
@@ -214,12 +217,12 @@ export const catalogue = {
   REPOSITORY_DAMAGED: {
     exit: ExitCode.damaged,
     meaning: "Something in the repository is missing or is not what was written.",
-    hint: "See what is affected with: relight verify. Snapshots that do not need it still restore.",
+    hint: hintWith`See what is affected with: ${suggested`relight verify`}. Snapshots that do not need it still restore.`,
   },
   HISTORY_DIVERGED: {
     exit: ExitCode.diverged,
     meaning: "A stream has other messages under the same sequences than at the last backup.",
-    hint: "Its earlier backups are kept. See the losses, and how to undo them: relight snapshots",
+    hint: hintWith`Its earlier backups are kept. See the losses, and how to undo them: ${suggested`relight snapshots`}`,
   },
   PACKS_PRUNED: {
     exit: ExitCode.failed,
@@ -229,12 +232,12 @@ export const catalogue = {
   MESSAGE_NOT_FOUND: {
     exit: ExitCode.failed,
     meaning: "The stream had no such message, key or object at that moment.",
-    hint: "List what there is with relight ls or relight archive ls. To search all snapshots: relight find",
+    hint: hintWith`List what there is with relight ls or relight archive ls. To search all snapshots: ${suggested`relight find`}`,
   },
   SNAPSHOT_NOT_FOUND: {
     exit: ExitCode.failed,
     meaning: "The repository has no such snapshot, or several match.",
-    hint: "List them with: relight snapshots",
+    hint: hintWith`List them with: ${suggested`relight snapshots`}`,
   },
   STORE_FAILED: {
     exit: ExitCode.unreachable,
@@ -259,13 +262,13 @@ export const catalogue = {
   OBJECT_MISSING: {
     exit: ExitCode.damaged,
     meaning: "The repository's store does not have an object that should be there.",
-    hint: "See what is affected with: relight verify.",
+    hint: hintWith`See what is affected with: ${suggested`relight verify`}.`,
   },
   OBJECT_ARCHIVED: {
     exit: ExitCode.unreachable,
     meaning:
       "The store has moved an object to an archive tier, such as Glacier. It is not damaged, but must be thawed.",
-    hint: "Thaw what is archived, which takes hours, and then try again: relight thaw",
+    hint: hintWith`Thaw what is archived, which takes hours, and then try again: ${suggested`relight thaw`}`,
   },
   OBJECT_OVERWRITTEN: {
     exit: ExitCode.damaged,
@@ -276,7 +279,7 @@ export const catalogue = {
   LOCKS_NOT_RENEWED: {
     exit: ExitCode.incomplete,
     meaning: "A prune has done its other work, but could not renew the locks that keep backups from being deleted.",
-    hint: "Allow this user to read and extend the store's locks. Then, before they end, run: relight prune",
+    hint: hintWith`Allow this user to read and extend the store's locks. Then, before they end, run: ${suggested`relight prune`}`,
   },
   OBJECT_EXISTS: {
     exit: ExitCode.failed,
@@ -370,15 +373,26 @@ export const catalogue = {
   },
 } as const satisfies Record<string, CatalogueEntry>;
 
-export type ErrorCode = keyof typeof catalogue;
+export type ErrorCode = keyof typeof entries;
+
+/** Every entry, with its hint as text. */
+export const catalogue = Object.fromEntries(
+  Object.entries(entries).map(([code, entry]) => [code, { ...entry, hint: hintText(entry.hint) }]),
+) as Readonly<Record<ErrorCode, CatalogueEntry & { readonly hint: string }>>;
 
 export interface RelightErrorOptions {
   /** Details as plain values: stream, path, offset, the server's err_code. */
   readonly context?: Readonly<Record<string, unknown>>;
   readonly cause?: unknown;
   /** Replaces the catalogue's hint when a better one is known. */
-  readonly hint?: string | undefined;
+  readonly hint?: Hint | string | undefined;
 }
+
+/** Kept beside the errors, because users of the library see every field of one. */
+const hints = new WeakMap<RelightError, Hint | string>();
+
+/** An error's hint as it was made. `error.hint` is its text. */
+export const hintOf = (error: RelightError): Hint | string => hints.get(error) ?? error.hint;
 
 /** Every error that Relight throws on purpose. */
 export class RelightError extends Error {
@@ -393,7 +407,9 @@ export class RelightError extends Error {
     this.name = "RelightError";
     this.code = code;
     this.exitCode = catalogue[code].exit;
-    this.hint = options.hint ?? catalogue[code].hint;
+    const hint = options.hint ?? entries[code].hint;
+    hints.set(this, hint);
+    this.hint = hintText(hint);
     this.context = options.context ?? {};
   }
 }

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
-import { asRelightError, ExitCode, isRelightError, RelightError } from "../errors.ts";
+import { asRelightError, ExitCode, hintOf, isRelightError, RelightError } from "../errors.ts";
 import type { Session } from "../jetstream/session.ts";
 import { unfinished } from "../restore/pending/pending-restore.ts";
 import type { PendingRestores, PendingRestoresOptions } from "../restore/pending/pending-restores.ts";
@@ -96,7 +96,7 @@ export async function runCommand(
         : known;
     if (json) {
       const failure = failureJson(name, error);
-      printJson({ ...failure, error: { ...failure.error, hint: suggest(error.hint) } });
+      printJson({ ...failure, error: { ...failure.error, hint: suggest(hintOf(error)) } });
     }
     lastCommand.exitCode = reportError(error);
   } finally {

@@ -32,16 +32,19 @@ function faultOf(line: string): string | undefined {
   return count > wanted.length && !wanted.some(({ variadic }) => variadic) ? `${line}: too many arguments` : undefined;
 }
 
-/** The commands that a source file builds with `shellCommand`, or puts after a colon. A value counts as one word. */
+/** The commands that a source file builds with `shellCommand` or `suggested`, or puts after a colon. A value counts as one word. */
 function suggestedIn(source: string): readonly string[] {
   let text = source.replace(/^\s*(?:\/\/|\/?\*).*$/gm, "");
   const built: string[] = [];
   const flat = (template: string): string => template.replace(/ \$\{\{[^}]*\}\}/g, "").replace(/\$\{[^}]*\}/g, "X");
-  text = text.replace(/shellCommand`(relight (?:[^`$]|\$\{\{[^}]*\}\}|\$\{[^`}]*\})*)`/g, (_, template: string) => {
-    // A command whose name is a value cannot be checked here.
-    if (!template.startsWith("relight $")) built.push(flat(template));
-    return "";
-  });
+  text = text.replace(
+    /(?:shellCommand|suggested)`(relight (?:[^`$]|\$\{\{[^}]*\}\}|\$\{[^`}]*\})*)`/g,
+    (_, template: string) => {
+      // A command whose name is a value cannot be checked here.
+      if (!template.startsWith("relight $")) built.push(flat(template));
+      return "";
+    },
+  );
   const strings = [...text.matchAll(/"((?:[^"\\\n]|\\.)*)"/g)].map(([, content = ""]) => content);
   const afterColons = strings.flatMap((one) => commandsIn(one.replaceAll("`", "").replace(/\\n|^ +/g, "\n")));
   return [...built, ...afterColons];
@@ -76,6 +79,7 @@ describe("commands that Relight suggests", () => {
   it("get the flags of the repository and the connection, if they take them and lack them", () => {
     for (const name of completed.repository) assert.ok(flagsOf(name).includes("--identity"), name);
     for (const name of completed.connection) assert.ok(flagsOf(name).includes("--creds"), name);
+    for (const name of completed.site) assert.ok(flagsOf(name).includes("--all-accounts"), name);
     const whereabouts = { repository: ["-r", "my repo"], connection: ["--server", "a", "--password", "secret"] };
     const texts = {
       "See: relight ls latest. Or not.": "See: relight ls latest -r 'my repo'. Or not.",

@@ -26,15 +26,29 @@ const takesUrl = /^(?:-s|--server|--[a-z0-9-]+-endpoint)=?$/;
  * Add nothing to the result, because an argument that begins with a dash moves to its end, behind `--`.
  * Passwords and seeds are replaced by dots, also those in URLs.
  */
-export function shellCommand(template: TemplateStringsArray, ...values: readonly CommandValue[]): string {
+export const shellCommand = (template: TemplateStringsArray, ...values: readonly CommandValue[]): string =>
+  commandText(suggested(template, ...values));
+
+/** A command as data. Each word is quoted already, and holds no secret. */
+export interface SuggestedCommand {
+  /** "relight", the command's name, its arguments and its flags. */
+  readonly words: readonly string[];
+  /** The arguments that have to stand behind `--`. */
+  readonly behind: readonly string[];
+}
+
+export const commandText = ({ words, behind }: SuggestedCommand): string =>
+  (behind.length > 0 ? [...words, "--", ...behind] : words).join(" ");
+
+/** Builds the same command as {@link shellCommand}, as data for a hint. */
+export function suggested(template: TemplateStringsArray, ...values: readonly CommandValue[]): SuggestedCommand {
   const words = splitTemplate(template, values);
   const first = words.findIndex((word) => "typed" in word || isFlag(word));
   const [head, tail] = first < 0 ? [words, []] : [words.slice(0, first), words.slice(first)];
   const flags = tail.flatMap((word, at) => flagWords(word, tail[at - 1], tail[at + 1]));
   const isDashed = (word: Word): boolean => "values" in word && word.values.some(hasDash);
   const cut = head.some(isDashed) ? head.findIndex(isDashed) : head.length;
-  const behind = head.slice(cut).flatMap(shown);
-  return [...head.slice(0, cut).flatMap(shown), ...flags, ...(behind.length > 0 ? ["--", ...behind] : [])].join(" ");
+  return { words: [...head.slice(0, cut).flatMap(shown), ...flags], behind: head.slice(cut).flatMap(shown) };
 }
 
 type Word = { readonly own: string } | { readonly values: readonly string[] } | { readonly typed: readonly string[] };

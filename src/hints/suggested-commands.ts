@@ -1,4 +1,10 @@
-import { shellCommand } from "./shell-command.ts";
+import type { Hint } from "./hint.ts";
+import { hintText } from "./hint.ts";
+import { readHint } from "./read-hint.ts";
+import type { SuggestedCommand } from "./shell-command.ts";
+import { suggested } from "./shell-command.ts";
+
+export { commandsIn } from "./read-hint.ts";
 
 /** The flags that lead a command to a repository and to a server, as they are typed. They may hold secrets. */
 export interface Whereabouts {
@@ -12,77 +18,80 @@ export interface Whereabouts {
   readonly asOf?: string | undefined;
 }
 
-type FlagKind = "repository" | "connection";
+export const nowhere: Whereabouts = { repository: [], connection: [] };
 
 /** These need a repository that they can change, so they have no `--as-of`. */
 export const writingCommands: readonly string[] = [
-  ...["init", "backup", "import", "check", "forget", "prune", "hold", "release"],
-  ...["key add", "key remove", "key rotate"],
+  "init",
+  "backup",
+  "import",
+  "check",
+  "forget",
+  "prune",
+  "hold",
+  "release",
+  "key add",
+  "key remove",
+  "key rotate",
 ];
 
-export const nowhere: Whereabouts = { repository: [], connection: [] };
+/** These ask no server, but pass its flags on to the commands that they suggest. */
+const passingOn = ["snapshots", "show", "release"];
+const online = ["backup", "restore", "undo", "check"];
+const offline = [
+  "ls",
+  "find",
+  "diff",
+  "verify",
+  "forget",
+  "prune",
+  "hold",
+  "key list",
+  "key add",
+  "drill restore",
+  "thaw",
+];
 
 /** The commands that {@link withWhereabouts} completes, by the flags that they take. */
-export const completed: Readonly<Record<FlagKind, readonly string[]>> = {
-  repository: [
-    ...["backup", "restore", "undo", "check", "snapshots", "show", "ls", "find", "diff", "verify", "forget", "prune"],
-    ...["hold", "release", "key list", "key add", "drill restore", "thaw"],
-  ],
-  connection: [
-    ...["backup", "restore", "undo", "check", "stream ls", "stream info", "stream backup", "stream restore"],
-    // These ask no server, but pass the flags on to the commands that they suggest.
-    ...["snapshots", "show", "release"],
-  ],
+export const completed: Readonly<Record<"repository" | "connection" | "site", readonly string[]>> = {
+  repository: [...online, ...passingOn, ...offline],
+  connection: [...online, ...passingOn, "stream ls", "stream info", "stream backup", "stream restore"],
+  site: [...online, ...passingOn],
 };
 
-const withSite = ["backup", "restore", "undo", "check", "snapshots", "show", "release"];
-
-/** A command for the streams of one account needs no `--all-accounts`, unless nothing else leads to the site. */
-function siteWordsFor(command: string, { site = [] }: Whereabouts): readonly string[] {
-  const hasWayIn = site.includes("--signing-keys") || site.includes("--credentials-command");
-  const isForOne = /^relight (?:undo|restore \S+) [^-]/.test(command);
-  const rest = site.filter((word) => word !== "--all-accounts");
-  if (site.length === 0 || command.includes(" --all-accounts") || (hasWayIn && isForOne)) return rest;
-  return ["--all-accounts", ...rest];
+/** A hint as it is shown: its commands have the flags that they lacked, so that each works when it is pasted. Pure. */
+export function withWhereabouts(hint: Hint | string, whereabouts: Whereabouts): string {
+  const parts = typeof hint === "string" ? readHint(hint) : hint;
+  return hintText(parts.map((part) => (typeof part === "string" ? part : completeCommand(part, whereabouts))));
 }
 
-const word = String.raw`(?:'[^']*'|"[^"]*"|\\.|[^\s'"\\\x60])`;
-/** A command follows a colon or a backtick, or stands on an indented line. It ends with its sentence. */
-const suggestion = new RegExp(
-  String.raw`(?<=: |\x60|^ {2,})relight(?: ${word}+?)+?(?=\x60|$|[.,;](?: (?!-)|$)(?<!\.\.\. ?))`,
-  "gm",
-);
+function completeCommand({ words, behind }: SuggestedCommand, whereabouts: Whereabouts): SuggestedCommand {
+  const { repository, connection, cluster, asOf, site = [] } = whereabouts;
+  const [, first = "", second = ""] = words;
+  const isOneOf = (names: readonly string[]): boolean => names.includes(first) || names.includes(`${first} ${second}`);
+  const lacks = (...flags: readonly string[]): boolean => !flags.some((flag) => words.includes(flag));
+  const lacksSite = lacks("--signing-keys") && !words.some((word) => word.startsWith("--system-"));
+  const typed: string[] = [];
+  if (first === "cluster" && lacks("--all-accounts")) typed.push(...(cluster?.[second] ?? []));
+  if (isOneOf(completed.repository)) {
+    if (asOf && !isOneOf(writingCommands) && lacks("--as-of")) typed.push("--as-of", asOf);
+    if (lacks("-r", "--repository")) typed.push(...repository);
+  }
+  if (isOneOf(completed.connection) && lacks("-s", "--server", "--context", "--creds", "--agent-config")) {
+    typed.push(...connection);
+  }
+  if (isOneOf(completed.site) && lacksSite) typed.push(...siteWordsFor(words, site));
+  return { words: [...words, ...suggested`${{ typed }}`.words], behind };
+}
 
-/** The commands that a text tells its reader to type. */
-export const commandsIn = (text: string): readonly string[] => text.match(suggestion) ?? [];
-
-/** Adds the flags that they lack to the commands in a text, so that each one works when it is pasted. Pure. */
-export function withWhereabouts(text: string, whereabouts: Whereabouts): string {
-  const { cluster } = whereabouts;
-  // The flags take the place of the words that ask for them.
-  const plain = cluster ? text.replace(/(: relight cluster .*?), with the same (?:flags|credentials)/g, "$1") : text;
-  return plain.replace(suggestion, (command: string, at: number) => {
-    const isOneOf = (names: readonly string[]): boolean =>
-      names.some((name) => `${command} `.startsWith(`relight ${name} `));
-    const takes = (kind: FlagKind): boolean => isOneOf(completed[kind]);
-    // A name in backticks, without more, is spoken of and not suggested.
-    if (plain[at - 1] === "`" && Object.values(completed).flat().includes(command.slice("relight ".length))) {
-      return command;
-    }
-    const { repository, connection, asOf } = whereabouts;
-    const takesTime = takes("repository") && !isOneOf(writingCommands) && !command.includes(" --as-of ");
-    const ofCluster = plain[at - 1] === "`" ? undefined : cluster?.[/^relight cluster (\w+)/.exec(command)?.[1] ?? ""];
-    const typed = [
-      ...(ofCluster && !command.includes(" --all-accounts") ? ofCluster : []),
-      ...(asOf && takesTime ? ["--as-of", asOf] : []),
-      ...(takes("repository") && !/ (?:-r|--repository) /.test(command) ? repository : []),
-      ...(takes("connection") && !/ (?:-s|--server|--context|--creds|--agent-config) /.test(command) ? connection : []),
-      ...(isOneOf(withSite) && !/ --(?:system-|signing-keys )/.test(command) ? siteWordsFor(command, whereabouts) : []),
-    ];
-    if (typed.length === 0) return command;
-    const [head, ...behind] = command.split(" -- ");
-    return [`${head} ${shellCommand`${{ typed }}`}`, ...behind].join(" -- ");
-  });
+/** A command for the streams of one account needs no `--all-accounts`, unless nothing else leads to the site. */
+function siteWordsFor(words: readonly string[], site: readonly string[]): readonly string[] {
+  const hasWayIn = site.includes("--signing-keys") || site.includes("--credentials-command");
+  const stream = words[1] === "undo" ? words[2] : words[1] === "restore" ? words[3] : undefined;
+  const isForOne = stream !== undefined && !stream.startsWith("-");
+  const rest = site.filter((word) => word !== "--all-accounts");
+  if (site.length === 0 || words.includes("--all-accounts") || (hasWayIn && isForOne)) return rest;
+  return ["--all-accounts", ...rest];
 }
 
 type Values = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;

@@ -1,5 +1,7 @@
 import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import { listOwnFiles, readOwnFile } from "../../system/own-files.ts";
 import { printText } from "../output/print-text.ts";
 
@@ -15,7 +17,9 @@ export function registerSchema(program: Command): void {
       if (wanted === undefined) return printText(`${names.join("\n")}\n`);
       const name = names.find((one) => [wanted, `${wanted}.json`].includes(one) || wanted === `schemas/${one}`);
       if (name === undefined) {
-        throw new RelightError("USAGE", `there is no schema "${wanted}"`, { hint: "List them with: relight schema" });
+        throw new RelightError("USAGE", `there is no schema "${wanted}"`, {
+          hint: hintWith`List them with: ${suggested`relight schema`}`,
+        });
       }
       process.stdout.write(readOwnFile(`schemas/${name}`));
     });

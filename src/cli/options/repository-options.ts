@@ -2,6 +2,8 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import type { Command } from "commander";
 import { isRelightError, RelightError } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import { writingCommands } from "../../hints/suggested-commands.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import type { KeyHolder, Unlock } from "../../repository/packs/keys.ts";
@@ -15,6 +17,7 @@ import { printMessage } from "../output/print-text.ts";
 import { showNames, shownNames } from "../output/shown-names.ts";
 import { parseMoment } from "./moments.ts";
 import { addStoreOptions, storeSettingsIn } from "./store-options.ts";
+import { typedOptions } from "./typed-options.ts";
 import { collect, parseRate } from "./values.ts";
 
 export interface RepositoryFlags extends StoreSettings {
@@ -55,7 +58,7 @@ export const examples = (...lines: readonly string[]): string =>
 export function repositoryAddress({ repository = process.env.RELIGHT_REPOSITORY }: RepositoryFlags): string {
   if (repository) return repository;
   throw new RelightError("USAGE", "no repository is named", {
-    hint: "Pass -r <place>, or set RELIGHT_REPOSITORY or RELIGHT_CONFIG. To make a new repository: relight init -r <place>",
+    hint: hintWith`Pass -r <place>, or set RELIGHT_REPOSITORY or RELIGHT_CONFIG. To make a new repository: ${suggested`relight init -r <place>`}`,
   });
 }
 
@@ -115,7 +118,7 @@ const passwordTries = 3;
 
 /** Call it before a question for a repository's password. */
 function explainPasswordFlag(): void {
-  if (!process.argv.some((word) => /^--password(?:=|$)/.test(word))) return;
+  if (!typedOptions().some(({ option }) => option.long === "--password")) return;
   printMessage("--password is the password of the NATS user. The repository has its own: see --password-file.\n");
 }
 

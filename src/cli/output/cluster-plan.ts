@@ -1,10 +1,12 @@
 import type { ClusterPlan, Outlook, PlanStep, StepState } from "../../cluster/plan/cluster-plan.ts";
 import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import { shortNameList } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { notSeenLines } from "./cluster-findings.ts";
 import { paint } from "./print-text.ts";
 import { decisionLines, readableTimes, stepName, targetOf, verbOf } from "./step-names.ts";
+import { nextClusterCommand } from "./suggest.ts";
 
 /** A step shows this many blockers and lines of evidence; --json has all. */
 const shownLines = 6;
@@ -67,7 +69,8 @@ export function renderClusterPlan(
 }
 
 function next({ outlook }: ClusterPlan): string {
-  if (outlook === "act" || outlook === "wait") return "To do it: relight cluster apply, with the same flags.";
+  if (outlook === "act" || outlook === "wait")
+    return `To do it: ${nextClusterCommand(suggested`relight cluster apply`, "flags")}.`;
   return "Relight can do nothing until a person has decided.";
 }
 

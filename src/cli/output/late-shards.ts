@@ -1,4 +1,5 @@
-import { shellCommand } from "../../hints/shell-command.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import { type LateShard, lateShardText } from "../../repository/runs/late-shards.ts";
 import type { Catalogue } from "../../repository/snapshots/catalogue.ts";
 import { findSnapshot } from "../../repository/snapshots/find-snapshot.ts";
@@ -21,8 +22,8 @@ export function printLateShards(late: readonly LateShard[], { withCure = true } 
   for (const one of late.slice(0, mostShown)) printMessage(`warning: ${lateShardText(one)}\n`);
   if (late.length > mostShown)
     printMessage(`warning: the same for ${countText(late.length - mostShown, "more shard")}\n`);
-  const command = shellCommand`relight backup --shard ${shardText(first.shard)}`;
-  if (withCure) printMessage(suggest(`Run each shard that is not running now, such as: ${command}\n`));
+  const command = suggested`relight backup --shard ${shardText(first.shard)}`;
+  if (withCure) printMessage(suggest(hintWith`Run each shard that is not running now, such as: ${command}\n`));
 }
 
 /** Says so if `wanted` is the id of a shard's snapshot, which nobody should take for a backup of everything. */

@@ -1,4 +1,5 @@
-import { shellCommand } from "../../hints/shell-command.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { restoreText } from "../../repository/restores/restore-text.ts";
 import type { UnreleasedLoss } from "../../repository/retention/unreleased-losses.ts";
@@ -24,10 +25,10 @@ export function printUndoCommands(
 ): void {
   if (lost.some(({ account }) => goneAccounts.includes(account))) {
     const patterns = goneAccounts.length > mostUndone ? [] : goneAccounts.map((account) => `${account}/*`);
-    const command = shellCommand`relight restore latest ${patterns} --all-accounts --if-exists merge`;
+    const command = suggested`relight restore latest ${patterns} --all-accounts --if-exists merge`;
     printText(
       suggest(
-        `The servers no longer have ${shortNameList(goneAccounts)}. To bring back accounts and streams:\n  ${command}\n`,
+        hintWith`The servers no longer have ${shortNameList(goneAccounts)}. To bring back accounts and streams:\n  ${command}\n`,
       ),
     );
   }
@@ -36,9 +37,9 @@ export function printUndoCommands(
     const keys = [...new Set(own.map(keyOf))];
     const wanted =
       keys.length > mostUndone
-        ? [shellCommand`relight restore latest ${keys} --if-exists merge`]
-        : keys.map((key) => shellCommand`relight undo ${key}`);
-    return wanted.map((command) => suggest(`  ${command}\n`, connectionOf?.(account)));
+        ? [suggested`relight restore latest ${keys} --if-exists merge`]
+        : keys.map((key) => suggested`relight undo ${key}`);
+    return wanted.map((command) => suggest(hintWith`  ${command}\n`, connectionOf?.(account)));
   });
   if (commands.length > 0)
     printText(`To bring back what was lost, and keep what has come since:\n${commands.join("")}`);
@@ -55,8 +56,10 @@ export function printUnreleasedLosses(losses: readonly UnreleasedLoss[], connect
   }
   if (losses.length > mostShown) printText(`        and ${countText(losses.length - mostShown, "more stream")}\n`);
   printUndoCommands(losses.slice(0, mostShown), connectionOf);
-  const command = shellCommand`relight release ${keyOf(first)} --dry-run`;
-  printText(suggest(`A loss is reported until you undo or release it. See what a release gives up:\n  ${command}\n`));
+  const command = suggested`relight release ${keyOf(first)} --dry-run`;
+  printText(
+    suggest(hintWith`A loss is reported until you undo or release it. See what a release gives up:\n  ${command}\n`),
+  );
 }
 
 /** Prints the newest restores. */

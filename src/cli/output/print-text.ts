@@ -1,8 +1,9 @@
 import { once } from "node:events";
 import type { WriteStream } from "node:tty";
 import { styleText } from "node:util";
-import type { Notice } from "../../cluster/status/probe-request.ts";
 import type { ExitCode, RelightError } from "../../errors.ts";
+import { hintOf } from "../../errors.ts";
+import type { Hint } from "../../hints/hint.ts";
 import type { JsonDocument } from "../../results/documents.ts";
 import { type StreamWarning, type SummaryCommand, summaryJson } from "../../results/summary-json.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
@@ -22,7 +23,13 @@ export function printMessage(text: string): void {
   process.stderr.write(terminalText(shownNames().inText(text), terminalWidth(process.stderr)));
 }
 
-export function printNotice({ text, hint }: Notice): void {
+export function printNotice({
+  text,
+  hint,
+}: {
+  readonly text: string;
+  readonly hint?: Hint | string | undefined;
+}): void {
   printMessage(`relight: ${text}\n`);
   if (hint !== undefined) printMessage(`   hint: ${suggest(hint)}\n`);
 }
@@ -37,7 +44,7 @@ export function printWarnings(warnings: readonly StreamWarning[]): void {
 
 /** Prints an error and its hint to stderr, and returns the exit code. */
 export function reportError(error: RelightError): ExitCode {
-  printNotice({ text: error.message, hint: error.hint || undefined });
+  printNotice({ text: error.message, hint: error.hint ? hintOf(error) : undefined });
   return error.exitCode;
 }
 

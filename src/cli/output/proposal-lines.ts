@@ -1,9 +1,10 @@
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { isLasting, type Proposal } from "../../cluster/watch/watch-request.ts";
-import { shellCommand } from "../../hints/shell-command.ts";
+import type { SuggestedCommand } from "../../hints/shell-command.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import { shortTextList } from "../../text/text.ts";
 import { decisionFlags, readableTimes, stepName } from "./step-names.ts";
-import { suggestForSite } from "./suggest.ts";
+import { nextClusterCommand, suggestForSite } from "./suggest.ts";
 
 /** A proposal shows this many steps, blockers and reasons; `cluster plan` has all. */
 const shownLines = 5;
@@ -35,7 +36,7 @@ export function proposalLines({ plan, unasked }: Proposal, { auto, backups }: Pr
     const reasons = unasked.reasons.map(({ text }) => readableTimes(text));
     if (auto && !unasked.may) lines.push(`not done by itself: ${shortTextList(reasons, shownLines)}`);
     const onlyWaits = unasked.reasons.every(({ code }) => code === "not-silent-enough");
-    if (!auto || !onlyWaits) lines.push(`to do it: ${applyCommand(steps, backups)}, with the same credentials`);
+    if (!auto || !onlyWaits) lines.push(`to do it: ${nextClusterCommand(applyCommand(steps, backups), "credentials")}`);
   }
   return lines.map(suggestForSite);
 }
@@ -48,10 +49,10 @@ function stepLine(step: PlanStep): string {
 }
 
 /** The command needs `--gone` for a server that the watch only concluded to be gone. */
-function applyCommand(steps: readonly PlanStep[], backups: readonly string[]): string {
+function applyCommand(steps: readonly PlanStep[], backups: readonly string[]): SuggestedCommand {
   const gone = steps.flatMap(({ kind, target }) =>
     kind === "peer-remove" && target.stream === null && target.server !== null ? [target.server] : [],
   );
   const restores = steps.some(({ kind }) => kind === "restore");
-  return shellCommand`relight cluster apply --gone ${gone} --backups ${restores ? backups : []}`;
+  return suggested`relight cluster apply --gone ${gone} --backups ${restores ? backups : []}`;
 }

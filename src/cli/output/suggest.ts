@@ -1,3 +1,6 @@
+import type { Hint } from "../../hints/hint.ts";
+import type { SuggestedCommand } from "../../hints/shell-command.ts";
+import { commandText } from "../../hints/shell-command.ts";
 import { nowhere, type Whereabouts, withWhereabouts } from "../../hints/suggested-commands.ts";
 
 let typed = nowhere;
@@ -7,9 +10,14 @@ export function noteWhereabouts(whereabouts: Whereabouts): void {
   typed = whereabouts;
 }
 
-/** Gives the commands in a text the flags of the command that runs. `connection`: those of a further account. */
-export const suggest = (text: string, connection = typed.connection): string =>
-  withWhereabouts(text, { ...typed, connection });
+/** Gives the commands in a hint the flags of the command that runs. `connection`: those of a further account. */
+export const suggest = (hint: Hint | string, connection = typed.connection): string =>
+  withWhereabouts(hint, { ...typed, connection });
 
 /** For the reports of cluster commands, which spell out the flags only with `--all-accounts`, where there are many. */
-export const suggestForSite = (text: string): string => (typed.cluster ? suggest(text) : text);
+export const suggestForSite = (text: string): string =>
+  typed.cluster ? suggest(text.replace(": relight cluster plan, with the same flags", ": relight cluster plan")) : text;
+
+/** The cluster command that comes next: with the flags of the one that runs, or else with words that ask for them. */
+export const nextClusterCommand = (command: SuggestedCommand, same: "flags" | "credentials"): string =>
+  typed.cluster ? suggest([command]) : `${commandText(command)}, with the same ${same}`;
