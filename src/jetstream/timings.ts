@@ -4,6 +4,12 @@ import type { Patience } from "../system/until.ts";
 export const timings = {
   /** A group without a leader elects one within 4 to 9 s. A split vote or a busy machine takes several rounds. */
   election: { withinMs: 30_000, everyMs: 50, longestPauseMs: 250 },
+  /** A leader that steps down names its successor, so this is quicker than an election. */
+  stepDown: { withinMs: 5_000, everyMs: 250 },
+  /** Until every server of a busy cluster knows a new stream or consumer. */
+  assignment: { withinMs: 10_000, everyMs: 100 },
+  /** Until all replicas have a change. It is enough to copy a few GB from one server to another. */
+  replication: { withinMs: 15_000, everyMs: 250 },
   /** A server gives up a restore 5 s after its last chunk, and then removes or completes the stream. */
   cutOffRestore: { withinMs: 7_000, everyMs: 250 },
 } as const satisfies Record<string, Patience>;

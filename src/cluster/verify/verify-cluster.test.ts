@@ -247,7 +247,7 @@ for (const version of clusterVersions("2.10", "2.15")) {
       if (direct) await flipByte(node, "APP", "QUEUE");
       await node.launch();
       await cluster.ready();
-      await awaitReplicas(session.api, "ORDERS");
+      await awaitReplicas({}, session.api, "ORDERS");
 
       const shallow = await verify({ streams: ["ORDERS"], deep: false });
       assert.equal(shallow.verdict, "proven", JSON.stringify(shallow));
@@ -303,7 +303,7 @@ for (const version of clusterVersions("2.10", "2.15")) {
       await damaged.launch();
       await cluster.ready();
       await eventually(async () => {
-        await awaitReplicas(session.api, "ORDERS");
+        await awaitReplicas({}, session.api, "ORDERS");
         const result = await verify({ streams: ["ORDERS"] });
         assert.equal(result.verdict, "proven", JSON.stringify(result));
       });

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { BucketKind } from "../../archive/read/bucket-content.ts";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { requestError } from "../../jetstream/api-error.ts";
@@ -8,6 +7,9 @@ import { getMessage } from "../../jetstream/capture/read-by-message-get.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { linkLimit, maxPayloadOf, messageGetBytes } from "../../jetstream/link-limit.ts";
 import { parseAck, permissionDenied } from "../../jetstream/permission-denied.ts";
+import { timings } from "../../jetstream/timings.ts";
+import type { Context } from "../../system/context.ts";
+import { retry } from "../../system/until.ts";
 import type { LeftKey } from "../plan/keys-plan.ts";
 import { rawHeaders } from "../publish/message-publisher.ts";
 import { entryPrefix } from "./bucket-entry.ts";
@@ -18,9 +20,6 @@ export type NotWritten = Omit<LeftKey, "key"> | undefined;
 export const failed = (reason: string): NotWritten => ({ outcome: "failed", reason });
 export const changedMeanwhile: NotWritten = { outcome: "changed", reason: "it was changed after the plan was made" };
 
-/** How long a bucket may be without an answer, as during the election of a leader. */
-const retryForMs = 30_000;
-const pauseMs = 100;
 /** The server has not stored the write, and may take it in a moment. */
 const busy: readonly unknown[] = [
   ApiErrorCode.subjectNotReady,
@@ -29,23 +28,24 @@ const busy: readonly unknown[] = [
 ];
 const noAnswer = ["TIMEOUT", "JETSTREAM_UNAVAILABLE", "CONNECTION_LOST", "STREAM_OFFLINE"] as const;
 
-export interface WriterOptions {
+export interface Writing {
   readonly kind: BucketKind;
-  readonly signal: AbortSignal | undefined;
   /** Gets the size of each payload that the server has acknowledged. */
   readonly onStored: (bytes: number) => void;
 }
 
 /** Publishes to a live bucket, next to its other clients. */
 export class BucketWriter {
+  readonly #context: Context;
   readonly #api: JetStreamApi;
   readonly #info: StreamInfo;
   readonly #entries: string;
   /** What comes before a subject. Servers keep the subjects of keys inside a domain, and map this form to them. */
   readonly #route: string;
-  readonly #options: WriterOptions;
+  readonly #options: Writing;
 
-  constructor(api: JetStreamApi, info: StreamInfo, options: WriterOptions) {
+  constructor(context: Context, api: JetStreamApi, info: StreamInfo, options: Writing) {
+    this.#context = context;
     const { kind } = options;
     this.#api = api;
     this.#info = info;
@@ -56,25 +56,28 @@ export class BucketWriter {
 
   /**
    * Writes an entry whose headers expect a revision. That makes it safe to send again when no answer comes. Throws
-   * PERMISSION_DENIED, and TIMEOUT or CONNECTION_LOST if the outcome stays unknown.
+   * CANCELLED, PERMISSION_DENIED, and TIMEOUT or CONNECTION_LOST if the outcome stays unknown.
    */
   async writeEntry(tail: string, headers: Uint8Array, payload: Uint8Array): Promise<NotWritten> {
     const subject = this.#entries + tail;
-    const until = Date.now() + retryForMs;
-    for (let mayBeStored = false; ; await sleep(pauseMs)) {
-      try {
-        const error = await this.#publish(subject, headers, payload);
-        if (error?.err_code === ApiErrorCode.wrongLastSequence) {
-          return mayBeStored && (await this.#isLast(subject, payload)) ? undefined : changedMeanwhile;
-        }
-        if (!error || !busy.includes(error.err_code)) return refusalOf(error);
-        if (Date.now() >= until) throw new RelightError("TIMEOUT", `the server stays busy: ${error.description}`);
-      } catch (error) {
-        const isOver = Date.now() >= until || this.#options.signal?.aborted || this.#api.connection.isClosed();
-        if (isOver || !noAnswer.some((code) => isRelightError(error, code))) throw error;
-        mayBeStored = true;
+    let mayBeStored = false;
+    let isBusy = false;
+    const write = async (): Promise<NotWritten> => {
+      isBusy = false;
+      const error = await this.#publish(subject, headers, payload);
+      if (error?.err_code === ApiErrorCode.wrongLastSequence) {
+        return mayBeStored && (await this.#isLast(subject, payload)) ? undefined : changedMeanwhile;
       }
-    }
+      if (!error || !busy.includes(error.err_code)) return refusalOf(error);
+      isBusy = true;
+      throw new RelightError("TIMEOUT", `the server stays busy: ${error.description}`);
+    };
+    const isPassing = (error: unknown): boolean => {
+      if (!isRelightError(error, ...noAnswer) || this.#api.connection.isClosed()) return false;
+      mayBeStored ||= !isBusy;
+      return true;
+    };
+    return await retry(this.#context, timings.election, write, isPassing);
   }
 
   /** Sends a chunk once, because a second one could be stored too. Throws what `writeEntry` throws. */

@@ -1,5 +1,6 @@
 import { asRelightError, RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import type { Context } from "../../system/context.ts";
 import { countText, groupDigits } from "../../text/text.ts";
 import { byKey, entryWord, type KeysOutcome, type KeysPlan, type LeftKey } from "../plan/keys-plan.ts";
 import { BucketWriter } from "./bucket-writer.ts";
@@ -8,8 +9,7 @@ import type { PreparedKeys } from "./prepare-keys.ts";
 import { writeObjects } from "./write-objects.ts";
 import { writeValues } from "./write-values.ts";
 
-export interface ExecuteKeysOptions {
-  readonly signal?: AbortSignal | undefined;
+export interface ExecuteKeysOptions extends Context {
   /** Is called with the bytes of values that the server has stored. */
   readonly onProgress?: ((bytes: number, totalBytes: number) => void) | undefined;
 }
@@ -25,7 +25,7 @@ export interface ExecutedKeys extends KeysOutcome {
 export async function executeKeys(
   api: JetStreamApi,
   prepared: PreparedKeys,
-  { signal, onProgress }: ExecuteKeysOptions = {},
+  { onProgress, ...context }: ExecuteKeysOptions = {},
 ): Promise<ExecutedKeys> {
   const { plan, writes } = prepared;
   const { stream, kind } = plan;
@@ -48,13 +48,22 @@ export async function executeKeys(
     stored += bytes;
     if (stored <= totalBytes && bytes > 0) onProgress?.(stored, totalBytes);
   };
-  const run = { api, prepared, info, signal, settle, writer: new BucketWriter(api, info, { kind, signal, onStored }) };
+  const run = {
+    ...context,
+    api,
+    prepared,
+    info,
+    settle,
+    writer: new BucketWriter(context, api, info, { kind, onStored }),
+  };
   try {
     const notes = kind === "objects" ? await writeObjects(run) : await writeValues(run).then(() => []);
     const counts = { changedBack: written["change-back"], broughtBack: written["bring-back"], deleted: written.delete };
     return { ...counts, left: left.sort(byKey), notes };
   } catch (thrown) {
-    const error = signal?.aborted ? new RelightError("CANCELLED", "the restore was cancelled") : asRelightError(thrown);
+    const error = context.signal?.aborted
+      ? new RelightError("CANCELLED", "the restore was cancelled")
+      : asRelightError(thrown);
     const count = Object.values(written).reduce((sum, one) => sum + one);
     const isUnknown = ["TIMEOUT", "CONNECTION_LOST", "JETSTREAM_UNAVAILABLE"].includes(error.code);
     const howFar = `${groupDigits(count)} of ${countText(writes.length, entryWord(kind))} of "${stream}"`;

@@ -1,5 +1,6 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import type { Context } from "../../system/context.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 import type { BucketWriter, NotWritten } from "./bucket-writer.ts";
 import type { KeyWrite } from "./plan-keys.ts";
@@ -7,13 +8,12 @@ import type { PreparedKeys } from "./prepare-keys.ts";
 import { backupFeed, liveFeed, type MessageFeed } from "./read-contents.ts";
 
 /** What the writes of one plan share. */
-export interface KeysRun {
+export interface KeysRun extends Context {
   readonly api: JetStreamApi;
   readonly prepared: PreparedKeys;
   /** The bucket just before the writes. */
   readonly info: StreamInfo;
   readonly writer: BucketWriter;
-  readonly signal: AbortSignal | undefined;
   /** Is called once for each write whose outcome is known. */
   readonly settle: (write: KeyWrite, notWritten: NotWritten) => void;
 }

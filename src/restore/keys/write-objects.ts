@@ -45,7 +45,7 @@ class ObjectWrites {
   constructor(run: KeysRun) {
     this.chunks = new ObjectChunks(run.api, run.info.config.name);
     this.#run = run;
-    this.#window = new WriteWindow(atOnce, run.signal);
+    this.#window = new WriteWindow(run, atOnce);
     this.#used = run.prepared.live.usedNuids();
   }
 

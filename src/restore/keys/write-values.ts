@@ -14,7 +14,7 @@ const deletion = [{ name: "KV-Operation", value: "DEL" }];
 /** Writes the old values of keys as new revisions, and deletes keys with a marker, which keeps their history. */
 export function writeValues(run: KeysRun): Promise<void> {
   const { prepared, info, writer, settle } = run;
-  const window = new WriteWindow(atOnce, run.signal);
+  const window = new WriteWindow(run, atOnce);
   const send = (write: KeyWrite, headers: Uint8Array, payload: Uint8Array): Promise<void> =>
     window.start(payload.length, async () =>
       settle(write, await writer.writeEntry(write.planned.key, headers, payload)),

@@ -4,6 +4,7 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import type { EventContext } from "../../system/context.ts";
 import type { PreparedRestore } from "./prepare-restore.ts";
 import { mergeWait, replicasBehind } from "./replicas-behind.ts";
 import type { StreamRestoreEvent } from "./restore-plan.ts";
@@ -49,20 +50,18 @@ export function configToSend({ api }: Session, prepared: PreparedRestore): Strea
 export async function setInterestRetention(
   { api }: Session,
   { plan, facts }: PreparedRestore,
-  options: {
-    readonly signal?: AbortSignal | undefined;
-    readonly onEvent?: ((event: StreamRestoreEvent) => void) | undefined;
-  },
+  context: EventContext<StreamRestoreEvent>,
 ): Promise<void> {
   await replicasBehind(
     api,
     plan.stream,
     plan.action === "merge" ? mergeWait(facts.decodedBytes) : { leftMs: timeoutMs },
     {
-      signal: options.signal,
-      onWait: () => options.onEvent?.({ kind: "replicating", stream: plan.stream }),
+      signal: context.signal,
+      clock: context.clock,
+      onWait: () => context.onEvent?.({ kind: "replicating", stream: plan.stream }),
     },
   );
-  options.signal?.throwIfAborted();
+  context.signal?.throwIfAborted();
   await api.updateStream(plan.config);
 }

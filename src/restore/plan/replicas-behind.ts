@@ -1,24 +1,25 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterInfo, ConsumerInfo, ReplicaInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { keepsUp } from "../../jetstream/keeps-up.ts";
+import { timings } from "../../jetstream/timings.ts";
+import { type Context, clockOf, uncancelled } from "../../system/context.ts";
+import { pause, until } from "../../system/until.ts";
 import { nameList } from "../../text/text.ts";
 import { consumerNames } from "./consumer-names.ts";
 
 /** How long to wait for replicas, in ms. All streams of a run share it, so that hundreds of waits do not add up. */
 export interface WaitBudget {
   leftMs: number;
-  /** Streams that wait at the same time use it up only once. Ms since 1970. */
+  /** Streams that wait at the same time use it up only once. By the monotonic clock. */
   countedUntil?: number;
 }
 
-/** Enough to copy a few GB from one server to another. */
-export const replicaWait = (): WaitBudget => ({ leftMs: 15_000 });
+export const replicaWait = (): WaitBudget => ({ leftMs: timings.replication.withinMs });
 
 /** Publishers wait for a merge, so it allows only what the size explains, at 5 MB a second. */
-export const mergeWait = (bytes: number): WaitBudget => ({ leftMs: Math.min(600_000, 15_000 + bytes / 5_000) });
-
-const pauseMs = 250;
+export const mergeWait = (bytes: number): WaitBudget => ({
+  leftMs: Math.min(600_000, timings.replication.withinMs + bytes / 5_000),
+});
 
 /**
  * Waits until the replicas of a restored stream and its consumers have caught up. A restore succeeds as soon as the
@@ -32,23 +33,24 @@ export async function replicasBehind(
   api: JetStreamApi,
   stream: string,
   wait: WaitBudget,
-  { signal, onWait }: { readonly signal?: AbortSignal | undefined; readonly onWait?: (() => unknown) | undefined } = {},
+  context: Context & { readonly onWait?: (() => unknown) | undefined } = {},
 ): Promise<string | undefined> {
+  const clock = clockOf(context);
   // After a wait, check twice: a replica receives an entry shortly before it applies it.
   for (let [waited, right] = [false, 0]; ; waited = true) {
-    const started = Date.now();
+    const started = clock.monotonic();
     const info = await api.streamInfo(stream);
     if ((info.cluster?.replicas ?? []).length === 0) return undefined;
     const { consumers } = await api.consumers(stream);
     const { text, worthWaiting } = replicaLag(info, consumers);
     right = text === undefined ? right + 1 : 0;
     if (right > (waited ? 1 : 0)) return undefined;
-    const over = wait.leftMs <= 0 || signal?.aborted === true;
+    const over = wait.leftMs <= 0 || context.signal?.aborted === true;
     if (over || (text !== undefined && !worthWaiting)) return text;
-    if (!waited) onWait?.();
-    await sleep(pauseMs);
-    wait.leftMs -= Date.now() - Math.max(started, wait.countedUntil ?? 0);
-    wait.countedUntil = Date.now();
+    if (!waited) context.onWait?.();
+    await pause(uncancelled(context), timings.replication.everyMs);
+    wait.leftMs -= clock.monotonic() - Math.max(started, wait.countedUntil ?? 0);
+    wait.countedUntil = clock.monotonic();
   }
 }
 
@@ -56,13 +58,20 @@ export async function replicasBehind(
  * Waits until a restored stream can take messages: a publisher gets no answer while most replicas lack the older ones.
  * Gives up in silence when the time is over.
  */
-export async function awaitQuorum(api: JetStreamApi, stream: string, { leftMs }: WaitBudget): Promise<void> {
-  for (let [until, pause] = [Date.now() + leftMs, 10]; Date.now() < until; pause = Math.min(pauseMs, pause * 1.3)) {
-    const { cluster, config } = await api.streamInfo(stream);
-    const current = (cluster?.replicas?.length ?? 0) - followersBehind(cluster).length;
-    if (cluster?.leader && current >= Math.floor((config.num_replicas ?? 1) / 2)) return;
-    await sleep(pause);
-  }
+export async function awaitQuorum(
+  api: JetStreamApi,
+  stream: string,
+  { leftMs }: WaitBudget,
+  context: Context = {},
+): Promise<void> {
+  // Publishers wait meanwhile, so the pauses are short.
+  const patience = { withinMs: leftMs, everyMs: 10, longestPauseMs: 50 };
+  await until(uncancelled(context), patience, () => api.streamInfo(stream), hasQuorum);
+}
+
+function hasQuorum({ cluster, config }: StreamInfo): boolean {
+  const current = (cluster?.replicas?.length ?? 0) - followersBehind(cluster).length;
+  return Boolean(cluster?.leader) && current >= Math.floor((config.num_replicas ?? 1) / 2);
 }
 
 /** Which replicas are behind, and whether waiting can help: not if all of them are offline. Pure. */

@@ -1,24 +1,24 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { RelightError } from "../../errors.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { type EncodeOptions, encodeArchive } from "../../source/encode-archive.ts";
+import { type Context, clockOf, uncancelled } from "../../system/context.ts";
+import { pause } from "../../system/until.ts";
 import { type Link, sendArchive } from "../send/send-archive.ts";
 import { mirrorConfig } from "./interim-config.ts";
 
 /** Without progress for this time, the mirror has met a message that the server refuses. */
 const stuckMs = 30_000;
 
-export interface CopyOptions extends Pick<EncodeOptions, "cut" | "watch"> {
+export interface MirrorCopy extends Pick<EncodeOptions, "cut" | "watch"> {
   readonly source: BackupSource;
   /** Configuration of the new stream. */
   readonly config: StreamConfig;
   readonly id: string;
   readonly messages: number;
   readonly lastSequence: number;
-  readonly signal?: AbortSignal | undefined;
   readonly onProgress: (messages: number) => void;
 }
 
@@ -29,9 +29,11 @@ export interface CopyOptions extends Pick<EncodeOptions, "cut" | "watch"> {
  *
  * Throws what a restore throws, RESTORE_FAILED if the copy gets stuck, and CANCELLED.
  */
-export async function copyByMirror(session: Session, options: CopyOptions): Promise<void> {
+export async function copyByMirror(context: Context, session: Session, request: MirrorCopy): Promise<void> {
   const { api } = session;
-  const { config, id, signal } = options;
+  const { config, id } = request;
+  const { signal } = context;
+  const clock = clockOf(context);
   const origin = interimNames.origin(config.name, id);
   const placed = config.placement ? { placement: config.placement } : {};
   const subjects = [interimNames.originSubject(id)];
@@ -44,27 +46,27 @@ export async function copyByMirror(session: Session, options: CopyOptions): Prom
     ...placed,
   };
   try {
-    await restoreFiles(session, files, options);
+    await restoreFiles(context, session, files, request);
     await api.createStream(mirrorConfig(config, id, origin));
     let copied = 0;
-    for (let since = Date.now(); ; ) {
+    for (let since = clock.monotonic(); ; ) {
       if (signal?.aborted) {
         throw new RelightError("CANCELLED", `the restore of "${config.name}" was cancelled`, { cause: signal.reason });
       }
       const { state } = await api.streamInfo(config.name);
-      options.onProgress(state.messages);
+      request.onProgress(state.messages);
       // Consumers that a controller creates take messages from a work queue at once.
-      const hasAll = state.messages === options.messages || config.retention === "workqueue";
-      if (hasAll && state.last_seq >= options.lastSequence) return;
+      const hasAll = state.messages === request.messages || config.retention === "workqueue";
+      if (hasAll && state.last_seq >= request.lastSequence) return;
       if (state.last_seq > copied) {
         copied = state.last_seq;
-        since = Date.now();
+        since = clock.monotonic();
       }
-      if (Date.now() - since > stuckMs) {
+      if (clock.monotonic() - since > stuckMs) {
         const message = `restore of "${config.name}": the server stopped copying at sequence ${state.last_seq}`;
         throw new RelightError("RESTORE_FAILED", message, { context: { stream: config.name } });
       }
-      await sleep(50);
+      await pause(uncancelled(context), 50);
     }
   } catch (error) {
     await api.deleteStream(origin).catch(() => {});
@@ -73,17 +75,22 @@ export async function copyByMirror(session: Session, options: CopyOptions): Prom
 }
 
 async function restoreFiles(
+  { signal, clock }: Context,
   session: Session,
   config: StreamConfig,
-  { source, cut, watch, signal }: CopyOptions,
+  { source, cut, watch }: MirrorCopy,
 ): Promise<void> {
   // A push consumer would deliver from the temporary stream too.
   const leaveOutConsumers = (await source.consumers(signal)).map(({ name }) => ({
     name,
     reason: "it is created afterwards",
   }));
-  const created = new Date().toISOString();
+  const created = new Date(clockOf({ clock }).now()).toISOString();
   const encoding = { format: "v1", config, created, cut, watch, signal, consumerEdit: { leaveOutConsumers } } as const;
   const archive = ({ isNear, inUse }: Link) => encodeArchive(source, { ...encoding, inUse, compress: !isNear });
-  await sendArchive(session, { config, archive, size: await source.describe(signal), isInChunks: true }, { signal });
+  await sendArchive(
+    session,
+    { config, archive, size: await source.describe(signal), isInChunks: true },
+    { signal, clock },
+  );
 }

@@ -1,16 +1,17 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { createInbox, type MsgHdrs, type NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
 import { parseAck, permissionDenied, refusedSubject } from "../../jetstream/permission-denied.ts";
 import { Silence } from "../../jetstream/silence.ts";
+import { timings } from "../../jetstream/timings.ts";
+import type { Clock } from "../../system/clock.ts";
+import { type Context, clockOf, uncancelled } from "../../system/context.ts";
+import { until } from "../../system/until.ts";
 import { fieldOf } from "./acted-upon-headers.ts";
 
 /** A stream's queue accepts this much without refusing messages. */
 const mostInFlight = 1_000;
 const mostBytesInFlight = 8 * 1024 * 1024;
 const silenceMs = 30_000;
-/** How long a server in a cluster may take to learn of the stream. */
-const firstMessageMs = 5_000;
 
 /** The shortest duplicate window that servers accept. */
 export const shortestDuplicateWindowNs = 100_000_000;
@@ -30,12 +31,11 @@ interface Ack {
   readonly error?: { readonly description?: string };
 }
 
-export interface PublisherOptions {
+export interface Publishing {
   readonly stream: string;
   /** The sequence that the first message must get; each further one must get the next. */
   readonly first: number;
   readonly inboxPrefix?: string | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /**
@@ -44,8 +44,10 @@ export interface PublisherOptions {
  * Throws RESTORE_FAILED, PERMISSION_DENIED, TIMEOUT, CONNECTION_LOST, CANCELLED.
  */
 export class MessagePublisher {
+  readonly #context: Context;
+  readonly #clock: Clock;
   readonly #nc: NatsConnection;
-  readonly #options: PublisherOptions;
+  readonly #options: Publishing;
   readonly #inbox: string;
   readonly #subscription: { unsubscribe(): void };
   readonly #statuses: { stop(): void };
@@ -62,7 +64,9 @@ export class MessagePublisher {
   /** The condition that `#until` waits for. */
   #condition: (() => boolean) | undefined;
 
-  constructor(nc: NatsConnection, options: PublisherOptions) {
+  constructor(context: Context, nc: NatsConnection, options: Publishing) {
+    this.#context = context;
+    this.#clock = clockOf(context);
     this.#nc = nc;
     this.#options = options;
     this.#next = options.first;
@@ -139,15 +143,15 @@ export class MessagePublisher {
   /** Whether the server may still remember this message id. If so, waits until all earlier messages are stored. */
   async #repeats(id: string): Promise<boolean> {
     const before = this.#recentIds.get(id) ?? Number.NEGATIVE_INFINITY;
-    const repeats = performance.now() - before < rememberedMs;
+    const repeats = this.#clock.monotonic() - before < rememberedMs;
     if (repeats) {
       await this.drained();
-      await sleep(Math.max(0, before + forgottenMs - performance.now()));
+      await this.#clock.sleep(Math.max(0, before + forgottenMs - this.#clock.monotonic()));
     }
     this.#recentIds.delete(id);
-    this.#recentIds.set(id, performance.now());
+    this.#recentIds.set(id, this.#clock.monotonic());
     for (const [old, time] of this.#recentIds) {
-      if (performance.now() - time < rememberedMs) break;
+      if (this.#clock.monotonic() - time < rememberedMs) break;
       this.#recentIds.delete(old);
     }
     return repeats;
@@ -156,15 +160,12 @@ export class MessagePublisher {
   /** Waits until the stream answers. It sends a message that the stream has to refuse. */
   async #reached(subject: string): Promise<void> {
     if (!this.#nc.info?.cluster) return;
-    const until = Date.now() + firstMessageMs;
-    while (Date.now() < until && this.#error === undefined) {
-      const heard = await this.#nc.request(subject, "", { timeout: 500, ...rawHeaders(refusedByAll) }).then(
+    const answers = (): Promise<boolean> =>
+      this.#nc.request(subject, "", { timeout: 500, ...rawHeaders(refusedByAll) }).then(
         () => true,
         () => false,
       );
-      if (heard) return;
-      await sleep(50);
-    }
+    await until(uncancelled(this.#context), timings.assignment, answers, (heard) => heard || this.#error !== undefined);
   }
 
   #receive(subject: string, data: Uint8Array | undefined): void {
@@ -172,7 +173,7 @@ export class MessagePublisher {
     const sequence = Number(subject.slice(this.#inbox.length + 1));
     this.#silence.heard();
     if (this.#again && data && /"duplicate": ?true/.test(Buffer.from(data).toString()) && --this.#again.left > 0) {
-      setTimeout(this.#again.send, forgottenMs);
+      this.#clock.after(forgottenMs, this.#again.send);
       return;
     }
     this.#bytes -= this.#sizes.get(sequence) ?? 0;
@@ -213,7 +214,8 @@ export class MessagePublisher {
   }
 
   async #until(condition: () => boolean): Promise<void> {
-    const { stream, signal } = this.#options;
+    const { stream } = this.#options;
+    const { signal } = this.#context;
     for (;;) {
       if (this.#error !== undefined) throw this.#error;
       if (signal?.aborted) {

@@ -1,14 +1,16 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { nuid } from "@nats-io/nats-core";
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { type Message, messagesOf } from "../../formats/message-batches.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
-import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { timings } from "../../jetstream/timings.ts";
 import { readEdited } from "../../source/read-edited.ts";
+import { type Context, type EventContext, uncancelled } from "../../system/context.ts";
+import { until } from "../../system/until.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { leftOutByMirrors, RemovedHeaders, withoutActedUpon } from "./acted-upon-headers.ts";
@@ -16,11 +18,6 @@ import { copyByMirror } from "./copy-by-mirror.ts";
 import { gapConfig, type Interim, interimConfig } from "./interim-config.ts";
 import { MessagePublisher } from "./message-publisher.ts";
 import { recreateConsumers } from "./recreate-consumers.ts";
-
-export interface PublishOptions {
-  readonly signal?: AbortSignal | undefined;
-  readonly onEvent?: ((event: StreamRestoreEvent) => void) | undefined;
-}
 
 const nothing = new Uint8Array(0);
 
@@ -38,7 +35,7 @@ const nothing = new Uint8Array(0);
 export async function publishRestore(
   session: Session,
   prepared: PreparedRestore,
-  options: PublishOptions,
+  context: EventContext<StreamRestoreEvent>,
 ): Promise<string[]> {
   const { api } = session;
   const { plan, facts } = prepared;
@@ -47,11 +44,11 @@ export async function publishRestore(
   const interim = interimConfig(config, api.serverVersion, id);
   try {
     const wantsMirror = plan.route === "through-mirror" && facts.messages > 0;
-    const { refused, removed = new RemovedHeaders() } = wantsMirror ? await copy(session, prepared, options, id) : {};
+    const { refused, removed = new RemovedHeaders() } = wantsMirror ? await copy(context, session, prepared, id) : {};
     const mirror = wantsMirror && refused === undefined;
     if (!mirror) await api.createStream(interim.config);
-    await fill(session, prepared, options, { interim, removed, mirror });
-    options.onEvent?.({ kind: "finishing", stream: config.name });
+    await fill(context, session, prepared, { interim, removed, mirror });
+    context.onEvent?.({ kind: "finishing", stream: config.name });
     const consumers = facts.consumers.filter(({ name }) => plan.expected.consumers.includes(name));
     const notes = await settle(session, config, () => recreateConsumers(api, config, { ...facts, consumers }));
     if (mirror) await api.deleteStream(interimNames.origin(config.name, id));
@@ -63,7 +60,7 @@ export async function publishRestore(
   }
 }
 
-interface FillOptions {
+interface Filling {
   readonly interim: Interim;
   readonly removed: RemovedHeaders;
   readonly mirror: boolean;
@@ -79,14 +76,14 @@ const noRoom: ReadonlySet<unknown> = new Set([
 
 /** Returns the reason if the server has no room for the copy. Nothing is left of it then. */
 async function copy(
+  context: EventContext<StreamRestoreEvent>,
   session: Session,
   prepared: PreparedRestore,
-  { signal, onEvent }: PublishOptions,
   id: string,
 ): Promise<{ readonly refused?: string; readonly removed: RemovedHeaders }> {
   const { plan, facts, source, edit, content } = prepared;
   const left = new RemovedHeaders();
-  const refusal = await copyByMirror(session, {
+  const refusal = await copyByMirror(context, session, {
     source,
     cut: edit?.spec,
     watch: () => (batch) => {
@@ -96,8 +93,7 @@ async function copy(
     id,
     messages: facts.messages,
     lastSequence: facts.lastSequence,
-    signal,
-    onProgress: (messages) => onEvent?.(sending(prepared, messages)),
+    onProgress: (messages) => context.onEvent?.(sending(prepared, messages)),
   }).catch(async (error: unknown) => {
     if (!isRelightError(error) || !noRoom.has(error.context.errCode)) throw error;
     if (content.unpublishable) throw error;
@@ -112,8 +108,8 @@ async function copy(
 
 /** Copies of the messages, a part at a time. */
 async function* messagesToPublish(
+  { signal }: Context,
   { source, plan, edit }: PreparedRestore,
-  signal: AbortSignal | undefined,
 ): AsyncGenerator<Message[]> {
   const found: Message[] = [];
   const begin = () => (batch: EntryBatch) => void found.push(...messagesOf(batch));
@@ -125,10 +121,10 @@ async function* messagesToPublish(
 
 /** Publishes the missing messages: all of them, or after a mirror only the gap after the last message. */
 async function fill(
+  context: EventContext<StreamRestoreEvent>,
   session: Session,
   prepared: PreparedRestore,
-  { signal, onEvent }: PublishOptions,
-  { interim, removed, mirror }: FillOptions,
+  { interim, removed, mirror }: Filling,
 ): Promise<void> {
   const { api } = session;
   const { plan, facts } = prepared;
@@ -142,11 +138,10 @@ async function fill(
     if (first > 1) await api.request(`STREAM.PURGE.${name}`, { seq: first });
     if (facts.messages === 0) return;
   }
-  const publisher = new MessagePublisher(api.connection, {
+  const publisher = new MessagePublisher(context, api.connection, {
     stream: name,
     first: mirror ? facts.lastSequence + 1 : facts.firstSequence,
     inboxPrefix: session.apiOptions.inboxPrefix,
-    signal,
   });
   const rules = {
     version: api.serverVersion,
@@ -161,7 +156,7 @@ async function fill(
       for (; publisher.next < sequence; gaps++) await publisher.publish(gapTo, nothing, nothing);
     };
     let published = 0;
-    for await (const messages of mirror ? [] : messagesToPublish(prepared, signal)) {
+    for await (const messages of mirror ? [] : messagesToPublish(context, prepared)) {
       for (const message of messages) {
         await fillUpTo(message.sequence);
         const { block, removed: names } = withoutActedUpon(message.headers, message.sequence, rules);
@@ -169,13 +164,13 @@ async function fill(
         await publisher.publish(interim.publishTo(message.subject), block, message.payload);
       }
       published += messages.length;
-      onEvent?.(sending(prepared, published));
+      context.onEvent?.(sending(prepared, published));
     }
     await fillUpTo(last + 1);
     await publisher.drained();
     if (gaps > 0) {
       await api.request(`STREAM.PURGE.${name}`, { filter: interim.gapStored }, { timeoutMs: 60_000 });
-      await awaitReplicas(api, name);
+      await awaitReplicas(uncancelled(context), api, name);
     }
   } finally {
     publisher.close();
@@ -227,20 +222,16 @@ function failed(stream: string, error: unknown): unknown {
   });
 }
 
-const timeoutMs = 15_000;
-const pauseMs = 300;
-
 /**
- * Waits up to 15 s until the replicas of a stream have caught up, and checks twice, because a replica receives a change
+ * Waits until the replicas of a stream have caught up, and checks three times, because a replica receives a change
  * shortly before it applies it. A consumer that starts on a replica with a deleted message counts that message forever.
  */
-export async function awaitReplicas(api: JetStreamApi, stream: string): Promise<void> {
-  const until = Date.now() + timeoutMs;
-  for (let right = 0; right < 2 && Date.now() < until; ) {
-    const { cluster } = await api.streamInfo(stream);
+export async function awaitReplicas(context: Context, api: JetStreamApi, stream: string): Promise<void> {
+  let inARow = 0;
+  const haveCaughtUp = ({ cluster }: StreamInfo): boolean => {
     const others = cluster?.replicas ?? [];
-    if (others.length === 0) return;
-    right = others.every(({ current, lag }) => current && (lag ?? 0) === 0) ? right + 1 : 0;
-    await sleep(pauseMs);
-  }
+    inARow = others.every(({ current, lag }) => current && (lag ?? 0) === 0) ? inARow + 1 : 0;
+    return others.length === 0 || inARow > 2;
+  };
+  await until(context, timings.replication, () => api.streamInfo(stream), haveCaughtUp);
 }

@@ -1,4 +1,5 @@
-import { setTimeout as sleep } from "node:timers/promises";
+import { type Context, clockOf, uncancelled } from "../../system/context.ts";
+import { pause } from "../../system/until.ts";
 
 /** Progress of the verification of an archive. */
 export interface RunningProof {
@@ -21,9 +22,11 @@ const pauseMs = 5;
  */
 export class EndGate {
   readonly #proof: RunningProof;
+  readonly #context: Context;
   #state: "held" | "open" | "shut" = "held";
 
-  constructor(proof: RunningProof) {
+  constructor(proof: RunningProof, context: Context = {}) {
+    this.#context = uncancelled(context);
     this.#proof = proof;
   }
 
@@ -59,21 +62,22 @@ export class EndGate {
 
   /** `free`: how many bytes from an offset on may pass while the gate is held. */
   async *#pass(piece: Uint8Array, free: (at: number) => number): AsyncGenerator<Uint8Array, void, undefined> {
-    let since = Date.now();
+    const clock = clockOf(this.#context);
+    let since = clock.monotonic();
     for (let at = 0; at < piece.length; ) {
       if (this.#state === "shut") throw new Error("the gate was shut");
       const rest = piece.length - at;
       let bytes = this.isOpen ? rest : Math.min(rest, free(at) - spareBytes);
       if (bytes < Math.min(rest, worthBytes)) {
-        if (Date.now() - since < signOfLifeMs || free(at) < signBytes) {
-          await sleep(pauseMs);
+        if (clock.monotonic() - since < signOfLifeMs || free(at) < signBytes) {
+          await pause(this.#context, pauseMs);
           continue;
         }
         bytes = Math.min(rest, signBytes);
       }
       yield piece.subarray(at, at + bytes);
       at += bytes;
-      since = Date.now();
+      since = clock.monotonic();
     }
   }
 }

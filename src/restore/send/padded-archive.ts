@@ -1,14 +1,14 @@
 import { invalidChunk, paddingChunk } from "../../formats/s2/s2-frames.ts";
 import { restoreCancelled } from "../../jetstream/restore-sender.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 
 /** A server gives up a restore after 5 s without data. */
 const paddingMs = 1_000;
 
-interface PaddingOptions {
+interface Padding {
   readonly stream: string;
   /** Padding is valid only between two S2 chunks. Another archive passes as it is. */
   readonly isInChunks: boolean;
-  readonly signal: AbortSignal | undefined;
 }
 
 /** An archive that keeps the server waiting with S2 padding while its source stalls. */
@@ -16,12 +16,14 @@ export class PaddedArchive implements AsyncIterable<Uint8Array> {
   /** What the source threw. The archive then ended with an invalid chunk. */
   failure: { readonly error: unknown } | undefined;
   readonly #pieces: AsyncIterator<Uint8Array>;
-  readonly #options: PaddingOptions;
+  readonly #context: Context;
+  readonly #padding: Padding;
   #coming: Promise<IteratorResult<Uint8Array>>;
 
-  constructor(pieces: AsyncIterable<Uint8Array>, options: PaddingOptions) {
+  constructor(context: Context, pieces: AsyncIterable<Uint8Array>, padding: Padding) {
+    this.#context = context;
     this.#pieces = pieces[Symbol.asyncIterator]();
-    this.#options = options;
+    this.#padding = padding;
     this.#coming = this.#pieces.next();
   }
 
@@ -31,7 +33,7 @@ export class PaddedArchive implements AsyncIterable<Uint8Array> {
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
-    const { isInChunks, signal } = this.#options;
+    const { isInChunks } = this.#padding;
     try {
       for (let next = await this.#wait(); !next?.done; next = await this.#wait()) {
         if (next) yield next.value;
@@ -39,7 +41,7 @@ export class PaddedArchive implements AsyncIterable<Uint8Array> {
         if (next) this.#coming = this.#pieces.next();
       }
     } catch (error) {
-      if (!isInChunks || signal?.aborted) throw error;
+      if (!isInChunks || this.#context.signal?.aborted) throw error;
       // The server then gives up at once, and a cluster frees the name.
       this.failure = { error };
       yield invalidChunk();
@@ -54,11 +56,11 @@ export class PaddedArchive implements AsyncIterable<Uint8Array> {
 
   /** The next piece, or undefined when padding is due. */
   #wait(): Promise<IteratorResult<Uint8Array> | undefined> {
-    const { stream, signal } = this.#options;
-    if (signal?.aborted) throw restoreCancelled(stream, signal);
+    const { signal } = this.#context;
+    if (signal?.aborted) throw restoreCancelled(this.#padding.stream, signal);
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => resolve(undefined), paddingMs);
-      this.#coming.then(resolve, reject).finally(() => clearTimeout(timer));
+      const stopTimer = clockOf(this.#context).after(paddingMs, () => resolve(undefined));
+      this.#coming.then(resolve, reject).finally(stopTimer);
     });
   }
 }

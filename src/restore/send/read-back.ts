@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
@@ -7,7 +6,9 @@ import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { tryFor } from "../../jetstream/try-for.ts";
+import { timings } from "../../jetstream/timings.ts";
+import { type Context, uncancelled } from "../../system/context.ts";
+import { type Patience, retry, until } from "../../system/until.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { awaitConsumers } from "./await-consumers.ts";
 import { type RestoreOutcome, verifyRestored } from "./verify-restored.ts";
@@ -20,13 +21,22 @@ export interface ReadBack {
 /**
  * Compares the restored stream with the archive: counts, consumers, and a sample of messages. Throws RESTORE_MISMATCH.
  */
-export async function proveRestored(session: Session, prepared: PreparedRestore): Promise<ReadBack> {
-  const found = await onceKnown(session, () => readBack(session, prepared));
+export async function proveRestored(
+  session: Session,
+  prepared: PreparedRestore,
+  context: Context = {},
+): Promise<ReadBack> {
+  const found = await onceKnown(session, () => readBack(uncancelled(context), session, prepared), context);
   if (found.outcome.mismatches.length > 0) throw mismatch(prepared.plan.stream, found.outcome);
   return found;
 }
 
-async function readBack(session: Session, { plan, facts }: PreparedRestore): Promise<ReadBack> {
+/** A cluster assigns consumers and deletes expired messages shortly after it has answered. */
+const probing: Patience = { withinMs: Number.POSITIVE_INFINITY, everyMs: 20, longestPauseMs: 250 };
+/** The limit is no time, because one probe takes seconds while a consumer has no leader. */
+const mostProbes = 24;
+
+async function readBack(context: Context, session: Session, { plan, facts }: PreparedRestore): Promise<ReadBack> {
   const { api } = session;
   const probe = async (): Promise<ReadBack> => {
     const asked = api.streamInfo(plan.stream);
@@ -37,13 +47,10 @@ async function readBack(session: Session, { plan, facts }: PreparedRestore): Pro
     return { info, outcome: verifyRestored(plan, facts, info, consumers) };
   };
   if (plan.action === "merge" && api.connection.info?.cluster)
-    await awaitLeaders(api, plan.stream, plan.expected.consumers);
-  let { info, outcome } = await probe();
-  // A cluster assigns consumers and deletes expired messages shortly after it has answered.
-  for (let attempt = 1; attempt < 24 && outcome.mismatches.length > 0; attempt++) {
-    await sleep(Math.min(250, 10 * 2 ** attempt));
-    ({ info, outcome } = await probe());
-  }
+    await awaitLeaders(api, plan.stream, plan.expected.consumers, context);
+  let probes = 0;
+  const isLast = ({ outcome }: ReadBack): boolean => outcome.mismatches.length === 0 || ++probes === mostProbes;
+  let { info, outcome } = await until(context, probing, probe, isLast);
   if (outcome.arrived > 0) {
     const before = plan.expected.streamLastSequence;
     const writers = await whoWrites(api, info, before);
@@ -81,8 +88,14 @@ const listMs = 4_000;
 const mostAsked = 16;
 
 /** Waits for the leaders of new consumers, which is quicker than a list that waits for them. Never throws. */
-export async function awaitLeaders(api: JetStreamApi, stream: string, names: readonly string[]): Promise<void> {
-  await awaitConsumers(api, stream, names.slice(-mostAsked), { ms: listMs, isReady: isLed });
+export async function awaitLeaders(
+  api: JetStreamApi,
+  stream: string,
+  names: readonly string[],
+  context: Context = {},
+): Promise<void> {
+  const wait = { stream, names: names.slice(-mostAsked), withinMs: listMs, isReady: isLed };
+  await awaitConsumers(uncancelled(context), api, wait);
 }
 
 /** After a timeout or a lost connection the restore may still have succeeded. Checks that; undefined if it failed. */
@@ -90,10 +103,11 @@ export async function proveAfterLostAnswer(
   session: Session,
   prepared: PreparedRestore,
   error: unknown,
+  context: Context = {},
 ): Promise<ReadBack | undefined> {
   if (!isRelightError(error, "TIMEOUT", "CONNECTION_LOST")) return undefined;
   try {
-    const found = await readBack(session, prepared);
+    const found = await readBack(uncancelled(context), session, prepared);
     return found.outcome.mismatches.length === 0 ? found : undefined;
   } catch {
     return undefined;
@@ -110,8 +124,11 @@ function mismatch(stream: string, outcome: RestoreOutcome): RelightError {
  * Sends requests about a stream that was just restored. A server of the cluster that lags behind may still answer
  * "stream not found", so they are repeated for a while.
  */
-export function onceKnown<T>({ api }: Session, requests: () => Promise<T>): Promise<T> {
-  return tryFor(api.connection.info?.cluster ? 10_000 : 0, [ApiErrorCode.streamNotFound], requests);
+export function onceKnown<T>({ api }: Session, requests: () => Promise<T>, context: Context = {}): Promise<T> {
+  if (!api.connection.info?.cluster) return requests();
+  const isUnknown = (error: unknown): boolean =>
+    isRelightError(error) && error.context.errCode === ApiErrorCode.streamNotFound;
+  return retry(uncancelled(context), timings.assignment, requests, isUnknown);
 }
 
 /**

@@ -7,7 +7,9 @@ import { isLed } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { timings } from "../../jetstream/timings.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import { type Context, uncancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { nameList } from "../../text/text.ts";
 import { limitRefusals } from "../plan/account-limits.ts";
@@ -17,10 +19,6 @@ import { awaitQuorum, mergeWait } from "../plan/replicas-behind.ts";
 import { awaitConsumers } from "./await-consumers.ts";
 import { onceKnown } from "./read-back.ts";
 
-/** How long a busy cluster may take for one assignment. */
-const assignMs = 10_000;
-/** An election that fails is repeated within 9 s. */
-const electionMs = 20_000;
 const atOnce = 16;
 
 /**
@@ -54,7 +52,12 @@ export function consumerChanges({ plan, facts }: PreparedRestore, sent: StreamCo
  * Gives a stream of {@link withOneReplica} and its consumers their replicas. Throws what the API throws, with `isScaleUp`
  * in the context if one of them did not get them.
  */
-export async function scaleUp(session: Session, prepared: PreparedRestore, config: StreamConfig): Promise<void> {
+export async function scaleUp(
+  session: Session,
+  prepared: PreparedRestore,
+  config: StreamConfig,
+  context: Context = {},
+): Promise<void> {
   const { api } = session;
   const { plan, facts } = prepared;
   const late = lateConsumers(prepared);
@@ -62,23 +65,26 @@ export async function scaleUp(session: Session, prepared: PreparedRestore, confi
     (one) => one.config.durable_name && plan.expected.consumers.includes(one.name) && !late.includes(one),
   );
   // The cluster scales only consumers that it has assigned.
-  await awaitConsumers(api, config.name, namesOf(durables), {
-    ms: assignMs,
+  await awaitConsumers(uncancelled(context), api, {
+    stream: config.name,
+    names: namesOf(durables),
+    withinMs: timings.assignment.withinMs,
     isReady: async ({ name, cluster, config: own }, waitedMs) => {
       // An application has created it before the stream was there. An update starts it, at the restored position.
       if (!cluster?.leader && waitedMs > 40) await updateConsumer(api, config.name, name, own).catch(() => {});
       return Boolean(cluster?.leader);
     },
   });
-  await addReplicas(session, config, facts.decodedBytes).catch((thrown: unknown) => {
-    const { code, message, context, hint } = asRelightError(thrown);
-    throw new RelightError(code, message, { cause: thrown, context: { ...context, isScaleUp: true }, hint });
+  await addReplicas(session, config, facts.decodedBytes, context).catch((thrown: unknown) => {
+    const { code, message, context: details, hint } = asRelightError(thrown);
+    throw new RelightError(code, message, { cause: thrown, context: { ...details, isScaleUp: true }, hint });
   });
   const explicit = durables.filter((one) => Number(one.config.num_replicas) > 1);
   await inParallel(explicit, atOnce, (one) =>
     updateConsumer(api, config.name, one.name, one.config).catch(ignoring("PERMISSION_DENIED")),
   );
-  if (versionRules(api.serverVersion).electsEmptyConsumers) await requireReplicas(api, config, namesOf(durables));
+  if (versionRules(api.serverVersion).electsEmptyConsumers)
+    await requireReplicas(uncancelled(context), api, config, namesOf(durables));
 }
 
 const namesOf = (consumers: readonly { readonly name: string }[]): string[] => consumers.map(({ name }) => name);
@@ -87,10 +93,17 @@ const namesOf = (consumers: readonly { readonly name: string }[]): string[] => c
  * Waits until the consumers have their replicas and a leader among them. A new replica can win that election without the
  * consumer's position, and reading the stream back shows this only afterwards.
  */
-async function requireReplicas(api: JetStreamApi, config: StreamConfig, names: readonly string[]): Promise<void> {
+async function requireReplicas(
+  context: Context,
+  api: JetStreamApi,
+  config: StreamConfig,
+  names: readonly string[],
+): Promise<void> {
   const stream = config.name;
-  const late = await awaitConsumers(api, stream, names, {
-    ms: electionMs,
+  const late = await awaitConsumers(context, api, {
+    stream,
+    names,
+    withinMs: timings.election.withinMs,
     isReady: (info) => hasReplicas(info, config),
   });
   if (late.length === 0) return;
@@ -106,13 +119,18 @@ export function hasReplicas(info: Pick<ConsumerInfo, "cluster" | "config">, stre
 }
 
 /** Updates a stream of so many bytes to more replicas, and waits for a quorum. Throws what the API throws. */
-export async function addReplicas(session: Session, config: StreamConfig, bytes: number): Promise<void> {
+export async function addReplicas(
+  session: Session,
+  config: StreamConfig,
+  bytes: number,
+  context: Context = {},
+): Promise<void> {
   const { api } = session;
-  await onceKnown(session, () => api.updateStream(config)).catch(async (error: unknown) => {
+  await onceKnown(session, () => api.updateStream(config), context).catch(async (error: unknown) => {
     const info = isRelightError(error, "TIMEOUT") ? await api.findStream(config.name) : undefined;
     if (info?.config.num_replicas !== config.num_replicas) throw error;
   });
-  await awaitQuorum(api, config.name, mergeWait(bytes));
+  await awaitQuorum(api, config.name, mergeWait(bytes), context);
 }
 
 async function updateConsumer(api: JetStreamApi, stream: string, name: string, config: object): Promise<void> {

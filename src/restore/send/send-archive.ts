@@ -3,6 +3,7 @@ import { isWireNear } from "../../jetstream/is-near.ts";
 import { defaultInFlight, restoreStream } from "../../jetstream/restore.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupDescription } from "../../source/backup-source.ts";
+import type { Context } from "../../system/context.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { type Connections, Turn } from "./connections.ts";
 import { PaddedArchive } from "./padded-archive.ts";
@@ -37,10 +38,9 @@ function finishMs({ facts, storedBytes }: ToSend["size"]): number {
   return Math.min(2 ** 30, 60_000 + bytes / 2_000 + sequences / 10 + facts.consumers.length * 1_000);
 }
 
-export interface SendOptions {
+export interface SendOptions extends Context {
   readonly chunkSize?: number | undefined;
   readonly inFlight?: number | undefined;
-  readonly signal?: AbortSignal | undefined;
   readonly connections?: Connections | undefined;
   /** Frees the name at the last moment, when the first piece is ready. */
   readonly beforeRequest?: (() => Promise<void>) | undefined;
@@ -71,7 +71,7 @@ export async function sendArchive(session: Session, toSend: ToSend, options: Sen
     // Enough to fill a link of 3 Gbit/s with a round trip of 50 ms.
     const { inFlight = isNear ? defaultInFlight : 2 * defaultInFlight } = options;
     const pieces = toSend.archive({ isNear, inUse: inFlight + 1, beforeEnd });
-    archive = new PaddedArchive(pieces, { stream: config.name, isInChunks, signal });
+    archive = new PaddedArchive(options, pieces, { stream: config.name, isInChunks });
     await archive.ready();
     await turn.take();
     await options.beforeRequest?.();

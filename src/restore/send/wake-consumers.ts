@@ -1,32 +1,41 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { timings } from "../../jetstream/timings.ts";
+import type { Clock } from "../../system/clock.ts";
+import type { Context } from "../../system/context.ts";
+import { pause, until } from "../../system/until.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
 
-/** How often to change the leader of a consumer, and how long each election may take. */
+/** How often to change the leader of a consumer. */
 const attempts = 4;
-const electionMs = 5_000;
-const pauseMs = 250;
+/** A healthy leader has stored its deliveries after this time. */
+const storingMs = 1_000;
 
 /**
  * Changes the leader of consumers that do not deliver waiting messages; returns a sentence about those it did not help.
  * In a cluster the leader of a consumer may have started before it had the stream's messages. Then it delivers nothing
  * until a new message or a new leader comes. Seen after one restore in ten, on 2.14 and 2.15.
  */
-export async function wakeConsumers(api: JetStreamApi, stream: string, signal?: AbortSignal): Promise<string[]> {
-  let stuck = await stuckConsumers(api, stream);
-  for (let attempt = 0; attempt < attempts && stuck.length > 0 && !signal?.aborted; attempt++) {
+export async function wakeConsumers(
+  api: JetStreamApi,
+  stream: string,
+  signal?: AbortSignal,
+  clock?: Clock,
+): Promise<string[]> {
+  // A cancellation only ends the wait: the stream is restored, and the sentence is still true.
+  const context = { clock };
+  const ask = (): Promise<readonly StuckConsumer[]> => stuckConsumers(context, api, stream);
+  const isOver = (found: readonly StuckConsumer[]): boolean => found.length === 0 || signal?.aborted === true;
+  let stuck = await ask();
+  for (let attempt = 0; attempt < attempts && !isOver(stuck); attempt++) {
     for (const { name, led } of stuck) {
       if (led) await api.request(`CONSUMER.LEADER.STEPDOWN.${stream}.${name}`).catch(() => {});
     }
-    const until = Date.now() + electionMs;
-    do {
-      await sleep(pauseMs);
-      stuck = await stuckConsumers(api, stream);
-    } while (stuck.length > 0 && Date.now() < until && !signal?.aborted);
+    await pause(context, timings.stepDown.everyMs);
+    stuck = await until(context, timings.stepDown, ask, isOver);
   }
   if (stuck.length === 0) return [];
   return [
@@ -45,7 +54,7 @@ interface StuckConsumer {
  * Consumers that report no pending messages although the stream has some for them, those whose leader stores nothing,
  * and those that do not answer yet.
  */
-async function stuckConsumers(api: JetStreamApi, stream: string): Promise<readonly StuckConsumer[]> {
+async function stuckConsumers(context: Context, api: JetStreamApi, stream: string): Promise<readonly StuckConsumer[]> {
   const info = await api.streamInfo(stream);
   const { cluster, state } = info;
   if ((cluster?.replicas ?? []).length === 0) return [];
@@ -53,7 +62,7 @@ async function stuckConsumers(api: JetStreamApi, stream: string): Promise<readon
   const stuck: StuckConsumer[] = missing.map((name) => ({ name, led: false }));
   for (const consumer of consumers) {
     const idle = consumer.num_pending === 0 && consumer.delivered.stream_seq < state.last_seq;
-    const isStuck = idle ? await hasNext(api, info, consumer) : await storesNothing(api, stream, consumer);
+    const isStuck = idle ? await hasNext(api, info, consumer) : await storesNothing(context, api, stream, consumer);
     if (isStuck) stuck.push({ name: consumer.name, led: true });
   }
   return stuck;
@@ -63,9 +72,14 @@ async function stuckConsumers(api: JetStreamApi, stream: string): Promise<readon
  * Whether a leader has more messages pending than it has stored deliveries, and stays so. A replica gets that way if a
  * controller creates the consumer just before the restore does. Seen on 2.14.
  */
-async function storesNothing(api: JetStreamApi, stream: string, first: ConsumerInfo): Promise<boolean> {
+async function storesNothing(
+  context: Context,
+  api: JetStreamApi,
+  stream: string,
+  first: ConsumerInfo,
+): Promise<boolean> {
   if (!hasUnstored(first)) return false;
-  await sleep(4 * pauseMs);
+  await pause(context, storingMs);
   const later = await api.request<ConsumerInfo>(`CONSUMER.INFO.${stream}.${first.name}`);
   return hasUnstored(later) && later.delivered.consumer_seq === first.delivered.consumer_seq;
 }

@@ -1,12 +1,11 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { comparedConsumer, comparedStream, differingFields } from "../../jetstream/compared-config.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { timings } from "../../jetstream/timings.ts";
+import { type Context, uncancelled } from "../../system/context.ts";
+import { until } from "../../system/until.ts";
 import type { UpdatePlan } from "./update-plan.ts";
-
-/** How long a cluster may take until all servers show an accepted change, in ms. */
-const settlesWithinMs = 15_000;
 
 /**
  * Carries out the plan, and reads the result back. Returns the updated stream.
@@ -14,7 +13,12 @@ const settlesWithinMs = 15_000;
  * Throws SOURCE_CHANGED, what the API throws, with the changes that were already made (`context.changed`), and
  * RESTORE_MISMATCH if the server has other values than those that were sent.
  */
-export async function executeUpdate(api: JetStreamApi, plan: UpdatePlan, before: StreamInfo): Promise<StreamInfo> {
+export async function executeUpdate(
+  context: Context,
+  api: JetStreamApi,
+  plan: UpdatePlan,
+  before: StreamInfo,
+): Promise<StreamInfo> {
   const { stream, config } = plan;
   const done: string[] = [];
   const first = configBeforeConsumers(before.config, config);
@@ -45,7 +49,7 @@ export async function executeUpdate(api: JetStreamApi, plan: UpdatePlan, before:
       hint: error.hint,
     });
   }
-  return readBack(api, plan);
+  return confirmUpdate(uncancelled(context), api, plan);
 }
 
 const isSame = (before: StreamConfig, after: StreamConfig): boolean =>
@@ -73,24 +77,31 @@ function configBeforeConsumers(before: StreamConfig, after: StreamConfig): Strea
 /** A timeout is no failure: the result is read back later. */
 const ignoreTimeout = ignoring("TIMEOUT");
 
-async function readBack(api: JetStreamApi, plan: UpdatePlan): Promise<StreamInfo> {
-  const until = Date.now() + settlesWithinMs;
-  for (;;) {
-    const info = await api.streamInfo(plan.stream);
-    const wrong = differingFields(comparedStream(info.config), comparedStream(plan.config));
-    const { consumers } = plan.consumers.length > 0 ? await api.consumers(plan.stream) : { consumers: [] };
-    for (const { name, config } of plan.consumers) {
-      const found = consumers.find((consumer) => consumer.name === name);
-      const fields = found
-        ? differingFields(comparedConsumer(found.config, info.config), comparedConsumer(config, info.config))
-        : ["it is missing"];
-      if (fields.length > 0) wrong.push(`consumer "${name}" (${fields.join(", ")})`);
-    }
-    if (wrong.length === 0) return info;
-    if (Date.now() > until) {
-      const message = `"${plan.stream}" was updated, but the server has other values for: ${wrong.join("; ")}`;
-      throw new RelightError("RESTORE_MISMATCH", message, { context: { stream: plan.stream, mismatches: wrong } });
-    }
-    await sleep(250);
+/** A cluster takes a moment until all servers show an accepted change. */
+async function confirmUpdate(context: Context, api: JetStreamApi, plan: UpdatePlan): Promise<StreamInfo> {
+  const ask = (): Promise<FoundSettings> => readUpdated(api, plan);
+  const { info, wrong } = await until(context, timings.replication, ask, (found) => found.wrong.length === 0);
+  if (wrong.length === 0) return info;
+  const message = `"${plan.stream}" was updated, but the server has other values for: ${wrong.join("; ")}`;
+  throw new RelightError("RESTORE_MISMATCH", message, { context: { stream: plan.stream, mismatches: wrong } });
+}
+
+interface FoundSettings {
+  readonly info: StreamInfo;
+  /** The settings and consumers that are not as planned. */
+  readonly wrong: readonly string[];
+}
+
+async function readUpdated(api: JetStreamApi, plan: UpdatePlan): Promise<FoundSettings> {
+  const info = await api.streamInfo(plan.stream);
+  const wrong = differingFields(comparedStream(info.config), comparedStream(plan.config));
+  const { consumers } = plan.consumers.length > 0 ? await api.consumers(plan.stream) : { consumers: [] };
+  for (const { name, config } of plan.consumers) {
+    const found = consumers.find((consumer) => consumer.name === name);
+    const fields = found
+      ? differingFields(comparedConsumer(found.config, info.config), comparedConsumer(config, info.config))
+      : ["it is missing"];
+    if (fields.length > 0) wrong.push(`consumer "${name}" (${fields.join(", ")})`);
   }
+  return { info, wrong };
 }

@@ -7,6 +7,7 @@ import { subjectPages } from "../../jetstream/capture/read-by-subject.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { linkLimit } from "../../jetstream/link-limit.ts";
 import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 
 /** Losses that must be counted with requests, because the state of the stream does not show them. */
 export interface MeasuredLosses {
@@ -28,10 +29,10 @@ const subjectBytes = 256;
 
 /** Counts what a live stream would lose by this configuration. Reads only. Throws what the API throws. */
 export async function measureLosses(
+  context: Context,
   api: JetStreamApi,
   info: StreamInfo,
   config: StreamConfig,
-  signal?: AbortSignal,
 ): Promise<MeasuredLosses> {
   const { config: before, state } = info;
   if (state.messages === 0) return {};
@@ -40,14 +41,14 @@ export async function measureLosses(
   const measured: { -readonly [Field in keyof MeasuredLosses]: MeasuredLosses[Field] } = {};
   if (tighter(each, before.max_msgs_per_subject ?? -1)) measured.overEach = await countOverEach(api, info, each);
   if (tighter(config.max_age ?? 0, before.max_age ?? 0)) {
-    const now = info.ts ? Date.parse(info.ts) : Date.now();
+    const now = info.ts ? Date.parse(info.ts) : clockOf(context).now();
     measured.tooOld = await countBefore(api, info, now - (config.max_age ?? 0) / 1e6).catch((error: unknown) => {
       if (isRelightError(error, "PERMISSION_DENIED", "SNAPSHOT_UNSUPPORTED")) return null;
       throw error;
     });
   }
   const ttl = config.allow_msg_ttl === true || Number(config.subject_delete_marker_ttl ?? 0) > 0;
-  if (ttl && before.allow_msg_ttl !== true) measured.outlived = await countOutlived(api, info, signal);
+  if (ttl && before.allow_msg_ttl !== true) measured.outlived = await countOutlived(context, api, info);
   return measured;
 }
 
@@ -74,12 +75,13 @@ async function countBefore(api: JetStreamApi, info: StreamInfo, momentMs: number
 }
 
 async function countOutlived(
+  context: Context,
   api: JetStreamApi,
   info: StreamInfo,
-  signal: AbortSignal | undefined,
 ): Promise<{ readonly messages: number; readonly whole: boolean }> {
+  const { signal } = context;
   const enough = new AbortController();
-  const now = BigInt(Date.now()) * 1_000_000n;
+  const now = BigInt(Math.floor(clockOf(context).now())) * 1_000_000n;
   let messages = 0;
   let bytes = 0;
   const sink = {

@@ -4,6 +4,7 @@ import type { StoredConfiguration } from "../../archive/read-configuration.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
+import type { Context } from "../../system/context.ts";
 import { observeAllowed } from "../plan/observe-target.ts";
 import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
 import { executeUpdate } from "./execute-update.ts";
@@ -19,12 +20,11 @@ export interface UpdateSource {
   readonly note?: string | undefined;
 }
 
-export interface UpdateStreamsOptions extends UpdateOptions {
+export interface UpdateStreamsOptions extends Context, UpdateOptions {
   /** Plan only. */
   readonly dryRun: boolean;
   /** Called before an update that loses something. Without it, such updates are refused. */
   readonly agree?: (plan: UpdatePlan) => boolean | Promise<boolean>;
-  readonly signal?: AbortSignal | undefined;
   /** Called with the result of each stream as soon as it is known. */
   readonly onResult?: (result: UpdateResult) => void;
 }
@@ -103,7 +103,7 @@ async function updateOne(
     const live = { info, ...(await api.consumers(stream)) };
     const wanted = { config: source.config, consumers: await source.consumers() };
     const planned = planLiveConfig(wanted.config, info, target, options);
-    const measured = await measureLosses(api, info, planned.config, options.signal);
+    const measured = await measureLosses(options, api, info, planned.config);
     plan = planUpdate(wanted, live, target, { planned, measured });
     const { messages } = info.state;
     if (plan.action === "refuse") throw refused(plan);
@@ -114,7 +114,7 @@ async function updateOne(
     }
     if (plan.action === "unchanged") return { result: { stream, status: "unchanged", changes, messages }, info };
     if (plan.losses.length > 0 && !(await options.agree?.(plan))) throw notAgreed(plan);
-    const now = await executeUpdate(api, plan, info);
+    const now = await executeUpdate(options, api, plan, info);
     const result = { stream, status: "updated", changes: said(plan, "lost", source), losses: lossesOf(plan) } as const;
     return { result: { ...result, messages: now.state.messages }, info: now };
   } catch (error) {
