@@ -4,6 +4,10 @@ import type { Patience } from "../system/until.ts";
 export const timings = {
   /** A group without a leader elects one within 4 to 9 s. A split vote or a busy machine takes several rounds. */
   election: { withinMs: 30_000, everyMs: 50, longestPauseMs: 250 },
+  /** After a restart of all servers, every stream and consumer holds its election at the same time. */
+  restart: { withinMs: 60_000, everyMs: 250 },
+  /** A mirror or source that has not reached its origin tries again after 10 s or more. */
+  reachOrigin: { withinMs: 45_000, everyMs: 250 },
   /** A leader that steps down names its successor, so this is quicker than an election. */
   stepDown: { withinMs: 5_000, everyMs: 250 },
   /** Until every server of a busy cluster knows a new stream or consumer. */

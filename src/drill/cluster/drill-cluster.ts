@@ -7,15 +7,18 @@ import type { Probe } from "../../cluster/state/cluster-state.ts";
 import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import { RelightError } from "../../errors.ts";
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
-import { systemClock } from "../../system/clock.ts";
-import { compareContent, readContent, unreadable } from "../compare-content.ts";
+import { type Context, clockOf, type EventContext, throwIfCancelled } from "../../system/context.ts";
+import { stopwatch } from "../../system/stopwatch.ts";
+import { type Patience, pause, until } from "../../system/until.ts";
+import { readStream, unreadable } from "../read-stream.ts";
 import { LocalCluster } from "../servers/local-cluster.ts";
+import { compareRecovered } from "./compare-recovered.ts";
 import type { DrillEvent, DrillReport, DrillStep, LostReplica } from "./drill-report.ts";
 import { drillStreams, publish } from "./drill-streams.ts";
-import { openDrillSessions, prepareDrill, secondsSince } from "./prepare-drill.ts";
+import { openDrillSessions, prepareDrill } from "./prepare-drill.ts";
 import { recoverDrill } from "./recover-drill.ts";
 
-export interface DrillOptions {
+export interface DrillOptions extends EventContext<DrillEvent> {
   /** The nats-server version. Default: 2.15. */
   readonly serverVersion?: string | undefined;
   /**
@@ -27,8 +30,6 @@ export interface DrillOptions {
   readonly keep?: boolean | undefined;
   /** The tool name in the backups' manifests. */
   readonly tool: string;
-  readonly signal: AbortSignal;
-  readonly onEvent: (event: DrillEvent) => void;
 }
 
 /** Messages that are published after the server died, so that they are not in the backup. */
@@ -45,7 +46,7 @@ export async function drillCluster(options: DrillOptions): Promise<DrillReport> 
   try {
     return await runDrill(options);
   } catch (error) {
-    if (!options.signal.aborted) throw error;
+    if (!options.signal?.aborted) throw error;
     const message = "the drill was cancelled; its servers were stopped, and its files were removed";
     throw new RelightError("CANCELLED", options.keep ? "the drill was cancelled; its servers were stopped" : message, {
       cause: error,
@@ -54,8 +55,8 @@ export async function drillCluster(options: DrillOptions): Promise<DrillReport> 
 }
 
 async function runDrill(options: DrillOptions): Promise<DrillReport> {
-  const { serverVersion = "2.15", nodes = 3, keep = false, tool, signal, onEvent } = options;
-  const start = performance.now();
+  const { serverVersion = "2.15", nodes = 3, keep = false, tool, onEvent } = options;
+  const sinceStart = stopwatch(options);
   await using resources = new AsyncDisposableStack();
   const directory = await mkdtemp(join(tmpdir(), "relight-drill-"));
   if (!keep) {
@@ -78,66 +79,66 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
     }),
   );
   if (keep) resources.defer(() => keepLogs(cluster, directory));
-  const started = secondsSince(start);
-  throwIfCancelled(signal);
-  onEvent({ kind: "started", version: cluster.version, servers: cluster.servers.map(({ name }) => name) });
+  const started = sinceStart();
+  throwIfCancelled(options);
+  onEvent?.({ kind: "started", version: cluster.version, servers: cluster.servers.map(({ name }) => name) });
 
   const streams = drillStreams(nodes);
-  const all = resources.use(await openDrillSessions(cluster.urls, signal));
-  const prepared = await prepareDrill(cluster, all, { streams, backups, ledger, tool, signal, onEvent });
+  const all = resources.use(await openDrillSessions(options, cluster.urls));
+  const prepared = await prepareDrill(options, cluster, all, { streams, backups, ledger, tool });
   const spare = cluster.servers.at(-1)?.name ?? "";
 
   const victim = prepared.homes.get("AUDIT")?.[0] ?? "n1";
   const lost = lostReplicas(prepared.homes, victim);
-  const killed = performance.now();
+  const sinceKill = stopwatch(options);
   await cluster.wipe(victim);
-  onEvent({ kind: "killed", server: victim, lost });
+  onEvent?.({ kind: "killed", server: victim, lost });
   const urls = cluster.servers.filter(({ name }) => name !== victim).map(({ url }) => url);
-  const sessions = resources.use(await openDrillSessions(urls, signal));
+  const sessions = resources.use(await openDrillSessions(options, urls));
   const { api } = sessions.session;
   const added = new Map<string, readonly number[]>();
   for (const stream of streams.filter(({ replicas }) => replicas > 1)) {
     const from = stream.messages + 1;
-    added.set(stream.name, await publish(api.connection, stream, { from, count: writtenMeanwhile, signal }));
-    onEvent({ kind: "written", stream: stream.name, messages: writtenMeanwhile });
+    added.set(stream.name, await publish(options, api.connection, stream, { from, count: writtenMeanwhile }));
+    onEvent?.({ kind: "written", stream: stream.name, messages: writtenMeanwhile });
   }
-  const earlier = await probeUntilMissed({ account: api, system: sessions.system }, victim, signal);
-  const missed = secondsSince(killed);
-  onEvent({ kind: "missed", server: victim, seconds: missed, waitMs: defaultGapMs });
-  await systemClock.sleep(Math.max(0, defaultGapMs - (Date.now() - Date.parse(earlier.takenAt))), signal);
-  throwIfCancelled(signal);
+  const earlier = await probeUntilMissed(options, { account: api, system: sessions.system }, victim);
+  const missed = sinceKill();
+  onEvent?.({ kind: "missed", server: victim, seconds: missed, waitMs: defaultGapMs });
+  await pause(options, Math.max(0, Date.parse(earlier.takenAt) + defaultGapMs - clockOf(options).now()));
 
-  onEvent({ kind: "declared-gone", server: victim });
-  const declared = performance.now();
+  onEvent?.({ kind: "declared-gone", server: victim });
+  const sinceDeclared = stopwatch(options);
   const steps: DrillStep[] = [];
   const onStep = (step: DrillStep): void => {
     steps.push(step);
-    onEvent({ kind: "step", step });
+    onEvent?.({ kind: "step", step });
   };
-  const { whole, left } = await recoverDrill({
-    sessions,
-    ledger,
-    backups,
-    directory,
-    gone: victim,
-    earlier,
-    tool,
-    signal,
-    onStep,
-  });
-  const recovery = secondsSince(declared);
-  onEvent({ kind: "recovered", seconds: recovery, whole, left });
+  const { whole, left } = await recoverDrill(
+    { ...options, onEvent: onStep },
+    {
+      sessions,
+      ledger,
+      backups,
+      directory,
+      gone: victim,
+      earlier,
+      tool,
+    },
+  );
+  const recovery = sinceDeclared();
+  onEvent?.({ kind: "recovered", seconds: recovery, whole, left });
 
-  const compareStart = performance.now();
+  const sinceComparison = stopwatch(options);
   const comparisons: StreamComparison[] = [];
   for (const before of prepared.before) {
     const restored = lost.some(({ stream, left: others }) => stream === before.name && others === 0);
-    const comparison = await readContent(sessions.session, before.name, signal).then(
-      (after) => compareContent(before, after, { added: added.get(before.name) ?? [], restored }),
+    const comparison = await readStream(options, sessions.session, before.name).then(
+      (after) => compareRecovered(before, after, { added: added.get(before.name) ?? [], restored }),
       (error: unknown) => unreadable(before.name, error),
     );
     comparisons.push(comparison);
-    onEvent({ kind: "compared", comparison });
+    onEvent?.({ kind: "compared", comparison });
   }
   const passed = whole && comparisons.every(({ differences }) => differences.length === 0);
   return {
@@ -156,8 +157,8 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
       ...prepared.seconds,
       missed,
       recovery,
-      compare: secondsSince(compareStart),
-      total: secondsSince(start),
+      compare: sinceComparison(),
+      total: sinceStart(),
     },
     directory: keep ? directory : null,
   };
@@ -175,30 +176,22 @@ async function keepLogs(cluster: LocalCluster, directory: string): Promise<void>
   }
 }
 
-function throwIfCancelled(signal: AbortSignal): void {
-  if (signal.aborted) throw new RelightError("CANCELLED", "the drill was cancelled");
-}
-
-const timeoutMs = 60_000;
+const noticing: Patience = { withinMs: 60_000, everyMs: 500 };
 
 /**
  * Probes until the cluster itself notices that a server is down. The server must not answer, and a meta leader with a
  * quorum must no longer call it current, which takes ten seconds. Throws SERVER_START_FAILED if that does not happen,
  * and CANCELLED.
  */
-async function probeUntilMissed(options: ObserveOptions, server: string, signal: AbortSignal): Promise<Probe> {
-  const until = Date.now() + timeoutMs;
-  for (;;) {
-    const probe = await observeCluster({ ...options, signal });
-    if (misses(probe, server)) return probe;
-    if (Date.now() > until) {
-      throw new RelightError(
-        "SERVER_START_FAILED",
-        `the cluster did not notice within ${timeoutMs / 1000} s that ${server} is down`,
-      );
-    }
-    await systemClock.sleep(500, signal);
-  }
+async function probeUntilMissed({ signal, clock }: Context, options: ObserveOptions, server: string): Promise<Probe> {
+  const observe = (): Promise<Probe> => observeCluster({ ...options, signal });
+  const probe = await until({ signal, clock }, noticing, observe, (one) => misses(one, server));
+  if (misses(probe, server)) return probe;
+  const seconds = noticing.withinMs / 1000;
+  throw new RelightError(
+    "SERVER_START_FAILED",
+    `the cluster did not notice within ${seconds} s that ${server} is down`,
+  );
 }
 
 function misses({ servers, meta }: Probe, server: string): boolean {

@@ -1,8 +1,9 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { createInbox, headers, type NatsConnection } from "@nats-io/nats-core";
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { type Context, clockOf } from "../../system/context.ts";
+import { type Patience, retry, until } from "../../system/until.ts";
 
 /** A stream of the drill, and what happens to it. */
 export interface DrillStream {
@@ -64,21 +65,22 @@ export function drillStreams(nodes: number): readonly DrillStream[] {
 }
 
 /** Creates a stream with its messages, gaps and consumers. Resolves when the server has acknowledged all of it. */
-export async function loadStream(api: JetStreamApi, stream: DrillStream, signal: AbortSignal): Promise<void> {
+export async function loadStream(context: Context, api: JetStreamApi, stream: DrillStream): Promise<void> {
   const { name, replicas, deleted } = stream;
   const subjects = [`${name.toLowerCase()}.>`];
   const config: StreamConfig = { name, subjects, storage: "file", num_replicas: replicas, allow_direct: true };
-  await retryWhileNew(signal, () => api.createStream(config));
-  await publish(api.connection, stream, { from: 1, count: stream.messages, signal });
+  await retryWhileNew(context, () => api.createStream(config));
+  await publish(context, api.connection, stream, { from: 1, count: stream.messages });
   for (const seq of deleted) await api.request(`STREAM.MSG.DELETE.${name}`, { seq });
-  for (const consumer of stream.consumers) await loadConsumer(api, name, consumer, signal);
+  for (const consumer of stream.consumers) await loadConsumer(context, api, name, consumer);
 }
 
 /** Publishes messages and waits for all acknowledgements. Returns the sequences. */
 export async function publish(
+  context: Context,
   nc: NatsConnection,
   stream: Pick<DrillStream, "subjects">,
-  { from, count, signal }: { readonly from: number; readonly count: number; readonly signal: AbortSignal },
+  { from, count }: { readonly from: number; readonly count: number },
 ): Promise<readonly number[]> {
   const { subjects } = stream;
   const sequences: number[] = [];
@@ -93,10 +95,10 @@ export async function publish(
       const body = JSON.stringify({
         number,
         subject,
-        at: new Date().toISOString(),
+        at: new Date(clockOf(context).now()).toISOString(),
         note: "a drill of relight ".repeat(12),
       });
-      return await retryWhileNew(signal, async () => {
+      return await retryWhileNew(context, async () => {
         const answer = (await nc.request(subject, body, { timeout: 5_000, headers: id })).json<PublishAnswer>();
         if (answer.seq === undefined) throw new RelightError("API_ERROR", answer.error?.description ?? "not stored");
         return answer.seq;
@@ -113,10 +115,10 @@ interface PublishAnswer {
 }
 
 async function loadConsumer(
+  context: Context,
   api: JetStreamApi,
   stream: string,
   consumer: DrillConsumer,
-  signal: AbortSignal,
 ): Promise<void> {
   const { name, delivered, acknowledged } = consumer;
   const config = {
@@ -126,26 +128,25 @@ async function loadConsumer(
     deliver_policy: "all",
     ack_wait: 3_600_000_000_000,
   };
-  await retryWhileNew(signal, () => api.request(`CONSUMER.CREATE.${stream}.${name}`, { stream_name: stream, config }));
-  const replies = await fetch(api.connection, { stream, consumer: name, count: delivered }, signal);
+  await retryWhileNew(context, () => api.request(`CONSUMER.CREATE.${stream}.${name}`, { stream_name: stream, config }));
+  const replies = await fetch(context, api.connection, { stream, consumer: name, count: delivered });
   for (const reply of replies.slice(0, acknowledged)) {
-    await retryWhileNew(signal, () => api.connection.request(reply, "+ACK", { timeout: 5_000 }));
+    await retryWhileNew(context, () => api.connection.request(reply, "+ACK", { timeout: 5_000 }));
   }
 }
 
 /** Fetches messages for a consumer. Returns the subjects that acknowledge them. */
 async function fetch(
+  context: Context,
   nc: NatsConnection,
   { stream, consumer, count }: { readonly stream: string; readonly consumer: string; readonly count: number },
-  signal: AbortSignal,
 ): Promise<readonly string[]> {
   const replies: string[] = [];
-  const until = Date.now() + newMs;
-  while (replies.length < count) {
-    if (signal.aborted) throw new RelightError("CANCELLED", "the drill was cancelled");
-    if (Date.now() > until) throw new RelightError("API_ERROR", `${consumer} on ${stream} hands out no messages`);
+  const hasAll = await until(context, whileNew, async () => {
     replies.push(...(await fetchSome(nc, `${stream}.${consumer}`, count - replies.length)));
-  }
+    return replies.length >= count;
+  });
+  if (!hasAll) throw new RelightError("API_ERROR", `${consumer} on ${stream} hands out no messages`);
   return replies;
 }
 
@@ -183,21 +184,12 @@ export function homesOf({ cluster }: StreamInfo): readonly string[] {
 }
 
 /** The longest time that a new cluster may need to answer, even on a busy machine. */
-const newMs = 120_000;
+const whileNew: Patience = { withinMs: 120_000, everyMs: 100 };
 
 /**
  * Retries a request to a cluster that is new or has just lost a node. A stream may not be known to all servers yet, and
  * an election takes time. Use it only for requests that can be repeated safely.
  */
-async function retryWhileNew<Answer>(signal: AbortSignal, ask: () => Promise<Answer>): Promise<Answer> {
-  const until = Date.now() + newMs;
-  for (;;) {
-    try {
-      return await ask();
-    } catch (error) {
-      if (signal.aborted) throw new RelightError("CANCELLED", "the drill was cancelled", { cause: error });
-      if (Date.now() > until || isRelightError(error, "CONNECTION_LOST")) throw error;
-      await sleep(100);
-    }
-  }
+function retryWhileNew<Answer>(context: Context, ask: () => Promise<Answer>): Promise<Answer> {
+  return retry(context, whileNew, ask, (error) => !isRelightError(error, "CONNECTION_LOST"));
 }

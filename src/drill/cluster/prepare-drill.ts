@@ -7,7 +7,9 @@ import { connect, openSettingsSession } from "../../jetstream/connection/connect
 import { resolveConnectionSettings } from "../../jetstream/connection/resolve-connection-settings.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { readContent, type StreamContent } from "../compare-content.ts";
+import type { Context, EventContext } from "../../system/context.ts";
+import { stopwatch } from "../../system/stopwatch.ts";
+import { readStream, type StreamContent } from "../read-stream.ts";
 import type { LocalCluster } from "../servers/local-cluster.ts";
 import type { DrillEvent } from "./drill-report.ts";
 import { type DrillStream, homesOf, loadStream } from "./drill-streams.ts";
@@ -19,32 +21,31 @@ export interface PreparedDrill {
   readonly seconds: { readonly load: number; readonly backup: number };
 }
 
-export interface PrepareOptions {
+export interface DrillSetup {
   readonly streams: readonly DrillStream[];
   readonly backups: string;
   /** The file that records what the streams hold, and on which servers. */
   readonly ledger: string;
   readonly tool: string;
-  readonly signal: AbortSignal;
-  readonly onEvent: (event: DrillEvent) => void;
 }
 
 /** Loads the streams, adds a spare server, and backs up the account. Throws what these steps throw. */
 export async function prepareDrill(
+  context: EventContext<DrillEvent>,
   cluster: LocalCluster,
   { session, system }: DrillSessions,
-  { streams, backups, ledger, tool, signal, onEvent }: PrepareOptions,
+  { streams, backups, ledger, tool }: DrillSetup,
 ): Promise<PreparedDrill> {
   const { api } = session;
-  const start = performance.now();
-  for (const stream of streams) await loadStream(api, stream, signal);
+  const sinceStart = stopwatch(context);
+  for (const stream of streams) await loadStream(context, api, stream);
   const before: StreamContent[] = [];
   const homes = new Map<string, readonly string[]>();
   for (const { name, replicas } of streams) {
-    const content = await readContent(session, name, signal);
+    const content = await readStream(context, session, name);
     before.push(content);
     homes.set(name, homesOf(content.info));
-    onEvent({
+    context.onEvent?.({
       kind: "loaded",
       stream: name,
       replicas,
@@ -54,25 +55,26 @@ export async function prepareDrill(
       homes: homesOf(content.info),
     });
   }
-  const load = secondsSince(start);
+  const load = sinceStart();
   // Added after the streams were placed, so that it has none of them.
   const spare = await cluster.add();
   await cluster.ready();
-  onEvent({ kind: "spare", server: spare.name });
+  context.onEvent?.({ kind: "spare", server: spare.name });
 
-  const backupStart = performance.now();
-  const bytes = await backUp(session, { directory: backups, tool, signal });
-  const backup = secondsSince(backupStart);
-  onEvent({ kind: "backed-up", streams: streams.length, bytes, seconds: backup });
-  await remember(ledger, api, system, signal);
+  const sinceBackup = stopwatch(context);
+  const bytes = await backUp(context, session, { directory: backups, tool });
+  const backup = sinceBackup();
+  context.onEvent?.({ kind: "backed-up", streams: streams.length, bytes, seconds: backup });
+  await remember(context, ledger, api, system);
   return { before, homes, seconds: { load, backup } };
 }
 
 async function backUp(
+  { signal }: Context,
   session: Session,
-  options: { readonly directory: string; readonly tool: string; readonly signal: AbortSignal },
+  options: { readonly directory: string; readonly tool: string },
 ): Promise<number> {
-  const { results } = await backupAccount(session, options);
+  const { results } = await backupAccount(session, { ...options, signal });
   let bytes = 0;
   for (const result of results) {
     if (result.status === "failed") throw result.error;
@@ -82,14 +84,12 @@ async function backUp(
 }
 
 /** Fills the ledger as `relight cluster status` does. Nobody can say where an R1 stream was once its server is dead. */
-async function remember(path: string, api: JetStreamApi, system: NatsConnection, signal: AbortSignal): Promise<void> {
+async function remember({ signal }: Context, path: string, api: JetStreamApi, system: NatsConnection): Promise<void> {
   const clusterState = await readClusterState({ account: api, system, gapMs: 0, signal });
   const { streams } = await mergeLedgerFile(path, clusterState);
   if (streams.every(({ counters }) => counters !== null)) return;
   throw new RelightError("SERVER_START_FAILED", "the drill's cluster was not whole before a server was killed");
 }
-
-export const secondsSince = (start: number): number => (performance.now() - start) / 1_000;
 
 /** The connections to the drill's cluster. */
 export interface DrillSessions extends AsyncDisposable {
@@ -98,7 +98,7 @@ export interface DrillSessions extends AsyncDisposable {
 }
 
 /** Connects to the given servers as the ordinary user and as the system user. Ignores the environment. */
-export async function openDrillSessions(urls: readonly string[], signal: AbortSignal): Promise<DrillSessions> {
+export async function openDrillSessions({ signal }: Context, urls: readonly string[]): Promise<DrillSessions> {
   const environment = {};
   const server = urls.join(",");
   await using opening = new AsyncDisposableStack();

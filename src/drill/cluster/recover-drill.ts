@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { recoverCluster } from "../../cluster/apply/recover-cluster.ts";
 import { noWords } from "../../cluster/plan/plan-request.ts";
 import type { Probe } from "../../cluster/state/cluster-state.ts";
+import type { EventContext } from "../../system/context.ts";
 import type { DrillStep } from "./drill-report.ts";
 import type { DrillSessions } from "./prepare-drill.ts";
 
@@ -19,8 +20,6 @@ export interface DrillRecovery {
   /** A probe taken when the server was already silent. */
   readonly earlier: Probe;
   readonly tool: string;
-  readonly signal: AbortSignal;
-  readonly onStep: (step: DrillStep) => void;
 }
 
 export interface DrillOutcome {
@@ -33,8 +32,8 @@ export interface DrillOutcome {
  * Recovers like `relight cluster apply --gone <server> --backups <dir> --yes`. Throws CANCELLED, and what the recovery
  * throws.
  */
-export async function recoverDrill(recovery: DrillRecovery): Promise<DrillOutcome> {
-  const { sessions, ledger, backups, directory, gone, earlier, tool, signal, onStep } = recovery;
+export async function recoverDrill(context: EventContext<DrillStep>, recovery: DrillRecovery): Promise<DrillOutcome> {
+  const { sessions, ledger, backups, directory, gone, earlier, tool } = recovery;
   const { status, left } = await recoverCluster(
     {
       system: sessions.system,
@@ -50,11 +49,17 @@ export async function recoverDrill(recovery: DrillRecovery): Promise<DrillOutcom
       maxWaitMs: 120_000,
     },
     {
-      signal,
+      ...context,
       onEvent: (event) => {
         if (event.kind !== "step-ended") return;
         const { id, kind, why, state, seconds, error } = event.step;
-        onStep({ id, kind, why: error?.message ?? why, state: state === "done" ? "done" : "failed", seconds });
+        context.onEvent?.({
+          id,
+          kind,
+          why: error?.message ?? why,
+          state: state === "done" ? "done" : "failed",
+          seconds,
+        });
       },
     },
   );

@@ -1,20 +1,25 @@
 import { rolledBackNotes } from "../../archive/captured-state.ts";
-import { compareOutlines, type Outline } from "../../formats/compare-outlines.ts";
+import type { Outline } from "../../formats/compare-outlines.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
 import type { KeyedHash } from "../../repository/snapshots/keyed-hash.ts";
+import { withPosition } from "../../restore/compare/compare-consumers.ts";
+import { compareStream } from "../../restore/compare/compare-stream.ts";
+import { judgeDeviations } from "../../restore/compare/deviation.ts";
+import type { Context } from "../../system/context.ts";
 import { countText } from "../../text/text.ts";
-import { comparePositions, notCompared, readContent, unreadable } from "../compare-content.ts";
+import { notCompared, readStream, unreadable } from "../read-stream.ts";
 import { outlinerFor } from "./drill-route.ts";
 import type { RestoredStream } from "./drilled-backup.ts";
 import { isCopy } from "./plan-drill.ts";
 
 /** Compares a restored stream with the repository. Throws CANCELLED. */
 export async function compareRestored(
+  context: Context,
   session: Session,
   restored: RestoredStream,
-  { hash, signal }: { readonly hash: KeyedHash; readonly signal: AbortSignal },
+  hash: KeyedHash,
 ): Promise<StreamComparison> {
   const { record } = restored.planned;
   const { stream } = record;
@@ -24,33 +29,29 @@ export async function compareRestored(
     const outliner = outlinerFor(restored.route, hash);
     // A mirror or source goes on with what the backup of its origin has beyond its own.
     const upTo = isCopy(restored.planned) ? restored.outline.sequences.last : undefined;
-    const {
-      outline: after,
-      consumers,
-      silentConsumers,
-      info,
-    } = await readContent(session, stream, signal, outliner, upTo);
+    const found = await readStream(context, session, stream, outliner, upTo);
+    const { outline: after, info } = found;
     const hasGoneOn = upTo !== undefined && info.state.last_seq > Math.max(upTo, record.through);
     if (hasGoneOn) notes.push(`it went on copying, up to sequence ${info.state.last_seq}`);
     const lasting = record.consumers.filter(outlivesRestart);
     const passing = record.consumers.length - lasting.length;
     if (passing > 0) notes.push(`consumers that end with their client or with the server, not compared: ${passing}`);
-    const differences = [
-      ...restored.differences,
-      ...(isAcknowledged(restored, after, notes) || (hasGoneOn && hasMadeRoom(restored, after, notes))
-        ? []
-        : compareOutlines(restored.outline, after)),
-      // Consumers that are created again count from 1. The restore has compared their positions.
-      ...(restored.route
-        ? lasting
-            .filter((one) => !consumers.some(({ name }) => name === one.name))
-            .map(({ name }) => `consumer ${name} is missing`)
-        : comparePositions(
-            lasting,
-            { consumers: consumers.filter(outlivesRestart), silentConsumers },
-            { restored: true, notes },
-          )),
-    ];
+    const isExplained = isAcknowledged(restored, after, notes) || (hasGoneOn && hasMadeRoom(restored, after, notes));
+    const deviations = compareStream(
+      {
+        outline: isExplained ? undefined : restored.outline,
+        // Consumers that are created again count from 1. The restore has compared their positions.
+        consumers: lasting.map((one) => (restored.route ? { name: one.name } : withPosition(one))),
+      },
+      { ...found, consumers: found.consumers.filter(outlivesRestart).map(withPosition) },
+    );
+    // A cluster's snapshot has no list of unacknowledged messages.
+    const judged = judgeDeviations(deviations, {
+      "consumer-at-floor": "note",
+      "consumer-added": restored.route && "ignore",
+    });
+    const differences = [...restored.differences, ...judged.differences];
+    notes.push(...judged.notes);
     if (restored.route) notes.push(...rolledBackNotes(lasting));
     return { stream, messages: after.sequences.count, consumers: lasting.length, differences, notes };
   } catch (error) {

@@ -19,7 +19,8 @@ import { overlaps } from "../../repository/snapshots/shard-cover.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
 import { originNames } from "../../restore/plan/schedule.ts";
 import { findStreams, type StreamSelection } from "../../source/select-streams.ts";
-import { secondsSince } from "../cluster/prepare-drill.ts";
+import { type Context, type EventContext, throwIfCancelled } from "../../system/context.ts";
+import { stopwatch } from "../../system/stopwatch.ts";
 import { type FoundServer, findServer } from "../servers/find-server.ts";
 import { LocalServer } from "../servers/local-server.ts";
 import { compareRestored } from "./compare-restored.ts";
@@ -28,7 +29,7 @@ import type { RestoredStream } from "./drilled-backup.ts";
 import { type DrillPlan, planDrill } from "./plan-drill.ts";
 import { restoreBatch } from "./restore-batch.ts";
 
-export interface RestoreDrillOptions extends StreamSelection {
+export interface RestoreDrillOptions extends EventContext<RestoreDrillEvent>, StreamSelection {
   /** Only the streams that this shard backs up. */
   readonly shard?: Shard | undefined;
   /** Default: that of the server that was backed up last. */
@@ -42,8 +43,6 @@ export interface RestoreDrillOptions extends StreamSelection {
   /** Gets the error if the repository does not take the report. Without it, that error is thrown. */
   readonly onUnreported?: ((error: RelightError) => void) | undefined;
   readonly tool: string;
-  readonly signal: AbortSignal;
-  readonly onEvent: (event: RestoreDrillEvent) => void;
 }
 
 /**
@@ -76,7 +75,7 @@ export async function reportDrill(
     });
     return report;
   } catch (error) {
-    if (!options.signal.aborted) throw error;
+    if (!options.signal?.aborted) throw error;
     const message = "the drill was cancelled; its server was stopped, and its files were removed";
     throw new RelightError("CANCELLED", message, { cause: error });
   }
@@ -107,91 +106,90 @@ function withLateShards(report: RestoreDrillReport, late: readonly LateShard[]):
 
 /** Checks that a drill fits, and finds its nats-server. Throws FILE_SYSTEM, SERVER_NOT_FOUND, USAGE. */
 export async function prepareRestoreDrill(plan: DrillPlan, options: RestoreDrillOptions): Promise<FoundServer> {
-  const { signal, onEvent } = options;
+  const { onEvent } = options;
   const directory = tmpdir();
   const states = plan.batches.flat().map(({ state }) => state);
   const messages = states.reduce((sum, { entry }) => sum + entry.messages, 0);
-  onEvent({ kind: "planned", streams: states.length, messages, bytes: plan.bytes, directory });
+  onEvent?.({ kind: "planned", streams: states.length, messages, bytes: plan.bytes, directory });
   checkRoom(plan, await findRoom(directory, options.maxBytes));
-  signal.throwIfAborted();
+  throwIfCancelled(options);
   const found = await findDrillServer(plan.newest, options.serverVersion, (text) =>
-    onEvent({ kind: "preparing", text }),
+    onEvent?.({ kind: "preparing", text }),
   );
-  signal.throwIfAborted();
+  throwIfCancelled(options);
   await options.beforeStart?.();
   return found;
 }
 
 /** {@link drillRestore} without storing its report. */
 export async function runDrill(repository: Repository, options: RestoreDrillOptions): Promise<RestoreDrillReport> {
-  const { tool, signal, onEvent, liftMaxAge = false } = options;
-  const begin = performance.now();
+  const { tool, onEvent, liftMaxAge = false } = options;
+  const sinceBegin = stopwatch(options);
   const states = (await findStreams(repository, options)).filter(({ entry }) => isInShard(entry, options.shard));
   const plan = await planDrill(repository, states);
   const found = await prepareRestoreDrill(plan, options);
   const accounts = [...new Set(states.map(({ entry }) => entry.account))];
   await using server = await startDrillServer(found.path, accounts.length);
-  const start = secondsSince(begin);
-  onEvent({ kind: "started", version: found.version });
+  const start = sinceBegin();
+  onEvent?.({ kind: "started", version: found.version });
 
-  const restoring = performance.now();
+  const sinceRestore = stopwatch(options);
   const restored: RestoredStream[] = [];
   const origins = new Map(accounts.map((account) => [account, new Map<string, number>()]));
   const inAccount = async (account: string, work: (session: Session) => Promise<void>): Promise<void> => {
-    signal.throwIfAborted();
-    await using session = await openDrillSession(server, accounts.indexOf(account), signal);
+    throwIfCancelled(options);
+    await using session = await openDrillSession(options, server, accounts.indexOf(account));
     await work(session);
   };
   const copied = new Set(plan.batches.flat().flatMap(({ record }) => originNames(record.config)));
   const compare = (session: Session, one: RestoredStream): Promise<StreamComparison> =>
-    compareRestored(session, one, { hash: repository.hash, signal });
+    compareRestored(options, session, one, repository.hash);
   const inMemory = new Map<RestoredStream, StreamComparison>();
   let comparedEarly = 0;
   for (const batch of plan.batches) {
     const account = batch[0]?.record.account ?? "";
     await inAccount(account, async (session) => {
       const before = restored.length;
-      await restoreBatch(repository, session, batch, {
+      await restoreBatch(options, repository, session, batch, {
         restored: origins.get(account) ?? new Map(),
         tool,
-        signal,
         liftMaxAge,
         onRestored: (one) => {
           restored.push(one);
           const { stream } = one.planned.record;
           if (!one.error) {
-            onEvent({ kind: "restored", stream, messages: one.outline.sequences.count, seconds: one.seconds });
+            onEvent?.({ kind: "restored", stream, messages: one.outline.sequences.count, seconds: one.seconds });
           }
         },
       });
       // Streams in memory do not outlive the kill. Deleting them keeps the server's memory small.
-      const begun = performance.now();
+      const sinceBatch = stopwatch(options);
       for (const one of restored.slice(before)) {
         const { stream, config } = one.planned.record;
         if (config.storage !== "memory") continue;
         inMemory.set(one, await compare(session, one));
         if (!copied.has(stream)) await session.api.deleteStream(stream);
       }
-      comparedEarly += performance.now() - begun;
+      comparedEarly += sinceBatch();
     });
   }
-  const restore = secondsSince(restoring + comparedEarly);
+  const restore = sinceRestore() - comparedEarly;
 
-  signal.throwIfAborted();
-  const killed = performance.now();
+  throwIfCancelled(options);
+  const sinceKill = stopwatch(options);
   await server.kill();
   await server.launch();
-  const restart = secondsSince(killed);
-  onEvent({ kind: "restarted", seconds: restart });
+  const restart = sinceKill();
+  onEvent?.({ kind: "restarted", seconds: restart });
 
-  const comparing = performance.now() - comparedEarly;
+  const sinceComparison = stopwatch(options);
   const streams: DrilledStream[] = [];
   for (const account of accounts) {
     await inAccount(account, async (session) => {
       for (const one of restored.filter(({ planned }) => planned.record.account === account)) {
-        signal.throwIfAborted();
+        throwIfCancelled(options);
         const comparison = inMemory.get(one) ?? (await compare(session, one));
-        onEvent({ kind: "compared", comparison });
+        onEvent?.({ kind: "compared", comparison });
         streams.push({ ...comparison, account, takenAt: one.planned.record.takenAt, restoreSeconds: one.seconds });
       }
     });
@@ -201,7 +199,7 @@ export async function runDrill(repository: Repository, options: RestoreDrillOpti
     snapshot: options.snapshot,
     serverVersion: found.version,
     streams,
-    seconds: { start, restore, restart, compare: secondsSince(comparing), total: secondsSince(begin) },
+    seconds: { start, restore, restart, compare: sinceComparison() + comparedEarly, total: sinceBegin() },
   };
 }
 
@@ -222,7 +220,7 @@ async function startDrillServer(binary: string, accounts: number): Promise<Local
 }
 
 /** Connects to one of the accounts. Ignores the environment. */
-async function openDrillSession(server: LocalServer, account: number, signal: AbortSignal): Promise<Session> {
+async function openDrillSession({ signal }: Context, server: LocalServer, account: number): Promise<Session> {
   const environment = {};
   const flags = { server: server.url, context: false as const, user: userOf(account), password };
   return await openSettingsSession(resolveConnectionSettings(flags, environment), { environment, signal });

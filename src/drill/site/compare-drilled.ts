@@ -1,15 +1,17 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { asRelightError, ignoring } from "../../errors.ts";
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { timings } from "../../jetstream/timings.ts";
 import type { DrilledStream } from "../../maintenance/overview/restore-drill-report.ts";
 import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
 import type { RestoredSite, RestoreSiteOptions } from "../../restore/site/restore-site.ts";
 import type { SiteBackup } from "../../restore/site/select-site.ts";
 import { SiteRun } from "../../restore/site/site-run.ts";
-import { notCompared } from "../compare-content.ts";
+import { type Context, throwIfCancelled } from "../../system/context.ts";
+import { until } from "../../system/until.ts";
+import { notCompared } from "../read-stream.ts";
 import { compareRestored } from "../restore/compare-restored.ts";
 import type { RestoredStream } from "../restore/drilled-backup.ts";
 
@@ -43,7 +45,7 @@ export async function compareAll(
   options: RestoreSiteOptions,
   restored: readonly RestoredStream[],
 ): Promise<DrilledStream[]> {
-  const { repository, backup, signal = new AbortController().signal } = options;
+  const { repository, backup } = options;
   const run = new SiteRun(access, options);
   for (const { id, jwt } of backup.accounts) if (jwt !== null) run.jwts.set(id, jwt);
   const streams: DrilledStream[] = [];
@@ -54,35 +56,33 @@ export async function compareAll(
       ? await run.openWhenReady(account, []).then((one) => opened.use(one), asRelightError)
       : undefined;
     for (const one of own) {
-      signal.throwIfAborted();
+      throwIfCancelled(options);
       const { stream, takenAt } = one.planned.record;
       if (session && !(session instanceof Error) && !one.error && session.api.connection.info?.cluster)
-        await awaitLeaders(session, stream, signal);
+        await awaitElections(options, session, stream);
       const comparison =
         session === undefined || session instanceof Error
           ? notCompared(
               stream,
               one.error ? `it was not restored: ${one.error.message}` : `it cannot be read: ${session?.message}`,
             )
-          : await compareRestored(session, one, { hash: repository.hash, signal });
+          : await compareRestored(options, session, one, repository.hash);
       streams.push({ ...comparison, account, takenAt, restoreSeconds: one.seconds });
     }
   }
   return streams;
 }
 
-const electionMs = 60_000;
-
 /** After the kill, each stream and consumer of a cluster elects a leader. The comparison names those that do not. */
-async function awaitLeaders({ api }: Session, stream: string, signal: AbortSignal): Promise<void> {
-  for (const until = Date.now() + electionMs; Date.now() < until; await sleep(250, undefined, { signal })) {
+async function awaitElections(context: Context, { api }: Session, stream: string): Promise<void> {
+  await until(context, timings.restart, async () => {
     const info = await api
       .request<StreamInfo>(`STREAM.INFO.${stream}`, undefined, { timeoutMs: 2_000 })
       .catch(ignoring());
-    if (info && (info.config.num_replicas ?? 1) === 1) return;
+    if (info && (info.config.num_replicas ?? 1) === 1) return true;
     const listed = info?.cluster?.leader ? await api.consumers(stream).catch(ignoring()) : undefined;
-    if (listed?.missing.length === 0) return;
-  }
+    return listed?.missing.length === 0;
+  });
 }
 
 /** What would be missing after a real restore, and is not about a stream with a backup. Pure. */

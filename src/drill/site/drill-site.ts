@@ -13,7 +13,8 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
 import { type RestoreSiteOptions, restoreSite } from "../../restore/site/restore-site.ts";
 import { lackingBackups, type SiteBackup, selectSite } from "../../restore/site/select-site.ts";
-import { secondsSince } from "../cluster/prepare-drill.ts";
+import { type Context, throwIfCancelled } from "../../system/context.ts";
+import { stopwatch } from "../../system/stopwatch.ts";
 import { prepareRestoreDrill, type RestoreDrillOptions, reportDrill, runDrill } from "../restore/drill-restore.ts";
 import { DrilledBackup, type RestoredStream } from "../restore/drilled-backup.ts";
 import { compareAll, siteDifferences, withFindings } from "./compare-drilled.ts";
@@ -82,7 +83,7 @@ async function runSiteDrill(
   options: SiteDrillOptions,
 ): Promise<RestoreDrillReport> {
   const { tool, signal, shard, onEvent, liftMaxAge = false } = options;
-  const begin = performance.now();
+  const sinceBegin = stopwatch(options);
   const planned = await streamsToDrill(repository, backup, shard);
   const replicasOf = drillReplicas(site);
   const found = await prepareRestoreDrill(planSiteDrill(planned, replicasOf), options);
@@ -95,12 +96,12 @@ async function runSiteDrill(
   files.defer(() => rm(directory, { recursive: true, force: true }));
   const keys = await makeDrillKeys(trust, layout, options.keys, directory);
   await using servers = await SiteServers.start(layout, { ...keys, binary: found.path });
-  await using access = await connect(keys.accessTo(servers.url), signal);
-  await servers.awaitLeaves(access.system, signal);
-  const start = secondsSince(begin);
-  onEvent({ kind: "started", version: found.version, servers: servers.count });
+  await using access = await connect(options, keys.accessTo(servers.url));
+  await servers.awaitLeaves(options, access.system);
+  const start = sinceBegin();
+  onEvent?.({ kind: "started", version: found.version, servers: servers.count });
 
-  const restoring = performance.now();
+  const sinceRestore = stopwatch(options);
   const common = { version: parseServerVersion(found.version) as ServerVersion, hash: repository.hash, liftMaxAge };
   const backups = new Map(
     planned.map((one) => [keyOf(one.record), new DrilledBackup(one, { ...common, replicas: replicasOf(one.record) })]),
@@ -120,22 +121,22 @@ async function runSiteDrill(
       const seconds = detail?.status === "restored" ? detail.done.seconds : 0;
       const one = backups.get(key)?.restored(detail ?? { error: error ?? "it was passed over" }, seconds);
       if (one && isInShard(one.planned.record, shard)) restored.set(key, one);
-      if (!error) onEvent({ kind: "restored", stream: key, messages, seconds });
+      if (!error) onEvent?.({ kind: "restored", stream: key, messages, seconds });
     },
   };
   const result = await restoreSite(access, restoreOptions);
-  signal.throwIfAborted();
-  const restore = secondsSince(restoring);
+  throwIfCancelled(options);
+  const restore = sinceRestore();
 
-  const comparing = performance.now();
+  const sinceComparison = stopwatch(options);
   const all = withFindings(restored, result);
   const isInMemory = ({ planned: { record } }: RestoredStream): boolean => record.config.storage === "memory";
   // Streams in memory do not outlive the kill.
   const streams = await compareAll(access, restoreOptions, all.filter(isInMemory));
-  const killed = performance.now();
+  const sinceKill = stopwatch(options);
   await servers.crash();
-  const restart = secondsSince(killed);
-  onEvent({ kind: "restarted", seconds: restart });
+  const restart = sinceKill();
+  onEvent?.({ kind: "restarted", seconds: restart });
   streams.push(
     ...(await compareAll(
       access,
@@ -143,7 +144,7 @@ async function runSiteDrill(
       all.filter((one) => !isInMemory(one)),
     )),
   );
-  for (const one of streams) onEvent({ kind: "compared", comparison: { ...one, stream: keyOf(one) } });
+  for (const one of streams) onEvent?.({ kind: "compared", comparison: { ...one, stream: keyOf(one) } });
   const differences = siteDifferences(backup, result, shard);
   return {
     passed: differences.length === 0 && streams.every((one) => one.differences.length === 0),
@@ -151,11 +152,11 @@ async function runSiteDrill(
     serverVersion: found.version,
     streams,
     site: { accounts: result.pushed.length, differences, unproven: keys.unproven },
-    seconds: { start, restore, restart, compare: secondsSince(comparing) - restart, total: secondsSince(begin) },
+    seconds: { start, restore, restart, compare: sinceComparison() - restart, total: sinceBegin() },
   };
 }
 
-async function connect(options: SiteAccessOptions, signal: AbortSignal): Promise<SiteAccess> {
+async function connect({ signal }: Context, options: SiteAccessOptions): Promise<SiteAccess> {
   return await SiteAccess.connect(options, signal).catch((error: unknown) => {
     if (!isRelightError(error, "AUTH_FAILED")) throw error;
     const message = "servers with the stored JWTs refuse the user of the system account, so no restore could begin";

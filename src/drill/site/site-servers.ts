@@ -1,7 +1,8 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
 import { gather } from "../../jetstream/accounts/system-requests.ts";
+import type { Context } from "../../system/context.ts";
+import { until } from "../../system/until.ts";
 import { freePorts } from "../servers/free-ports.ts";
 import { LocalCluster } from "../servers/local-cluster.ts";
 import { LocalServer, type LocalServerOptions } from "../servers/local-server.ts";
@@ -75,17 +76,18 @@ export class SiteServers implements AsyncDisposable {
   }
 
   /** Waits until every server answers the system account. Throws SERVER_START_FAILED, PERMISSION_DENIED. */
-  async awaitLeaves(system: NatsConnection, signal: AbortSignal): Promise<void> {
-    const link = { system, signal, timeoutMs: 5_000 };
-    for (const until = Date.now() + connectingMs; this.#groups.length > 1; await sleep(100, undefined, { signal })) {
-      const { length } = await gather(link, "$SYS.REQ.SERVER.PING", (pongs) => (pongs.length >= this.count ? 0 : 500));
-      if (length >= this.count) return;
-      if (Date.now() < until) continue;
-      throw new RelightError(
-        "SERVER_START_FAILED",
-        `only ${length} of the drill's ${this.count} servers are connected`,
-      );
-    }
+  async awaitLeaves(context: Context, system: NatsConnection): Promise<void> {
+    if (this.#groups.length <= 1) return;
+    const link = { system, signal: context.signal, timeoutMs: 5_000 };
+    const areAll = (pongs: readonly unknown[]): boolean => pongs.length >= this.count;
+    const ping = (): Promise<readonly unknown[]> =>
+      gather(link, "$SYS.REQ.SERVER.PING", (pongs) => (areAll(pongs) ? 0 : 500));
+    const pongs = await until(context, { withinMs: connectingMs, everyMs: 100 }, ping, areAll);
+    if (areAll(pongs)) return;
+    throw new RelightError(
+      "SERVER_START_FAILED",
+      `only ${pongs.length} of the drill's ${this.count} servers are connected`,
+    );
   }
 
   /** Kills all servers, and starts them again with their stores. Throws SERVER_START_FAILED. */

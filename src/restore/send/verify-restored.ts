@@ -1,6 +1,9 @@
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { ConsumerOutcome } from "../../source/backup-source.ts";
+import { type ComparedConsumer, withPosition } from "../compare/compare-consumers.ts";
+import { compareStream } from "../compare/compare-stream.ts";
+import { type Deviation, judgeDeviations } from "../compare/deviation.ts";
 import { idleLimit } from "../plan/plan-lifetimes.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 
@@ -17,43 +20,34 @@ export interface RestoreOutcome {
   readonly overtaken?: readonly string[];
 }
 
-/** Compares the restored stream with the plan and the archive. Pure. */
+/** Says what the plan and the archive expect of the restored stream, and judges what deviates. Pure. */
 export function verifyRestored(
   plan: RestorePlan,
   facts: ArchiveFacts,
   info: StreamInfo,
   consumers: readonly ConsumerInfo[],
 ): RestoreOutcome {
-  const mismatches: string[] = [];
-  const notes: string[] = [];
   const { expected } = plan;
   const { state } = info;
   const arrived = Math.max(0, state.last_seq - expected.streamLastSequence);
   const anew = plan.route === "by-message" || plan.route === "through-mirror";
   const isQueue = (plan.config.retention ?? "limits") !== "limits";
-  if (state.messages < expected.atLeast - (isQueue ? deliveriesSince(anew ? [] : facts.consumers, consumers) : 0)) {
-    mismatches.push(`the stream has ${state.messages} messages, but the archive has ${expected.messages}`);
-  } else if (state.messages < expected.messages) {
-    notes.push(
-      `${expected.messages - state.messages} of ${expected.messages} messages were removed: ` +
-        "by max_age, limits or a TTL, or because they were acknowledged",
-    );
-  } else if (state.messages > expected.messages + arrived) {
-    mismatches.push(
-      `the stream has ${state.messages} messages, but the archive has ${expected.messages}: deleted messages came back`,
-    );
-  }
-  if (state.last_seq < expected.streamLastSequence) {
-    mismatches.push(`the last sequence is ${state.last_seq}, but was ${expected.streamLastSequence}`);
-  }
-  if (state.messages === expected.messages && expected.messages > 0 && state.first_seq !== expected.firstSequence) {
-    mismatches.push(`the first sequence is ${state.first_seq}, but was ${expected.firstSequence}`);
-  }
-  const outcomes = facts.consumers
-    .filter(({ name }) => expected.consumers.includes(name))
-    .map((consumer) =>
-      consumerOutcome(consumer, anew ? consumers.map((info) => effectivePosition(info, state.first_seq)) : consumers),
-    );
+  const taken = isQueue ? deliveriesSince(anew ? [] : facts.consumers, consumers) : 0;
+  const counters = {
+    messages: { backedUp: expected.messages, fewest: expected.atLeast - taken, most: expected.messages + arrived },
+    firstSequence: expected.firstSequence,
+    lastSequence: expected.streamLastSequence,
+  };
+  const wanted = facts.consumers.filter(({ name }) => expected.consumers.includes(name));
+  const found = anew ? consumers.map((one) => effectivePosition(one, state.first_seq)) : consumers;
+  const deviations = compareStream(
+    { counters, consumers: wanted.map(archivedPosition) },
+    { info, consumers: found.map(withPosition) },
+  );
+  const byConsumer = Map.groupBy(deviations, ({ consumer }) => consumer);
+  const judged = judgeDeviations(byConsumer.get(undefined) ?? [], { "removed-messages": "note" });
+  const [mismatches, notes] = [[...judged.differences], [...judged.notes]];
+  const outcomes = wanted.map((one) => consumerOutcome(one, byConsumer.get(one.name)?.[0]));
   for (const outcome of outcomes) {
     if (outcome.outcome === "missing") mismatches.push(outcome.text);
     // The clients of a merged stream keep running.
@@ -93,39 +87,32 @@ function effectivePosition(info: ConsumerInfo, firstSequence: number): ConsumerI
 /** How long the verification can take on a busy server. */
 const soonNs = 30_000_000_000;
 
-function consumerOutcome(archived: ArchiveFacts["consumers"][number], live: readonly ConsumerInfo[]): ConsumerOutcome {
-  const { name, state } = archived;
-  const info = live.find((consumer) => consumer.name === name);
-  if (!info) {
-    // The server deletes idle consumers: ephemeral ones soon, durable ones after their inactive_threshold.
-    const limit = idleLimit(archived);
-    if (!archived.config.durable_name) {
-      return { name, outcome: "no-state", text: `ephemeral consumer "${name}" has expired again` };
-    }
-    return limit !== undefined && limit < soonNs
-      ? {
-          name,
-          outcome: "no-state",
-          text: `consumer "${name}" has expired again: no client used it for ${limit / 1e9} s`,
-        }
-      : { name, outcome: "missing", text: `consumer "${name}" is missing` };
+type ArchivedConsumer = ArchiveFacts["consumers"][number];
+
+const archivedPosition = ({ name, state }: ArchivedConsumer): ComparedConsumer => ({
+  name,
+  position: state ? { delivered: state.delivered.stream_seq, ackFloor: state.ack_floor.stream_seq } : undefined,
+});
+
+function consumerOutcome(archived: ArchivedConsumer, deviation: Deviation | undefined): ConsumerOutcome {
+  const { name, state, setBackFrom } = archived;
+  if (deviation?.code === "consumer-missing") {
+    const expired = expiryText(archived);
+    return expired ? { name, outcome: "no-state", text: expired } : { name, outcome: "missing", text: deviation.text };
   }
+  if (deviation)
+    return { name, outcome: deviation.code === "consumer-ahead" ? "ahead" : "behind", text: deviation.text };
   if (!state) return { name, outcome: "no-state", text: `consumer "${name}" starts where its deliver policy says` };
-  const [floor, delivered] = [info.ack_floor.stream_seq, info.delivered.stream_seq];
-  const [wantFloor, wantDelivered] = [state.ack_floor.stream_seq, state.delivered.stream_seq];
-  if (floor === wantFloor && delivered === wantDelivered) {
-    if (archived.setBackFrom !== undefined) {
-      const text = `consumer "${name}" is set back from ${archived.setBackFrom} to ${delivered}, the end of the restored stream`;
-      return { name, outcome: "behind", text };
-    }
-    return { name, outcome: "exact", text: `consumer "${name}" is where it was` };
-  }
-  const was = `(delivered ${wantDelivered} → ${delivered}, ack floor ${wantFloor} → ${floor})`;
-  return floor < wantFloor || delivered < wantDelivered
-    ? {
-        name,
-        outcome: "behind",
-        text: `consumer "${name}" is behind where it was ${was}; some messages will be delivered again`,
-      }
-    : { name, outcome: "ahead", text: `consumer "${name}" is ahead of where it was ${was}` };
+  if (setBackFrom === undefined) return { name, outcome: "exact", text: `consumer "${name}" is where it was` };
+  const end = `${state.delivered.stream_seq}, the end of the restored stream`;
+  return { name, outcome: "behind", text: `consumer "${name}" is set back from ${setBackFrom} to ${end}` };
+}
+
+/** The server deletes idle consumers: ephemeral ones soon, durable ones after their inactive_threshold. */
+function expiryText(archived: ArchivedConsumer): string | undefined {
+  const { name, config } = archived;
+  if (!config.durable_name) return `ephemeral consumer "${name}" has expired again`;
+  const limit = idleLimit(archived);
+  if (limit === undefined || limit >= soonNs) return undefined;
+  return `consumer "${name}" has expired again: no client used it for ${limit / 1e9} s`;
 }

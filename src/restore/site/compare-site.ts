@@ -1,17 +1,20 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { bucketKind } from "../../archive/read/bucket-content.ts";
 import { asRelightError } from "../../errors.ts";
 import { isOlderJwt } from "../../jetstream/accounts/account-jwt.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
-import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
-import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
 import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { timings } from "../../jetstream/timings.ts";
 import type { StreamState } from "../../source/choose-state.ts";
+import { clockOf } from "../../system/context.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { inParallel } from "../../system/in-parallel.ts";
-import { countText, nameList, shortNameList } from "../../text/text.ts";
+import { until } from "../../system/until.ts";
+import { shortNameList } from "../../text/text.ts";
+import { compareStream } from "../compare/compare-stream.ts";
+import { judgeDeviations } from "../compare/deviation.ts";
 import { unlessCancelled } from "../plan/live-copies.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
@@ -42,9 +45,6 @@ export interface Compared {
   readonly created: string | undefined;
 }
 
-/** How long copies get to reach the origins that are there. A server tries again after 10 s or more. */
-const reachMs = 45_000;
-
 /** Asks the servers again for every account and stream. `isThere`: whether an origin should answer. Throws CANCELLED. */
 export async function compareSite(
   run: SiteRun,
@@ -55,7 +55,9 @@ export async function compareSite(
   const differences = await compareJwts(run, accounts);
   const waiting: SiteComparison["waiting"][number][] = [];
   const garbage = new GarbageNudge({ everyBytes: 50 });
-  let until: number | undefined;
+  const clock = clockOf(run.options);
+  // All copies share one wait, which begins with the first one that needs it.
+  let end: number | undefined;
   await inParallel([...Map.groupBy(streams, ({ stream }) => stream.account)], 4, async ([account, own]) => {
     const open = new Set(own);
     try {
@@ -65,17 +67,17 @@ export async function compareSite(
         const about = one.stream.name;
         let info = targetStreams(target).byName.get(one.stream.stream);
         const texts = info
-          ? await compareStream(run, session, target, one, info)
+          ? await differencesOf(run, session, target, one, info)
           : ["it is missing, or does not answer"];
         differences.push(...texts.map((text) => ({ about, text })));
         const mayReach =
           one.stream.origins.length === (info ? linksOf(info).length : 0) &&
           one.stream.origins.every(({ origin }) => isThere(origin));
-        while (info && mayReach && unreached(info).length > 0) {
-          until ??= Date.now() + reachMs;
-          if (Date.now() > until) break;
-          await sleep(250, undefined, { signal: run.options.signal });
-          info = await session.api.findStream(one.stream.stream);
+        const hasReached = (now: StreamInfo | undefined): boolean => !now || unreached(now).length === 0;
+        if (mayReach && !hasReached(info)) {
+          end ??= clock.monotonic() + timings.reachOrigin.withinMs;
+          const patience = { ...timings.reachOrigin, withinMs: end - clock.monotonic() };
+          info = await until(run.options, patience, () => session.api.findStream(one.stream.stream), hasReached);
         }
         waiting.push(...(info ? unreached(info) : []).map((text) => ({ about, text })));
         open.delete(one);
@@ -115,43 +117,42 @@ async function compareJwts(
   });
 }
 
-async function compareStream(
+async function differencesOf(
   run: SiteRun,
   session: Session,
   target: RestoreTarget,
   { stream, isMerged, created }: Compared,
   info: StreamInfo,
-): Promise<string[]> {
+): Promise<readonly string[]> {
   if (asideStage(info.config) || restoreLeftover(info.config)) return ["its restore has not ended"];
-  // A merge has read its stream back. A live bucket gets its values as new revisions, and may stay shorter.
-  const isShort = info.state.last_seq < (stream.backup?.lastSequence ?? 0) && !bucketKind(info.config);
-  if (isMerged) return isShort ? ["it ends before its backup does"] : [];
+  if (isMerged) {
+    // A merge has read its stream back. A live bucket gets its values as new revisions, and may stay shorter.
+    const lastSequence = bucketKind(info.config) ? 0 : (stream.backup?.lastSequence ?? 0);
+    return judgeDeviations(compareStream({ counters: { lastSequence } }, { info })).differences;
+  }
   const source = run.sourceOf(stream.states[0] as StreamState);
   const { plan, facts } = prepareRestore(source, await source.describe(), target, run.optionsFor("skip"));
-  const texts: string[] = [];
   const verdict = await run.judge(session, stream, info, created);
-  if (verdict === "partial" || verdict === "other") texts.push("it does not have the last messages of its backup");
+  const isShort = verdict === "partial" || verdict === "other";
   const { retention = "limits", max_msgs_per_subject: perSubject = -1, allow_msg_ttl, allow_rollup_hdrs } = info.config;
   const keepsAll = retention === "limits" && perSubject <= 0 && !allow_msg_ttl && !allow_rollup_hdrs;
-  if (keepsAll && info.state.first_seq <= facts.firstSequence && info.state.messages < facts.messages) {
-    texts.push(`it has ${countText(info.state.messages, "message")}, and its backup has ${facts.messages}`);
-  }
-  const expected = stream.home === undefined ? plan.config : { ...plan.config, placement: null };
-  const fields = differingFields(comparable(expected), comparable(info.config));
-  if (fields.length > 0) texts.push(`its configuration differs in ${nameList(fields)}`);
+  const fewest = keepsAll && info.state.first_seq <= facts.firstSequence ? facts.messages : 0;
   const lasting = facts.consumers.filter(
     ({ name, config }) => config.durable_name && !config.inactive_threshold && plan.expected.consumers.includes(name),
   );
-  const names = new Set(lasting.length > 0 ? await session.api.consumerNames(stream.stream) : []);
-  const missing = lasting.map(({ name }) => name).filter((name) => !names.has(name));
-  return missing.length > 0
-    ? [...texts, `it lacks ${missing.length === 1 ? "the consumer" : "the consumers"} ${shortNameList(missing)}`]
-    : texts;
+  const names = lasting.length > 0 ? await session.api.consumerNames(stream.stream) : [];
+  // Clients may be at work already, so the positions of consumers say nothing any more.
+  const deviations = compareStream(
+    {
+      counters: { messages: { backedUp: facts.messages, fewest } },
+      config: { values: stream.home === undefined ? plan.config : { ...plan.config, placement: null } },
+      consumers: lasting.map(({ name }) => ({ name })),
+    },
+    { info, consumers: names.map((name) => ({ name })) },
+  );
+  const { differences } = judgeDeviations(deviations, { "removed-messages": "ignore", "consumer-added": "ignore" });
+  return isShort ? ["it does not have the last messages of its backup", ...differences] : differences;
 }
-
-/** A restore may set where a source starts, and says so itself. */
-const comparable = (config: StreamConfig): ReturnType<typeof comparedStream> =>
-  comparedStream({ ...config, sources: config.sources?.map(({ opt_start_seq: _, ...source }) => source) ?? null });
 
 interface LinkState {
   readonly name: string;

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { entryBatch } from "../../test/support/entry-batch.ts";
-import type { TestEntryV2 } from "../../test/support/natsarc-writer.ts";
-import type { Outline } from "../formats/compare-outlines.ts";
-import type { ConsumerInfo, StreamInfo } from "../jetstream/api-types.ts";
-import { compareContent, type StreamContent } from "./compare-content.ts";
-import { messageOutliner } from "./outliner.ts";
+import { entryBatch } from "../../../test/support/entry-batch.ts";
+import type { TestEntryV2 } from "../../../test/support/natsarc-writer.ts";
+import type { Outline } from "../../formats/compare-outlines.ts";
+import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import { messageOutliner } from "../outliner.ts";
+import type { StreamContent } from "../read-stream.ts";
+import { compareRecovered } from "./compare-recovered.ts";
 
 const consumer = (name: string, delivered: number, floor: number): ConsumerInfo =>
   ({
@@ -39,8 +40,8 @@ function content(changes: Partial<StreamContent> = {}): StreamContent {
 const kept = { added: [], restored: false };
 const differences = (
   after: Partial<StreamContent>,
-  expected: Parameters<typeof compareContent>[2] = kept,
-): readonly string[] => compareContent(content(), content(after), expected).differences;
+  expected: Parameters<typeof compareRecovered>[2] = kept,
+): readonly string[] => compareRecovered(content(), content(after), expected).differences;
 
 describe("the comparison of a drill", () => {
   it("finds no differences in equal streams", () => {
@@ -68,31 +69,31 @@ describe("the comparison of a drill", () => {
   });
 
   it("finds consumers that are missing, silent, unexpected, or at another position", () => {
-    assert.deepEqual(differences({ consumers: [] }), ["consumer billing is missing"]);
+    assert.deepEqual(differences({ consumers: [] }), ['consumer "billing" is missing']);
     assert.deepEqual(differences({ consumers: [], silentConsumers: ["billing"] }), [
-      "consumer billing does not answer",
+      'consumer "billing" does not answer',
     ]);
     assert.deepEqual(differences({ consumers: [consumer("billing", 3, 2), consumer("other", 0, 0)] }), [
-      "consumer other was not there before",
+      'consumer "other" was not there before',
     ]);
     assert.deepEqual(differences({ consumers: [consumer("billing", 0, 0)] }), [
-      "consumer billing: delivered up to 0 instead of 3, acknowledged up to 0 instead of 2, unacknowledged 0 instead of 1",
+      'consumer "billing" is behind where it was (delivered 3 → 0, ack floor 2 → 0, unacknowledged 1 → 0); some messages will be delivered again',
     ]);
   });
 
   it("lets only a restored consumer resume, and only at its acknowledgement floor, and mentions it", () => {
     const after = content({ consumers: [consumer("billing", 2, 2)] });
-    const restored = compareContent(content(), after, { added: [], restored: true });
+    const restored = compareRecovered(content(), after, { added: [], restored: true });
     assert.deepEqual(restored.differences, []);
     assert.deepEqual(restored.notes, [
-      "consumer billing resumes at its acknowledgement floor: 1 message delivered again",
+      'consumer "billing" resumes at its acknowledgement floor: 1 message delivered again',
     ]);
-    assert.equal(compareContent(content(), after, kept).differences.length, 1);
+    assert.equal(compareRecovered(content(), after, kept).differences.length, 1);
     assert.equal(differences({ consumers: [consumer("billing", 1, 1)] }, { added: [], restored: true }).length, 1);
   });
 
   it("finds a stream with fewer replicas than before", () => {
     const info = { config: { name: "ORDERS", num_replicas: 1 } } as StreamInfo;
-    assert.deepEqual(differences({ info }), ["its configuration has num_replicas 1 instead of 3"]);
+    assert.deepEqual(differences({ info }), ["its configuration differs: num_replicas: 3 → 1"]);
   });
 });
