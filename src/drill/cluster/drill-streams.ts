@@ -143,7 +143,7 @@ async function fetch(
 ): Promise<readonly string[]> {
   const replies: string[] = [];
   const hasAll = await until(context, whileNew, async () => {
-    replies.push(...(await fetchSome(nc, `${stream}.${consumer}`, count - replies.length)));
+    replies.push(...(await fetchSome(context, nc, `${stream}.${consumer}`, count - replies.length)));
     return replies.length >= count;
   });
   if (!hasAll) throw new RelightError("API_ERROR", `${consumer} on ${stream} hands out no messages`);
@@ -153,16 +153,23 @@ async function fetch(
 /**
  * Returns the messages that arrive. A new consumer may not be known to all servers yet, and then there is no answer.
  */
-async function fetchSome(nc: NatsConnection, consumer: string, count: number): Promise<readonly string[]> {
+async function fetchSome(
+  context: Context,
+  nc: NatsConnection,
+  consumer: string,
+  count: number,
+): Promise<readonly string[]> {
   const inbox = createInbox();
   const replies: string[] = [];
   const ended = Promise.withResolvers<void>();
-  const timer = setTimeout(ended.resolve, 2_000);
+  const clock = clockOf(context);
+  let stopTimer = clock.after(2_000, ended.resolve);
   const subscription = nc.subscribe(inbox, {
     callback: (_, message) => {
-      timer.refresh();
-      if (message.reply?.startsWith("$JS.ACK.")) replies.push(message.reply);
-      else setTimeout(ended.resolve, 100);
+      const isMessage = message.reply?.startsWith("$JS.ACK.");
+      if (isMessage) replies.push(message.reply as string);
+      stopTimer();
+      stopTimer = clock.after(isMessage ? 2_000 : 100, ended.resolve);
       if (replies.length === count) ended.resolve();
     },
   });
@@ -172,7 +179,7 @@ async function fetchSome(nc: NatsConnection, consumer: string, count: number): P
     });
     await ended.promise;
   } finally {
-    clearTimeout(timer);
+    stopTimer();
     subscription.unsubscribe();
   }
   return replies;

@@ -1,6 +1,7 @@
 import { mkdir, rm } from "node:fs/promises";
-import { setTimeout as sleep } from "node:timers/promises";
 import { RelightError } from "../../errors.ts";
+import { systemClock } from "../../system/clock.ts";
+import { until } from "../../system/until.ts";
 import { findClusterProblem } from "./cluster-readiness.ts";
 import { findServer } from "./find-server.ts";
 import { freePorts } from "./free-ports.ts";
@@ -171,20 +172,19 @@ export class LocalCluster implements AsyncDisposable {
     timeoutMs = 180_000,
     { canRestart = false, without = [] }: { readonly canRestart?: boolean; readonly without?: readonly string[] },
   ): Promise<void> {
-    const until = Date.now() + timeoutMs;
     const nodes = this.servers.filter(({ name }) => !without.includes(name));
-    let lastComplete = Date.now();
-    for (;;) {
-      const problem = await findClusterProblem(nodes, without.length);
-      if (problem === undefined) return;
-      if (!nodeOutside.test(problem)) lastComplete = Date.now();
-      if (Date.now() > until || (canRestart && Date.now() - lastComplete > foundingMs)) {
-        throw new RelightError("SERVER_START_FAILED", `the cluster ${this.name} did not become ready: ${problem}`, {
-          context: { logs: this.servers.map(({ logPath }) => logPath) },
-        });
-      }
-      await sleep(100);
-    }
+    let lastComplete = systemClock.monotonic();
+    const isOver = (problem: string | undefined): boolean => {
+      if (problem === undefined) return true;
+      if (!nodeOutside.test(problem)) lastComplete = systemClock.monotonic();
+      return canRestart && systemClock.monotonic() - lastComplete > foundingMs;
+    };
+    const ask = (): Promise<string | undefined> => findClusterProblem(nodes, without.length);
+    const problem = await until({}, { withinMs: timeoutMs, everyMs: 100 }, ask, isOver);
+    if (problem === undefined) return;
+    throw new RelightError("SERVER_START_FAILED", `the cluster ${this.name} did not become ready: ${problem}`, {
+      context: { logs: this.servers.map(({ logPath }) => logPath) },
+    });
   }
 
   /** Kills a node and empties its store, as if its disk were lost. `launch` starts it again with its old name. */

@@ -2,8 +2,9 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { mkdir, mkdtemp, open, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { RelightError } from "../../errors.ts";
+import { systemClock } from "../../system/clock.ts";
+import { until } from "../../system/until.ts";
 import { findServer } from "./find-server.ts";
 import { serverVersionOf } from "./run-program.ts";
 import { readPortsFile, type ServerConfig, type ServerPorts, serverConfigText } from "./server-config.ts";
@@ -100,24 +101,19 @@ export class LocalServer implements AsyncDisposable {
    */
   async launch(): Promise<void> {
     const { startTimeoutMs = 120_000 } = this.#options;
-    const deadline = Date.now() + startTimeoutMs;
-    for (;;) {
-      // Each try gets the whole time, or the last one would end before the server could name the taken port.
-      const failure = await this.#tryLaunch(Date.now() + startTimeoutMs);
-      if (failure === undefined) return;
-      // An outgoing connection of another process can use this port for a moment.
-      if (/address already in use/.test(failure) && this.port !== 0 && Date.now() + 1_000 < deadline) {
-        await sleep(200);
-        continue;
-      }
-      throw new RelightError("SERVER_START_FAILED", `nats-server ${this.version} did not become ready: ${failure}`, {
-        context: { binary: this.binary, log: this.logPath },
-      });
-    }
+    // An outgoing connection of another process can use this port for a moment.
+    const isPortTaken = (failure = ""): boolean => /address already in use/.test(failure) && this.port !== 0;
+    // Each try gets the whole time, or the last one would end before the server could name the taken port.
+    const launch = (): Promise<string | undefined> => this.#tryLaunch(startTimeoutMs);
+    const failure = await until({}, { withinMs: startTimeoutMs, everyMs: 200 }, launch, (one) => !isPortTaken(one));
+    if (failure === undefined) return;
+    throw new RelightError("SERVER_START_FAILED", `nats-server ${this.version} did not become ready: ${failure}`, {
+      context: { binary: this.binary, log: this.logPath },
+    });
   }
 
   /** Resolves with the reason of a failure, or with undefined. */
-  async #tryLaunch(deadline: number): Promise<string | undefined> {
+  async #tryLaunch(withinMs: number): Promise<string | undefined> {
     const portsDirectory = join(this.directory, "ports");
     const config = join(this.directory, "server.conf");
     await rm(portsDirectory, { recursive: true, force: true });
@@ -135,13 +131,11 @@ export class LocalServer implements AsyncDisposable {
       spawnError = error.message;
     });
     if (child.pid !== undefined) child.once("exit", guardServer(child, this.directory));
-    while (Date.now() < deadline && this.running) {
-      const ports = await readPortsFile(portsDirectory);
-      if (ports) {
-        this.#ports = ports;
-        return undefined;
-      }
-      await sleep(10);
+    const isOver = (found: unknown): boolean => Boolean(found) || !this.running;
+    const ports = await until({}, { withinMs, everyMs: 10 }, () => readPortsFile(portsDirectory), isOver);
+    if (ports && this.running) {
+      this.#ports = ports;
+      return undefined;
     }
     const timeout = this.running ? "not ready in time. " : "";
     await this.kill();
@@ -180,9 +174,9 @@ export class LocalServer implements AsyncDisposable {
     const ended = this.ended();
     child.kill(signal);
     child.kill("SIGCONT"); // a paused process does not receive SIGTERM
-    const timer = setTimeout(() => child.kill("SIGKILL"), longestEndMs);
+    const stopTimer = systemClock.after(longestEndMs, () => child.kill("SIGKILL"));
     await ended;
-    clearTimeout(timer);
+    stopTimer();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -2,7 +2,8 @@ import { execFile } from "node:child_process";
 import { mkdtemp, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { systemClock } from "../../system/clock.ts";
+import { retry } from "../../system/until.ts";
 
 export interface RunOptions {
   readonly timeoutMs: number;
@@ -43,27 +44,23 @@ export async function serverVersionOf(path: string): Promise<string> {
   if (facts === undefined) return await askVersion(path);
   const file = [facts.ino, facts.size, facts.ctimeNs].join(" ");
   const known = answers.get(path);
-  if (known?.file === file && performance.now() < known.until) return known.version;
+  if (known?.file === file && systemClock.monotonic() < known.until) return known.version;
   const version = await askVersion(path);
-  answers.set(path, { file, until: performance.now() + answerHoldsMs, version });
+  answers.set(path, { file, until: systemClock.monotonic() + answerHoldsMs, version });
   return version;
 }
 
 async function askVersion(path: string): Promise<string> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      const output = await runProgram(path, ["--version"], { timeoutMs: 60_000 });
-      const version = /\bv(\d+\.\d+\.\d+(?:-[\w.]+)?)/.exec(output)?.[1];
-      if (version) return version;
-      throw new Error(`${path} prints no version`);
-    } catch (error) {
-      // A new binary is busy while a process that was forked during its creation has it open.
-      const { code } = ((error as Error).cause ?? error) as NodeJS.ErrnoException;
-      if (code !== "ETXTBSY" || attempt === 100) throw error;
-      await sleep(50);
-    }
-  }
+  const run = (): Promise<string> => runProgram(path, ["--version"], { timeoutMs: 60_000 });
+  const output = await retry({}, { withinMs: 5_000, everyMs: 50 }, run, isBusy);
+  const version = /\bv(\d+\.\d+\.\d+(?:-[\w.]+)?)/.exec(output)?.[1];
+  if (version) return version;
+  throw new Error(`${path} prints no version`);
 }
+
+/** A new binary is busy while a process that was forked during its creation has it open. */
+const isBusy = (error: unknown): boolean =>
+  (((error as Error).cause ?? error) as NodeJS.ErrnoException).code === "ETXTBSY";
 
 /** A place to download a server of an exact version from. */
 export interface ServerSource {
