@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
+import { globSync } from "node:fs";
 import { cp, readFile } from "node:fs/promises";
 import { describe, it } from "node:test";
+import { lastBackup, pagesIn } from "../../test/support/grown-repository.ts";
+import { inRepository } from "../../test/support/kills/jobs.ts";
+import { judgeTask } from "../../test/support/kills/judge-task.ts";
+import { layOutStage } from "../../test/support/kills/saved-stage.ts";
+import { StageHost } from "../../test/support/kills/stage-host.ts";
 import { publishOne } from "../../test/support/publish.ts";
 import {
   readSampleStream,
@@ -15,6 +21,8 @@ import { readLedgerFile } from "../cluster/ledger/ledger-file.ts";
 import { planCluster } from "../cluster/plan/plan-cluster.ts";
 import { mergeLedger } from "../cluster/state/merge-ledger.ts";
 import { openRepository } from "../library/index.ts";
+import { Repository } from "../repository/repository.ts";
+import { DiskStore } from "../repository/store/disk/disk-store.ts";
 
 const readJson = async <Value>(name: string): Promise<Value> =>
   JSON.parse(await readFile(releasedSample(name), "utf8"));
@@ -54,6 +62,20 @@ describe("what earlier versions of Relight wrote", () => {
     assert.deepEqual(await repository.verify({ readData: true }), []);
     await assertRestores("latest", now);
     await assertRestores(beforePurge, expected[beforePurge]);
+  });
+
+  it("a repository with logs, shards, site records and index pages verifies, and brings its site back", async () => {
+    await using sample = await layOutStage(releasedSample("site-repository.json.gz"));
+    const { stage, task } = sample;
+    const repository = await Repository.open(new DiskStore(stage.path("repository")), {});
+    assert.notDeepEqual(pagesIn((await lastBackup(repository, "LONG")).record), []);
+    for (const objects of ["logs/*", "sites/*", "snapshots/*000002", "snapshots/*001002"]) {
+      assert.notDeepEqual(globSync(stage.path("repository", objects)), [], objects);
+    }
+    const host = new StageHost(stage, "second");
+    await host.succeed(`verify --read-data ${inRepository}`);
+    await host.succeed(task.command);
+    await judgeTask(stage, task);
   });
 
   it("backup directories with manifest version 1 restore", async () => {

@@ -39,9 +39,14 @@ export const relightCommand = (entry = relightEntry()): readonly [program: strin
   testedBinary === undefined ? [process.execPath, quiet, entry] : [testedBinary];
 
 /** Starts `relight` with arguments. `home` is a temporary directory, so that only contexts in there are found. */
-export function startRelight(home: string, args: readonly string[], entry = relightEntry()): RelightProcess {
+export function startRelight(
+  home: string,
+  args: readonly string[],
+  entry = relightEntry(),
+  variables: Readonly<Record<string, string>> = {},
+): RelightProcess {
   const [program, ...first] = relightCommand(entry);
-  return start(home, program, [...first, ...args]);
+  return start(home, program, [...first, ...args], variables);
 }
 
 /** `relightCommand` as words of a shell. */

@@ -1,5 +1,5 @@
 // Makes the samples in testdata/released/ with an earlier version of Relight and real servers. Run it by hand:
-//   node scripts/make-released-samples.ts repository|directory|ledger <that version's bin/relight.js>
+//   node scripts/samples/make-released.ts repository|directory|ledger <that version's bin/relight.js>
 // It refuses to replace a sample, because the value of a sample is its age.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -7,15 +7,15 @@ import { createHash } from "node:crypto";
 import { existsSync, writeFileSync } from "node:fs";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { connect } from "@nats-io/transport-node";
-import { LocalCluster } from "../src/drill/servers/local-cluster.ts";
-import { LocalServer } from "../src/drill/servers/local-server.ts";
-import { newKeyPair } from "../src/repository/packs/keys.ts";
-import { jsRequest } from "../test/support/js-request.ts";
-import { publishAll, publishOne } from "../test/support/publish.ts";
-import { answer, fetchMessages } from "../test/support/pull.ts";
-import { RandomBytes } from "../test/support/random-bytes.ts";
-import { readSampleStream, releasedSample, type SampleStream } from "../test/support/released-samples.ts";
-import { createConsumer, createStream, deleteMessage, purgeStream } from "../test/support/stream-setup.ts";
+import { LocalCluster } from "../../src/drill/servers/local-cluster.ts";
+import { LocalServer } from "../../src/drill/servers/local-server.ts";
+import { newKeyPair } from "../../src/repository/packs/keys.ts";
+import { jsRequest } from "../../test/support/js-request.ts";
+import { publishAll, publishOne } from "../../test/support/publish.ts";
+import { answer, fetchMessages } from "../../test/support/pull.ts";
+import { RandomBytes } from "../../test/support/random-bytes.ts";
+import { readSampleStream, releasedSample, type SampleStream } from "../../test/support/released-samples.ts";
+import { createConsumer, createStream, deleteMessage, purgeStream } from "../../test/support/stream-setup.ts";
 
 const [kind = "", program = ""] = process.argv.slice(2);
 const random = new RandomBytes("released samples");
