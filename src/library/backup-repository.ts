@@ -1,6 +1,5 @@
 import { brokenObjectWarnings, objectListFor } from "../archive/read/bucket-content.ts";
 import { type ArchivedMessage, copiedMessages } from "../archive/read/message-source.ts";
-import { accountName } from "../backup/repository/account-name.ts";
 import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
 import { RelightError } from "../errors.ts";
 import { openSettingsSession } from "../jetstream/connection/connect.ts";
@@ -18,9 +17,10 @@ import { storeAsOf } from "../repository/store/store-as-of.ts";
 import { openStore, type StoreSettings } from "../repository/store/store-kinds.ts";
 import type { Damage } from "../repository/verify/findings.ts";
 import { verifyAndReport } from "../repository/verify/verify-repository.ts";
+import { chooseBackups, optionsToRestore } from "../restore/choose/choose-backups.ts";
 import { restoreStreams } from "../restore/restore-streams.ts";
 import { statesOf } from "../source/choose-state.ts";
-import { repositorySources, streamSource } from "../source/repository-source.ts";
+import { streamSource } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
 
 /** The credentials for a repository: a password or secret age keys. An unencrypted repository needs neither. */
@@ -136,20 +136,15 @@ export class BackupRepository {
   async restore(server: ConnectionFlags, options: RestoreOptions = {}): Promise<void> {
     const { at = "latest", streams = [], as, signal, onWarning } = options;
     await using session = await connectTo(server, signal);
-    const states = await selectStreams(this.#repository, {
-      ...momentOf(at),
-      streams,
-      account: await accountName(session.api),
-    });
+    const chosen = await chooseBackups(this.#repository, session, { ...momentOf(at), purpose: "restore", streams });
+    const { states } = chosen;
     if (as !== undefined && states.length !== 1) {
       throw new RelightError("USAGE", `"as" needs exactly one stream, but ${states.length} are selected`, {
         hint: "Name one in `streams`.",
       });
     }
-    const sources = repositorySources(this.#repository, states);
     const results = await restoreStreams(session, {
-      sources,
-      repository: this.#repository,
+      ...(await optionsToRestore(this.#repository, chosen)),
       ifExists: "fail",
       as,
       tool,

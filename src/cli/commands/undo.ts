@@ -4,16 +4,21 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { optionWords } from "../../hints/suggested-commands.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { PendingRestoresOptions } from "../../restore/pending/pending-restores.ts";
+import type { Accident } from "../../restore/undo/find-accidents.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
+import type { StreamsToRestore } from "../open-account.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { parseMoment } from "../options/moments.ts";
 import type { RepositoryFlags } from "../options/repository-options.ts";
 import { addRepositoryOptions, examples, openRepository } from "../options/repository-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
+import { dryRunOption, jsonLinesOption, progressOption, yesOption } from "../options/shared-options.ts";
 import { addSiteOptions, usesSite } from "../options/site-options.ts";
 import { streamInRepository } from "../options/values.ts";
 import { whereaboutsOf } from "../options/whereabouts.ts";
-import { runCommand, runWithSession } from "../run-command.ts";
+import { type UndoResult, undoRenderer } from "../output/undo-report.ts";
+import { type CommandContext, performCommand } from "../perform-command.ts";
+import { withSession } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags {
   readonly to?: Date;
@@ -47,10 +52,10 @@ export function registerUndo(parent: Command): void {
       )
       .option("--lift-max-age", "remove the stream's max_age, so that old messages can come back")
       .option("--safety-dir <dir>", "with --as-of: where to put the safety backup (default: the current directory)")
-      .option("--yes", "do not ask")
-      .option("--dry-run", "show the plan; change nothing")
-      .option("--no-progress", "log lines instead of a progress bar")
-      .option("--json", "JSON lines on stdout, the last one a summary"),
+      .addOption(yesOption())
+      .addOption(dryRunOption("show the plan; change nothing"))
+      .addOption(progressOption())
+      .addOption(jsonLinesOption()),
   ).addHelpText(
     "after",
     examples(
@@ -62,46 +67,51 @@ export function registerUndo(parent: Command): void {
       "\nExit codes: 0 undone, or nothing to undo, 1 failed or refused, 2 not asked for lack of a terminal, 3 some keys\n" +
       "were left alone, 11 another process merges the stream, 130 cancelled.\n",
   );
-  addSiteOptions(addConnectionOptions(command)).action(async (stream: string | undefined, flags: Flags) => {
-    keepHeapSmall();
-    // A repository that is opened as it was cannot take the safety backup.
-    const safetyDir = flags.asOf ? (flags.safetyDir ?? process.cwd()) : undefined;
-    const pending = stream && safetyDir ? pendingIn(safetyDir, command, stream) : undefined;
-    const validate = (): void => {
-      if (stream === undefined && flags.to) {
-        throw new RelightError("USAGE", "--to needs the name of a stream", {
-          hint: `For all streams: ${shellCommand`relight restore ${flags.to.toISOString()} --if-exists merge`}`,
-        });
-      }
-      if (stream === undefined && flags.key) {
-        throw new RelightError("USAGE", "--key needs the name of a bucket or an object store", {
-          hint: "Give the name of its stream, such as KV_conf or OBJ_files.",
-        });
-      }
-    };
-    if (stream === undefined && usesSite(command)) {
-      return await runCommand(command, { validate }, async ({ signal }) => {
-        const [{ listAccidents }, { openSite }] = await Promise.all([
-          import("../run-undo.ts"),
-          import("../open-site.ts"),
-        ]);
-        const repository = await openRepository(flags);
-        await using site = await openSite(command, signal);
-        return await listAccidents(site, repository, { ...flags, signal });
-      });
-    }
-    let opened: Repository | undefined;
-    const restores = async () => {
-      opened = await openRepository(flags);
-      return { repository: opened, snapshot: "latest", at: flags.to, streams: [stream ?? ""] };
-    };
-    await runWithSession(command, { pending, validate, restores }, async (context) => {
-      const { listAccidents, undoStream } = await import("../run-undo.ts");
-      const repository = opened ?? (await openRepository(flags));
-      return stream === undefined
-        ? listAccidents(context.session, repository, flags)
-        : undoStream(context, repository, stream, safetyDir ? { ...flags, safetyDir } : flags);
+  addSiteOptions(addConnectionOptions(command)).action((stream: string | undefined, flags: Flags) =>
+    performCommand(command, {
+      validate: () => checkFlags(stream, flags),
+      call: (context) => undo(context, stream, flags),
+      exitCode: ({ exitCode }) => exitCode,
+      renderer: undoRenderer,
+    }),
+  );
+}
+
+function checkFlags(stream: string | undefined, { to, key }: Flags): void {
+  if (stream === undefined && to) {
+    throw new RelightError("USAGE", "--to needs the name of a stream", {
+      hint: `For all streams: ${shellCommand`relight restore ${to.toISOString()} --if-exists merge`}`,
     });
+  }
+  if (stream === undefined && key) {
+    throw new RelightError("USAGE", "--key needs the name of a bucket or an object store", {
+      hint: "Give the name of its stream, such as KV_conf or OBJ_files.",
+    });
+  }
+}
+
+async function undo(context: CommandContext<Accident>, stream: string | undefined, flags: Flags): Promise<UndoResult> {
+  keepHeapSmall();
+  const { command, signal, use, onEvent } = context;
+  const { listAccidents, undoStream } = await import("../run-undo.ts");
+  if (stream === undefined && usesSite(command)) {
+    const { openSite } = await import("../open-site.ts");
+    const repository = await openRepository(flags);
+    return await listAccidents(context, use(await openSite(command, signal)), repository);
+  }
+  // A repository that is opened as it was cannot take the safety backup.
+  const safetyDir = flags.asOf ? (flags.safetyDir ?? process.cwd()) : undefined;
+  const pending = stream && safetyDir ? pendingIn(safetyDir, command, stream) : undefined;
+  let opened: Repository | undefined;
+  const restores = async (): Promise<StreamsToRestore> => {
+    opened = await openRepository(flags);
+    return { repository: opened, snapshot: "latest", at: flags.to, streams: [stream ?? ""] };
+  };
+  return await withSession<UndoResult>(context, { pending, restores }, async (connected) => {
+    const repository = opened ?? (await openRepository(flags));
+    return stream === undefined
+      ? await listAccidents(context, connected.session, repository)
+      : await undoStream({ ...connected, onEvent }, repository, stream, safetyDir ? { ...flags, safetyDir } : flags);
   });
 }
 

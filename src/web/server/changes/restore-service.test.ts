@@ -3,9 +3,11 @@ import { readdirSync } from "node:fs";
 import { describe, it } from "node:test";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { PageClient } from "../../../../test/support/page-client.ts";
+import { publishAll } from "../../../../test/support/publish.ts";
 import { readStream } from "../../../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../../../test/support/stream-setup.ts";
+import { UndoScene } from "../../../../test/support/undo-scene.ts";
 import type {
   BackupsDocument,
   ErrorDocument,
@@ -111,6 +113,34 @@ describe("a restore on the page", () => {
     assert.match(merge.command, /--if-exists merge/);
     await carryOut(merge);
     assert.equal((await readStream(server.nc, "ORDERS")).messages.length, 42);
+  });
+
+  it("leaves a key deleted that was deleted after the loss, as the command does", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { nc } = story.server;
+    process.env.XDG_STATE_HOME = story.server.path("state");
+    const config = { name: "KV_conf", subjects: ["$KV.conf.>"], max_msgs_per_subject: 1, allow_msg_ttl: true };
+    await createStream(nc, config);
+    const put = (...keys: readonly string[]) =>
+      publishAll(
+        nc,
+        keys.map((key) => ({ subject: `$KV.conf.${key}`, payload: key })),
+      );
+    await put("kept", "revoked");
+    await story.backUp();
+    await story.server.session.api.deleteStream("KV_conf");
+    await createStream(nc, config);
+    await put("newer");
+    await publishAll(nc, [{ subject: "$KV.conf.revoked", payload: "", headers: [["KV-Operation", "DEL"]] }]);
+    await story.backUp();
+    // As when the marker expires. Now only the last backup knows of the deletion.
+    await purgeStream(nc, "KV_conf", { filter: "$KV.conf.revoked" });
+
+    await using page = await PageClient.ofStory(story, ["restore"]);
+    const { plan } = await page.post<RestorePlanDocument>("/api/undo/plan", { account: "$G", stream: "KV_conf" });
+    await page.ended(await page.post<JobDocument>("/api/restore", { plan, confirm: "KV_conf" }));
+    const values = await new UndoScene("KV_conf", story.server.session, story.repository).texts();
+    assert.deepEqual(values, ["newer", "kept"]);
   });
 
   it("is only a plan where nobody may restore, and a command where no server answers", async () => {

@@ -1,8 +1,15 @@
 import { randomBytes } from "node:crypto";
 import { isRelightError, RelightError } from "../../../errors.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
-import type { Session } from "../../../jetstream/session.ts";
 import type { Repository } from "../../../repository/repository.ts";
+import {
+  type BackupRequest,
+  type ChosenBackups,
+  chooseBackups,
+  limitsWithoutRoom,
+  optionsToRestore,
+  selectBackups,
+} from "../../../restore/choose/choose-backups.ts";
 import { defaultNotesDirectory } from "../../../restore/pending/note-files.ts";
 import { type RestoredFrom, restoreWords } from "../../../restore/pending/pending-restore.ts";
 import { PendingRestores } from "../../../restore/pending/pending-restores.ts";
@@ -12,11 +19,9 @@ import {
   restoreStreams,
   type StreamRestoreResult,
 } from "../../../restore/restore-streams.ts";
-import { Accidents, isBetweenBackups, withLosses } from "../../../restore/undo/find-accidents.ts";
 import { accidentText } from "../../../restore/undo/merge-report.ts";
-import type { StreamState } from "../../../source/choose-state.ts";
 import { repositorySources } from "../../../source/repository-source.ts";
-import { findStreams } from "../../../source/select-streams.ts";
+import { type Clock, systemClock } from "../../../system/clock.ts";
 import { countText, nameList, shortNameList, timeText } from "../../../text/text.ts";
 import type { JobDocument, RestoreOrder, RestorePlanDocument, RestoreRequest } from "../api.ts";
 import type { JobOrder, Jobs, RunningJob } from "./jobs.ts";
@@ -29,22 +34,14 @@ interface Request extends RestoreRequest {
   readonly isUndo?: boolean | undefined;
 }
 
-/** The backups that a request means, oldest first. */
-interface Chosen {
-  readonly states: readonly StreamState[];
-  readonly endsLoss: boolean;
-  readonly evenIfConsumed?: boolean;
-  /** What an undo has found. */
-  readonly found: readonly string[];
-}
-
 /** A plan that can still be ordered. */
-interface OpenPlan extends Chosen {
+interface OpenPlan {
   readonly request: Request;
+  readonly chosen: ChosenBackups;
   readonly document: RestorePlanDocument;
   /** Of the job. */
   readonly steps: readonly string[];
-  /** By `performance.now()`. */
+  /** By `Clock.monotonic`. */
   readonly until: number;
 }
 
@@ -56,14 +53,16 @@ export class RestoreService implements AsyncDisposable {
   readonly #repository: Repository;
   readonly #servers: Servers;
   readonly #jobs: Jobs;
+  readonly #clock: Clock;
   /** The newest plan. Only this one can be carried out. */
   #open: OpenPlan | undefined;
   #planning: Promise<unknown> = Promise.resolve();
 
-  constructor(repository: Repository, servers: Servers, jobs: Jobs) {
+  constructor(repository: Repository, servers: Servers, jobs: Jobs, clock: Clock = systemClock) {
     this.#repository = repository;
     this.#servers = servers;
     this.#jobs = jobs;
+    this.#clock = clock;
   }
 
   /** Throws what selecting and reading the stream throws. */
@@ -76,7 +75,7 @@ export class RestoreService implements AsyncDisposable {
   /** Throws PLAN_OUTDATED, USAGE for a wrong confirmation, and what beginning a job throws. */
   async begin({ plan, confirm }: RestoreOrder, user: string): Promise<JobDocument> {
     const open = this.#open;
-    if (open?.document.plan !== plan || performance.now() > open.until) {
+    if (open?.document.plan !== plan || this.#clock.monotonic() > open.until) {
       throw new RelightError("PLAN_OUTDATED", "this plan is old, or there is a newer one", {
         hint: "Make the plan again.",
       });
@@ -110,23 +109,23 @@ export class RestoreService implements AsyncDisposable {
     const { account, stream, at } = request;
     const keys = keysOf(request);
     this.#open = undefined;
-    const selection = { snapshot: "latest", at: at === null ? undefined : new Date(at), streams: keys };
+    const wanted = backupRequestOf(request);
     // A folder that has gone would look like a repository without snapshots.
     await this.#repository.checkPlace();
-    const states = await findStreams(this.#repository, selection);
+    const selected = await selectBackups(this.#repository, wanted);
     const about = {
       command: this.#commandOf(request),
       plan: randomBytes(8).toString("hex"),
       confirm: keys.length > 1 ? countText(keys.length, "stream") : (request.as ?? stream),
     };
     // A damaged record is an error, also if no server can be asked.
-    await repositorySources(this.#repository, states)[0]?.describe(signal);
-    let chosen: Chosen;
+    await repositorySources(this.#repository, selected.states)[0]?.describe(signal);
+    let chosen: ChosenBackups;
     let results: readonly StreamRestoreResult[];
     try {
       await using session = await this.#servers.openAccount(account, signal);
-      chosen = await this.#choose(session, request, states);
-      results = await restoreStreams(session, { ...this.#optionsOf(request, chosen), dryRun: true, signal });
+      chosen = await chooseBackups(this.#repository, session, wanted, selected);
+      results = await restoreStreams(session, { ...(await this.#optionsOf(request, chosen)), dryRun: true, signal });
     } catch (error) {
       if (!isRelightError(error) || signal.aborted) throw error;
       const warnings = [`No server was asked whether this is possible: ${error.message}. The command will check it.`];
@@ -143,15 +142,15 @@ export class RestoreService implements AsyncDisposable {
       };
     }
     const { jobSteps: steps, ...planned } = plannedOf(results, request, chosen);
-    const document = { ...about, ...planned, found: chosen.found };
+    const document = { ...about, ...planned, found: foundTexts(chosen) };
     if (planned.refusals.length === 0) {
-      this.#open = { ...chosen, request, document, steps, until: performance.now() + planMs };
+      this.#open = { chosen, request, document, steps, until: this.#clock.monotonic() + planMs };
     }
     return document;
   }
 
   async #restore(
-    { request, document, ...chosen }: OpenPlan,
+    { request, document, chosen }: OpenPlan,
     { job, signal }: { readonly job: RunningJob; readonly signal: AbortSignal },
   ): Promise<string> {
     const { account } = request;
@@ -162,7 +161,7 @@ export class RestoreService implements AsyncDisposable {
     const warnings: string[] = [];
     const isSeveral = namesOf(request).length > 1;
     const results = await restoreStreams(session, {
-      ...this.#optionsOf(request, chosen),
+      ...(await this.#optionsOf(request, chosen)),
       safetySnapshot: true,
       signal,
       onUnrecorded: (warning) => warnings.push(`Warning: ${warning}.`),
@@ -186,29 +185,10 @@ export class RestoreService implements AsyncDisposable {
     return [resultText(result.done), ...warnings].join(" ");
   }
 
-  async #choose(session: Session, request: Request, states: readonly StreamState[]): Promise<Chosen> {
-    const [state] = states;
-    if (!state || !request.merge || request.at !== null) return { states, endsLoss: false, found: [] };
-    if (!request.isUndo)
-      return { states: await withLosses(this.#repository, session, states), endsLoss: false, found: [] };
-    const [last, ...earlier] = await (await Accidents.open(this.#repository, session)).of(state.entry);
-    const more = earlier.map((one) => `Earlier, ${accidentText(one)}. Undo again for that.`);
+  async #optionsOf(request: Request, chosen: ChosenBackups): Promise<RestoreStreamsOptions> {
     return {
-      states: last?.states ?? (await withLosses(this.#repository, session, states)),
-      endsLoss: last !== undefined,
-      evenIfConsumed: isBetweenBackups(last, state.entry),
-      found: last ? [`${accidentText(last)}.`, ...more] : [],
-    };
-  }
-
-  #optionsOf(request: Request, { states, endsLoss, evenIfConsumed }: Chosen): Omit<RestoreStreamsOptions, "signal"> {
-    const repository = this.#repository;
-    return {
-      repository,
-      endsLoss,
-      evenIfConsumed,
+      ...(await optionsToRestore(this.#repository, chosen)),
       tool: this.#servers.tool,
-      sources: repositorySources(repository, states),
       ifExists: ifExistsOf(request) ?? "fail",
       as: request.as ?? undefined,
     };
@@ -226,11 +206,23 @@ export class RestoreService implements AsyncDisposable {
 const namesOf = ({ stream, others = [] }: Request): readonly string[] => [...new Set([stream, ...others])];
 const keysOf = (request: Request): string[] => namesOf(request).map((stream) => `${request.account}/${stream}`);
 
+const backupRequestOf = (request: Request): BackupRequest => ({
+  purpose: request.isUndo ? "undo" : request.merge ? "merge" : "restore",
+  snapshot: "latest",
+  at: request.at === null ? undefined : new Date(request.at),
+  streams: keysOf(request),
+});
+
+const foundTexts = ({ accidents }: ChosenBackups): readonly string[] =>
+  accidents.map((one, at) =>
+    at === 0 ? `${accidentText(one)}.` : `Earlier, ${accidentText(one)}. Undo again for that.`,
+  );
+
 /** What a dry run has found. Throws its error if the only stream has no plan. */
 function plannedOf(
   results: readonly StreamRestoreResult[],
   request: Request,
-  chosen: Chosen,
+  chosen: ChosenBackups,
 ): Pick<RestorePlanDocument, "steps" | "warnings" | "refusals"> & { readonly jobSteps: readonly string[] } {
   const { account, stream } = request;
   const names = namesOf(request);
@@ -250,13 +242,14 @@ function plannedOf(
 const ifExistsOf = ({ merge, replace }: Request): "merge" | "replace" | undefined =>
   merge ? "merge" : replace ? "replace" : undefined;
 
-function refusalsOf(plan: RestorePlan, { endsLoss }: Chosen): RestorePlanDocument["refusals"] {
-  const limits = plan.merge?.removedAgain.map(({ limit }) => limit) ?? [];
+function refusalsOf(plan: RestorePlan, chosen: ChosenBackups): RestorePlanDocument["refusals"] {
+  const limits = limitsWithoutRoom(chosen, plan);
   if (plan.action !== "skip") return plan.refusals.map(({ text, cure }) => ({ text, hint: cure }));
   if (limits.length > 0) {
     const hint = `Raise ${nameList(limits)}, or restore the backup under another name.`;
     return [{ text: `The limits of ${plan.stream} leave no room for what it has lost`, hint }];
   }
   const hint = "Pick an earlier moment or backup, and restore that into the stream.";
-  return endsLoss ? [] : [{ text: `${plan.stream} has every message of this backup`, hint }];
+  const kept = plan.merge?.removedAgain.length ? " that its limits allow" : "";
+  return chosen.options.endsLoss ? [] : [{ text: `${plan.stream} has every message of this backup${kept}`, hint }];
 }

@@ -1,0 +1,87 @@
+import type { FailedAccount } from "../../backup/repository/named-accounts.ts";
+import type { ExitCode, RelightError } from "../../errors.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
+import type { Accident } from "../../restore/undo/find-accidents.ts";
+import { accidentText } from "../../restore/undo/merge-report.ts";
+import { restoreResultJson } from "../../results/restore-result-json.ts";
+import { printMessage, printSummary, printText, reportError } from "./print-text.ts";
+import type { Renderer } from "./renderer.ts";
+import { suggest } from "./suggest.ts";
+
+interface StreamAccidents {
+  /** What a command has to call the stream. */
+  readonly name: string;
+  /** The last one first. */
+  readonly accidents: readonly Accident[];
+}
+
+export interface ListedAccidents {
+  readonly kind: "listed";
+  readonly streams: readonly StreamAccidents[];
+  readonly failedAccounts: readonly FailedAccount[];
+  readonly exitCode: ExitCode;
+}
+
+/** An undo with `--to` that may bring back what this one did not. */
+export interface NextTry {
+  /** A sentence without its end. */
+  readonly why: string;
+  readonly to: string;
+  readonly keys?: readonly string[] | undefined;
+}
+
+export interface UndoneStream extends StreamAccidents {
+  readonly kind: "undone";
+  /** They were printed as they came. */
+  readonly results: readonly StreamRestoreResult[];
+  readonly refusal: RelightError | undefined;
+  readonly nextTry: NextTry | undefined;
+  readonly exitCode: ExitCode;
+}
+
+export type UndoResult = ListedAccidents | UndoneStream;
+
+/** Its event is the accident that is about to be undone. */
+export const undoRenderer: Renderer<UndoResult, Accident> = {
+  eventText: (accident) => printText(`${accidentText(accident)}.\n`),
+  text: (result) => (result.kind === "listed" ? printListed(result) : printUndone(result)),
+  json: (result, exitCode) =>
+    printSummary(
+      "undo",
+      exitCode,
+      result.kind === "listed"
+        ? { accidents: result.streams.flatMap(({ accidents }) => accidents), streams: [] }
+        : { accidents: result.accidents, streams: result.results.map(restoreResultJson) },
+    ),
+  remarks: (result) => {
+    if (result.kind === "undone" && result.refusal) reportError(result.refusal);
+    for (const { account, error } of result.kind === "listed" ? result.failedAccounts : [])
+      printMessage(`relight: ${account} was not looked at: ${error.message}\n`);
+  },
+};
+
+function printListed({ streams }: ListedAccidents): void {
+  if (streams.length === 0) printText("No stream has lost anything that a backup has.\n");
+  for (const one of streams) {
+    const { name, accidents } = one;
+    const last = accidents[0] as Accident;
+    const where = name === last.stream ? "" : `In ${last.account}, `;
+    printText(suggest(`${where}${accidentText(last)}.\n  ${shellCommand`relight undo ${name}`}\n`));
+    printEarlier(one);
+  }
+}
+
+function printUndone(undone: UndoneStream): void {
+  printEarlier(undone);
+  if (!undone.nextTry) return;
+  const { why, to, keys = [] } = undone.nextTry;
+  const typed = keys.flatMap((key) => ["--key", key]);
+  printText(suggest(`${why}:\n  ${shellCommand`relight undo ${undone.name} --to ${to} ${{ typed }}`}\n`));
+}
+
+function printEarlier({ name, accidents }: StreamAccidents): void {
+  for (const one of accidents.slice(1)) {
+    printText(suggest(`Earlier, ${accidentText(one)}.\n  ${shellCommand`relight undo ${name} --to ${one.backup}`}\n`));
+  }
+}

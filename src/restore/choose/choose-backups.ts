@@ -1,0 +1,153 @@
+import { isBucketName } from "../../archive/read/bucket-content.ts";
+import { accountName } from "../../backup/repository/account-name.ts";
+import { RelightError } from "../../errors.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { readPriorities } from "../../repository/reports/targets.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { Moment, StreamState } from "../../source/choose-state.ts";
+import type { RemovedAgain } from "../../source/merge/within-limits.ts";
+import { repositorySources } from "../../source/repository-source.ts";
+import { selectStreams } from "../../source/select-streams.ts";
+import type { LostMessages } from "../../source/stream-reader.ts";
+import type { RestorePlan } from "../plan/restore-plan.ts";
+import type { RestoreStreamsOptions } from "../restore-streams.ts";
+import { type Accident, Accidents, isBetweenBackups, withLosses } from "../undo/find-accidents.ts";
+
+/** What somebody wants back from a repository, in one account. */
+export interface BackupRequest extends Moment {
+  /** `restore` creates or replaces streams. `undo` is the merge of one stream that ends its last loss. */
+  readonly purpose: "restore" | "merge" | "undo";
+  /** Names such as "ORDERS" or "APP/ORDERS", or patterns. Empty: all streams. */
+  readonly streams: readonly string[];
+  /** Decides between accounts that have these names. Default in {@link chooseBackups}: that of the session. */
+  readonly account?: string | undefined;
+  /** An undo of a bucket: patterns of the keys or objects that are meant. */
+  readonly keys?: readonly string[] | undefined;
+}
+
+/** What the repository alone says about a request. */
+export interface SelectedBackups {
+  /** Each stream at the moment of the request. */
+  readonly states: readonly StreamState[];
+  /** Streams that "all streams" leaves out, because the account no longer had them. */
+  readonly gone?: readonly StreamEntry[] | undefined;
+}
+
+/** The backups that a request means. It is plain data. */
+export interface ChosenBackups {
+  readonly request: BackupRequest;
+  readonly selected: SelectedBackups;
+  /** What is read. A merge may have several states of a stream, oldest first. */
+  readonly states: readonly StreamState[];
+  /** What an undo has found, the last one first. It undoes only that one. */
+  readonly accidents: readonly Accident[];
+  readonly options: Pick<RestoreStreamsOptions, "bucket" | "endsLoss" | "evenIfConsumed">;
+}
+
+/**
+ * Chooses the backups for a restore, a merge or an undo. The command, the page and the library all ask here, and pass
+ * {@link optionsToRestore} on to `restoreStreams`. It changes nothing.
+ *
+ * `given`: a selection that was made earlier, or a shard's part of it. Throws what {@link selectBackups} throws, and the
+ * errors of the API.
+ */
+export async function chooseBackups(
+  repository: Repository,
+  session: Session,
+  request: BackupRequest,
+  given?: SelectedBackups,
+): Promise<ChosenBackups> {
+  const selected =
+    given ??
+    (await selectBackups(repository, { ...request, account: request.account ?? (await accountName(session.api)) }));
+  const { states } = selected;
+  const plain: ChosenBackups = { request, selected, states, accidents: [], options: {} };
+  if (request.purpose === "undo") return await chooseForUndo(repository, session, plain);
+  return isLatestMerge(request) ? { ...plain, states: await withLosses(repository, session, states) } : plain;
+}
+
+/**
+ * The first half of {@link chooseBackups}, which asks no server. Throws SNAPSHOT_NOT_FOUND, STREAM_NOT_FOUND, NO_STREAMS,
+ * USAGE if the names are ambiguous, and the repository's read errors.
+ */
+export async function selectBackups(repository: Repository, request: BackupRequest): Promise<SelectedBackups> {
+  const { purpose, snapshot, at, latestAt, streams, account } = request;
+  let gone: readonly StreamEntry[] = [];
+  const states = await selectStreams(repository, {
+    snapshot,
+    at,
+    latestAt,
+    streams,
+    account,
+    withGone: isLatestMerge(request),
+    onGone: (entries) => {
+      gone = entries;
+    },
+  });
+  if (purpose === "undo" && states.length > 1) {
+    throw new RelightError("USAGE", `${streams.join(" ")} is more than one stream`, {
+      hint: `For several streams: ${shellCommand`relight restore ${at?.toISOString() ?? "latest"} ${streams} --if-exists merge`}`,
+    });
+  }
+  return { states, gone };
+}
+
+const isLatestMerge = ({ purpose, snapshot, at }: BackupRequest): boolean =>
+  purpose === "merge" && snapshot === "latest" && at === undefined;
+
+async function chooseForUndo(repository: Repository, session: Session, plain: ChosenBackups): Promise<ChosenBackups> {
+  const { at: to, keys } = plain.request;
+  const bucket = { to, keys };
+  if (to) return { ...plain, options: { bucket, evenIfConsumed: true, endsLoss: false } };
+  const newest = plain.states[0] as StreamState;
+  const finder = await Accidents.open(repository, session);
+  const found = await finder.of(newest.entry);
+  const [last] = found;
+  // States do not show every loss, so the messages have the last word.
+  const states = last?.states ?? (await finder.latestStates(newest));
+  // Of a key, the newest entry counts, also if it is a deletion after the loss.
+  const isNewestWanted =
+    isBucketName(newest.entry.stream) && states.every(({ entry }) => entry.takenAt < newest.entry.takenAt);
+  return {
+    ...plain,
+    states: isNewestWanted ? [...states, newest] : states,
+    accidents: found.map(({ states: _states, ...accident }) => accident),
+    options: { bucket, evenIfConsumed: isBetweenBackups(last, newest.entry), endsLoss: last !== undefined },
+  };
+}
+
+export type ChosenOptions = ChosenBackups["options"] &
+  Pick<RestoreStreamsOptions, "repository" | "sources" | "priority">;
+
+/**
+ * What `restoreStreams` needs to plan or to restore the chosen backups. Each call has new sources. With `onLost`,
+ * damaged messages are left out and reported there. Throws the repository's read errors.
+ */
+export async function optionsToRestore(
+  repository: Repository,
+  { selected, states, options }: ChosenBackups,
+  onLost?: (lost: LostMessages) => void,
+): Promise<ChosenOptions> {
+  const priorityOf = selected.states.length > 1 ? await readPriorities(repository) : () => 0;
+  const priorities = new Map(selected.states.map(({ entry }) => [entry.stream, priorityOf(entry)]));
+  return {
+    ...options,
+    repository,
+    sources: repositorySources(repository, states, onLost),
+    priority: ({ stream }) => priorities.get(stream) ?? 0,
+  };
+}
+
+/**
+ * The limits that let none of the lost messages come back, so that the request is refused. Empty if something comes
+ * back, or if an undo has found no loss: limits remove old messages all the time. Pure.
+ */
+export function limitsWithoutRoom(
+  { request, accidents }: ChosenBackups,
+  { action, merge }: RestorePlan,
+): readonly RemovedAgain["limit"][] {
+  const isLossMeant = request.purpose !== "undo" || request.at !== undefined || accidents.length > 0;
+  return isLossMeant && action === "skip" ? (merge?.removedAgain.map(({ limit }) => limit) ?? []) : [];
+}
