@@ -1,12 +1,11 @@
-import { isRelightError } from "../../errors.ts";
+import { ignoring } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
-import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { isAmong } from "../../jetstream/server-times.ts";
 import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
 import { inEffect, type RestoredState, type RestoreRecord } from "../../repository/restores/restore-records.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { type ExpectedStream, expectEnds, type JudgedStream, judgeStream } from "../../source/judge-stream.ts";
 import { timeText } from "../../text/text.ts";
 import type { LastBackup } from "./check-backup.ts";
 import { findLoss, type Loss } from "./find-loss.ts";
@@ -46,7 +45,7 @@ export async function checkRestores(
   if (last === undefined) return { kind: "none" };
   const undone = new Set(restores.flatMap(({ undoes }) => undoes));
   const isAhead = isContinued && live.upTo(record.through).last > last.after.lastSequence;
-  const isSame = !isAhead && (await isRestoredStream(context, last.after, current));
+  const isSame = !isAhead && (await judgeStream(asSeen(context, current), expectRestored(last.after))) === "back";
   if (isSame && !findLoss(asRecord(last.after, record, current), current, context)) {
     // Writing keys changes no earlier message, so it explains nothing that another restore does not.
     return { kind: "confirmed", last: restores.findLast(({ action }) => action !== "keys") ?? last, undone };
@@ -60,34 +59,36 @@ export async function checkRestores(
 const endsLoss = (undone: ReadonlySet<string>, { beforeLosses = [] }: StreamEntry): boolean =>
   beforeLosses.some((time) => undone.has(time));
 
-/** Servers keep the times of messages, but not always that of a stream's creation. So messages count first. */
-async function isRestoredStream(
-  { session, signal }: Context,
-  after: RestoredState,
-  { info, live }: CurrentStream,
-): Promise<boolean> {
+function expectRestored(after: RestoredState): ExpectedStream {
+  const { lastSequence, firstSequence = 0, firstTime, lastTime, created } = after;
+  if (after.messages === 0) return expectEnds({ lastSequence, isEmpty: true });
+  return expectEnds({
+    lastSequence,
+    created: [created],
+    first: { sequence: firstSequence, time: firstTime },
+    last: { sequence: lastSequence, time: lastTime },
+    storedBy: lastTime,
+  });
+}
+
+/** Reads as a backup does, so it needs no further permission. The state has the times of both ends. */
+function asSeen({ session, signal }: Context, { info, live }: CurrentStream): JudgedStream {
   const { state } = info;
-  const { lastSequence } = after;
-  const lastTime = parseRfc3339(after.lastTime) ?? 0n;
-  if (state.last_seq < lastSequence) return false;
-  if (after.messages === 0) return true;
-  if (live.countUpTo(lastSequence) === 0) return isAmong(info.created, [after.created]);
-  const firstTime = parseRfc3339(state.first_ts) ?? 0n;
-  if (state.first_seq === after.firstSequence && firstTime !== parseRfc3339(after.firstTime ?? "")) return false;
-  if (state.first_seq <= lastSequence && firstTime > lastTime) return false;
-  if (!live.has(lastSequence)) return true;
-  if (state.last_seq === lastSequence) return parseRfc3339(state.last_ts) === lastTime;
-  let found = lastTime;
-  const messages = ({ rows, count }: EntryBatch): void => {
-    if (count > 0 && rows.sequence[0] === lastSequence) found = rows.timestamp[0] as bigint;
+  const timeOf = async (sequence: number): Promise<number | undefined> => {
+    if (sequence === state.first_seq) return Date.parse(state.first_ts);
+    if (!live.has(sequence)) return undefined;
+    if (sequence === state.last_seq) return Date.parse(state.last_ts);
+    let found: number | undefined;
+    const messages = ({ rows, count }: EntryBatch): void => {
+      if (count > 0 && rows.sequence[0] === sequence) found = Number((rows.timestamp[0] as bigint) / 1_000_000n);
+    };
+    const sink = { messages, room: async () => {} };
+    await readFromSequence(session, endingAt(info, sequence), sequence, { sink, signal }).catch(
+      ignoring("SNAPSHOT_UNSUPPORTED"),
+    );
+    return found;
   };
-  const sink = { messages, room: async () => {} };
-  await readFromSequence(session, endingAt(info, lastSequence), lastSequence, { sink, signal }).catch(
-    (error: unknown) => {
-      if (!isRelightError(error, "SNAPSHOT_UNSUPPORTED")) throw error;
-    },
-  );
-  return found === lastTime;
+  return { info, timeOf };
 }
 
 /** No backup has seen the restored stream. This stands in for one, and takes the messages that are gone for the oldest. */

@@ -4,13 +4,14 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { askedOn, expectEnds, judgeStream } from "../../source/judge-stream.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { settleConfig } from "../send/read-back.ts";
 import { isStub } from "../send/remove-half-made.ts";
 import type { LastMessage } from "./pending-restore.ts";
 import type { PendingRestores } from "./pending-restores.ts";
-import { hasLast } from "./stream-progress.ts";
+import { endsOf } from "./stream-progress.ts";
 
 /** Notes which streams a restore has begun and finished, so that the same command can continue it. */
 export interface Journal {
@@ -79,10 +80,11 @@ export async function finishedOf(
 
 async function isFinished(api: JetStreamApi, info: StreamInfo, line: JournalLine, since: string): Promise<boolean> {
   if (line.state === "replacing" || restoreLeftover(info.config)) return false;
-  const last = await hasLast(api, info, line).catch(() => undefined);
-  if (line.state === "finished") return last ?? true;
-  const isOld = info.state.messages === 0 || Date.parse(info.state.first_ts) < Date.parse(since);
-  return last !== false && isOld && info.state.consumer_count >= line.consumers;
+  const ends = { ...endsOf(line), storedBy: line.state === "creating" ? since : undefined };
+  const verdict = await judgeStream(askedOn(api, info), expectEnds(ends)).catch(() => "unproven");
+  if (line.state === "finished") return verdict === "back" || verdict === "unproven";
+  const isWhole = verdict === "back" || (verdict === "unproven" && info.state.messages === 0);
+  return isWhole && info.state.consumer_count >= line.consumers;
 }
 
 export interface EarlierRun {

@@ -1,6 +1,7 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { askedOn, expectEnds, judgeStream } from "../../source/judge-stream.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import {
   awaitTransfers,
@@ -12,7 +13,7 @@ import {
   startLine,
 } from "../pending/journal-lines.ts";
 import type { PendingRestores } from "../pending/pending-restores.ts";
-import { hasLast } from "../pending/stream-progress.ts";
+import { endsOf } from "../pending/stream-progress.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { ProgressWriter, ShardLine } from "./shard-progress.ts";
 
@@ -101,7 +102,7 @@ async function stillCounts(api: JetStreamApi, line: ShardLine): Promise<boolean>
   const { messages, lastSequence } = line.inherited;
   const info = await api.findStream(line.as);
   if (!info || info.state.messages < messages || info.state.last_seq < lastSequence) return false;
-  return messages === 0 || (await hasLast(api, info, line).catch(() => undefined)) === true;
+  return messages === 0 || (await judgeStream(askedOn(api, info), expectEnds(endsOf(line))).catch(() => {})) === "back";
 }
 
 interface JournalStart {

@@ -6,12 +6,14 @@ import type { SystemLink } from "../../jetstream/accounts/system-requests.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readMergeReports, unfinishedMerges } from "../../repository/restores/merge-notes.ts";
 import { type RestoreRecord, readRestores } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { StreamState } from "../../source/choose-state.ts";
+import { askedOn, expectBackup, judgeStream, type Verdict } from "../../source/judge-stream.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import type { JobProgress } from "../job-meter.ts";
@@ -20,7 +22,6 @@ import type { IfExists, RestoreOptions, RestoreTarget, StreamRestoreEvent } from
 import type { StreamRestoreResult } from "../restore-run.ts";
 import { isStub } from "../send/remove-half-made.ts";
 import { withHosts } from "./account-target.ts";
-import { judgeStream, type Verdict } from "./judge-stream.ts";
 import type { Host } from "./plan-room.ts";
 import type { SiteBackup } from "./select-site.ts";
 import type { PlannedStream, Remainder, SitePlan } from "./site-plan.ts";
@@ -90,6 +91,8 @@ const readyMs = 45_000;
 /** A server gives up a restore after 5 s without data. Only then is it clear what a killed one has left. */
 export const settleMs = 6_000;
 const electionMs = 30_000;
+/** The clocks of a server and of this host may differ by so much. */
+const skewMs = 2_000;
 
 /** What the planning, the steps and the comparison of one site restore share. */
 export class SiteRun {
@@ -212,15 +215,25 @@ export class SiteRun {
     }
   }
 
-  /** `alsoCreated`: the creation time of what this run has restored. Throws what `judgeStream` throws. */
-  judge({ api }: Session, stream: SiteStream, info: StreamInfo, alsoCreated?: string): Promise<Verdict> {
-    const { continues: since, signal } = this.options;
+  /**
+   * Judges a stream by its backup. One that the interrupted run may have made is at least `partial`, and only such a one
+   * can be `unproven`. `alsoCreated`: the creation time of what this run has restored. Throws what `judgeStream` throws.
+   */
+  async judge({ api }: Session, stream: SiteStream, info: StreamInfo, alsoCreated?: string): Promise<Verdict> {
+    const { continues } = this.options;
     const state = stream.states[0] as StreamState;
     const restored = this.restoresOf(stream)
       .filter(({ at }) => at >= state.entry.takenAt)
       .map(({ after }) => after.created);
-    const lastSequence = stream.backup?.lastSequence ?? 0;
-    const evidence = { lastSequence, restored: [...restored, ...(alsoCreated ? [alsoCreated] : [])], since, signal };
-    return judgeStream(api, info, this.sourceOf(state), evidence);
+    const expected = await expectBackup(this.options, this.sourceOf(state), {
+      lastSequence: stream.backup?.lastSequence ?? 0,
+      created: alsoCreated ? [...restored, alsoCreated] : restored,
+      mayHaveNewTimes: info.config.storage === "memory" && !versionRules(api.serverVersion).memorySnapshots,
+    });
+    const verdict = await judgeStream(askedOn(api, info), expected);
+    // A transfer that broke off may have left an empty stream, which publishers then use.
+    const isOfRun = continues !== undefined && Date.parse(info.created) >= Date.parse(continues) - skewMs;
+    if (verdict === "other" && isOfRun) return "partial";
+    return verdict === "unproven" && !isOfRun ? "other" : verdict;
   }
 }
