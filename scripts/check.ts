@@ -1,9 +1,9 @@
 // npm run check: runs the formatter, linter and type check. --write fixes what can be fixed automatically.
-import { spawnSync } from "node:child_process";
-import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
 
-const root = dirname(dirname(fileURLToPath(import.meta.url)));
+import { spawnSync } from "node:child_process";
+import { join } from "node:path";
+import { root } from "./project-root.ts";
+
 const bin = (name: string): string => join(root, "node_modules", ".bin", name);
 const write = process.argv.includes("--write");
 

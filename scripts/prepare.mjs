@@ -39,7 +39,7 @@ const ownInstall = !global && ["ci", "install"].includes(npm_command) && npm_con
 
 if (global && process.env._PACOTE_NO_PREPARE_) installInClone();
 else if (has("scripts", "run.mjs") && has("node_modules", "typescript")) {
-  run(process.execPath, ["scripts/run.mjs", ...(ownInstall || built ? [] : ["scripts/build.ts"])]);
+  run(process.execPath, ["scripts/run.mjs", ...(ownInstall || built ? [] : ["scripts/package/build.ts"])]);
 } else if (!ownInstall && !built) {
   process.stderr.write("relight: not built, because the build tools are not installed; run: npm run build\n");
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import { renderErrors } from "../scripts/render-errors.ts";
+import { renderErrors } from "../scripts/docs/render-errors.ts";
 import { catalogue, isRelightError, RelightError } from "./errors.ts";
 
 describe("the catalogue of errors", () => {

@@ -6,8 +6,8 @@ WORKDIR /source
 COPY . .
 RUN npm ci --ignore-scripts --no-audit --no-fund \
   && node scripts/build-kernels.mjs \
-  && node scripts/build-binary.ts \
-  && RELIGHT_SERVER_SOURCES=release node scripts/build-image-files.ts /image
+  && node scripts/binary/build-binary.ts \
+  && RELIGHT_SERVER_SOURCES=release node scripts/binary/build-image-files.ts /image
 
 # Not Alpine: the one file needs glibc.
 FROM debian:bookworm-slim

@@ -6,8 +6,8 @@ import { type FillOptions, fillStream } from "../../test/support/fill.ts";
 import { testedBinary } from "../../test/support/relight-process.ts";
 import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
 
-/** The one file that `npm run test:binary` has built. */
-export const binary: string = testedBinary ?? assert.fail("run this with: npm run test:binary");
+/** The one file that `npm run test:full -- --binary` has built. */
+export const binary: string = testedBinary ?? assert.fail("run this with: npm run test:full -- --binary");
 
 /** Runs a command line, and returns its stdout. Rejects if it fails, or if Node prints a warning. */
 export type BareCommand = (...args: readonly string[]) => Promise<string>;

@@ -1,7 +1,8 @@
 import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { build } from "esbuild";
-import { bundleCommand, bundlePage, bundleWorkers, type Inputs, root } from "../bundle-program.ts";
+import { bundleCommand, bundlePage, bundleWorkers, type Inputs } from "../package/bundle-program.ts";
+import { root } from "../project-root.ts";
 import { namedExports } from "./named-exports.ts";
 
 /** The script that the one file starts. */

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { findServer } from "../../src/drill/servers/find-server.ts";
 import { addToCache } from "../../src/drill/servers/server-cache.ts";
 import { pinnedVersions } from "../../src/drill/servers/server-versions.ts";
-import { licenseSection } from "../bundled-licenses.ts";
+import { licenseSection } from "../package/bundled-licenses.ts";
 
 /**
  * Writes all that the container image adds to its base, as it lies below /: the one file from the directory `build`,

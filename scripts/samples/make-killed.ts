@@ -1,4 +1,5 @@
-// Makes the samples in testdata/released/killed/ that are missing. Run it by hand, with a built checkout of the release:
+// Makes the samples in testdata/released/killed/ that are missing. Run it by hand, with a built checkout of the
+// release:
 //   node scripts/samples/make-killed.ts <its bin/relight.js> [names]
 // It replaces no sample, because the value of a sample is its age.
 import assert from "node:assert/strict";

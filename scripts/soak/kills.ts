@@ -1,5 +1,6 @@
-// Kills each kind of restore at every request that it makes, one after another. A new host then runs the same command,
-// and an independent reader checks the servers. The last line is "N of N killed jobs were finished".
+// npm run soak -- kills: kills each kind of restore at every request that it makes, one after another. A new host then
+// runs the same command, and an independent reader checks the servers.
+// The last line is "N of N killed jobs were finished".
 //   --job restore,undo            --source repository|directory     --server-version 2.15,2.10     --servers 1|3
 //   --requests 10-20              --every 5 (each fifth kill)       --parallel 4                   --verbose
 //   --same-host                   --first path/to/bin/relight.js (another version is killed, and this one finishes)
@@ -7,9 +8,10 @@ import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { type Job, type JobName, jobs } from "../../test/support/kills/jobs.ts";
 import { type JobChoices, type Kill, PreparedJob } from "../../test/support/kills/prepared-job.ts";
-import { buildIfStale } from "../build-if-stale.ts";
-import { prepareServers } from "../prepare-servers.ts";
-import { keepScratchInMemory } from "../test-scratch.ts";
+import { buildIfStale } from "../package/build-if-stale.ts";
+import { root } from "../project-root.ts";
+import { prepareServers } from "../test/prepare-servers.ts";
+import { keepScratchInMemory } from "../test/test-scratch.ts";
 
 const { values } = parseArgs({
   options: {
@@ -68,7 +70,7 @@ if (missing.length > 0) {
 buildIfStale();
 keepScratchInMemory();
 process.env.RELIGHT_IS_BUILT = "1";
-process.env.NODE_COMPILE_CACHE ??= resolve(import.meta.dirname, "../../node_modules/.cache/node-compile");
+process.env.NODE_COMPILE_CACHE ??= resolve(root, "node_modules", ".cache", "node-compile");
 
 const sizeText = (size: number): string => (size === 1 ? "single servers" : "R3");
 const counts = new Map(sizes.map((size) => [size, { finished: 0, played: 0 }]));

@@ -13,7 +13,7 @@ import { repositorySources } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
 import { type RestoreStreamsOptions, restoreStreams, type StreamRestoreResult } from "./restore-streams.ts";
 
-/** `npm run test:long` stalls for more than a minute. A server gives up after 5 s. */
+/** `npm run test:full` stalls for more than a minute. A server gives up after 5 s. */
 const stallMs = process.env.RELIGHT_LONG ? 65_000 : 7_000;
 
 for (const version of ["2.10", "2.15"]) {

@@ -1,4 +1,5 @@
 /** Backs up and restores every kind of stream with one and three replicas, on clusters of three servers. */
+
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -14,12 +15,12 @@ import { settleCluster, stepDownAll } from "../support/matrix/clustered-streams.
 import { differencesOf, restoreAccount, unexpectedOutcome } from "../support/matrix/restored-account.ts";
 import { openTestSession } from "../support/open-test-session.ts";
 import { createStreamKinds, kindsFor } from "../support/stream-kinds.ts";
+import { isLong } from "../support/tested-versions.ts";
 
-const all = process.env.RELIGHT_MATRIX === "all";
-/** Kinds that differ in a cluster, because of consumers, gaps or replication. The others run in test:matrix. */
+/** Kinds that differ in a cluster, because of consumers, gaps or replication. The others run in test:full. */
 const chosen = "headers empty purged gaps key-value work-queue interest consumers memory multi-block".split(" ");
 
-for (const version of all ? ["2.10", "2.12", "2.14", "2.15"] : ["2.15"]) {
+for (const version of isLong ? ["2.10", "2.12", "2.14", "2.15"] : ["2.15"]) {
   describe(`streams in a cluster of nats-server ${version}`, () => {
     // In a cluster a restored stream has a new creation time, so 2.15 copies everything from it again after a change of
     // the leader. The plan warns of it; restored-sources.test.ts has more.
@@ -32,7 +33,7 @@ for (const version of all ? ["2.10", "2.12", "2.14", "2.15"] : ["2.15"]) {
     // Each run has its own cluster: after a deletion, 2.10 may not remove messages from a work queue of the same name.
     beforeEach(async () => {
       directory = await mkdtemp(join(tmpdir(), "relight-matrix-"));
-      cluster = await LocalCluster.start({ version, maxPayload: all ? 16 * 1024 * 1024 : undefined });
+      cluster = await LocalCluster.start({ version, maxPayload: isLong ? 16 * 1024 * 1024 : undefined });
       nc = await connect({ servers: [...cluster.urls] });
     });
     afterEach(async () => {
@@ -41,10 +42,10 @@ for (const version of all ? ["2.10", "2.12", "2.14", "2.15"] : ["2.15"]) {
       await rm(directory, { recursive: true, force: true });
     });
 
-    for (const replicas of all ? [1, 3] : [3]) {
+    for (const replicas of isLong ? [1, 3] : [3]) {
       it(`are restored with ${replicas} of ${replicas} replicas and the same messages`, async (t) => {
         const kinds = kindsFor(nc, { replicas }).filter(({ name }) =>
-          all ? !copiesAgain(name, replicas) : chosen.includes(name),
+          isLong ? !copiesAgain(name, replicas) : chosen.includes(name),
         );
         const created = await createStreamKinds(nc, kinds, { replicas });
         await settleCluster(nc, replicas);

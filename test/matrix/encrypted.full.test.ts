@@ -6,17 +6,16 @@ import { it } from "node:test";
 import { comesBack, Machine, takeAway } from "../support/matrix/machine.ts";
 import { isLong } from "../support/tested-versions.ts";
 
-const all = process.env.RELIGHT_MATRIX === "all";
 const versions = ["2.9", "2.10", "2.12", "2.14", "2.15"];
 
 /** Encryption changes how blocks are stored. These kinds cover all forms of blocks. */
 const encryptedKinds =
   "headers empty first-sequence gaps purged key-value work-queue consumers compressed multi-block".split(" ");
 
-for (const [version, cipher] of all
+for (const [version, cipher] of isLong
   ? versions.flatMap((one) => [[one, "chachapoly"] as const, [one, "aes"] as const])
   : [["2.14", "aes"] as const, ...(isLong ? [["2.15", "chachapoly"] as const] : [])]) {
-  it(`streams of an encrypted store (${cipher}) of ${version} are restored${all ? ", also to a server without encryption" : ""}`, async () => {
+  it(`streams of an encrypted store (${cipher}) of ${version} are restored${isLong ? ", also to a server without encryption" : ""}`, async () => {
     const directory = await mkdtemp(join(tmpdir(), "relight-matrix-"));
     try {
       await using encrypted = await Machine.start({ version, cipher, encryptionKey: "of a test" });
@@ -24,7 +23,7 @@ for (const [version, cipher] of all
       await comesBack(encrypted, account);
       const files = await readdir(encrypted.server.storeDirectory, { recursive: true });
       assert.ok(files.some((file) => file.endsWith(join("BLOCKS", "meta.key"))));
-      if (all) {
+      if (isLong) {
         await using plain = await Machine.start({ version });
         await comesBack(plain, account);
       }

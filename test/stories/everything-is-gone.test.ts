@@ -11,7 +11,7 @@ import { addMirror, addSourced, addStream, awaitMessages } from "../support/site
 import { compareSites, readSite } from "../support/site/read-site.ts";
 import { TestSite } from "../support/site/test-site.ts";
 
-/** `npm run test:kubernetes` runs the rest. */
+/** `npm run test:full -- kubernetes` runs the rest. */
 const [page = ""] = readProjectFile("docs/everything-is-gone.md").split("\n## In Kubernetes");
 const blocks = (language: string): readonly string[] =>
   [...page.matchAll(new RegExp(`^\`\`\`${language}\\n([^\`]*)^\`\`\`$`, "gm"))].map(([, code = ""]) => code);

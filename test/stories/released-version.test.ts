@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
 import { verifyRepository } from "../../src/repository/verify/verify-repository.ts";
+import { buildReleased, firstRelease, hasCommit } from "../support/build-released.ts";
 import { assertSameStream } from "../support/compare-streams.ts";
 import { fillStream } from "../support/fill.ts";
 import { Following } from "../support/following.ts";
@@ -14,8 +18,8 @@ import { commandsIn } from "../support/site/site-commands.ts";
 import { TestSite } from "../support/site/test-site.ts";
 import { createStream } from "../support/stream-setup.ts";
 
-const program = process.env.RELIGHT_TEST_RELEASED;
-const skip = program ? false : "npm run test:released builds the released version for it";
+const skip = !(await hasCommit(firstRelease)) && `this clone does not have the commit ${firstRelease}`;
+let program: string;
 
 /** Runs the released version on the story's repository. */
 function released(story: RepositoryStory, ...words: readonly string[]): Promise<RelightRun> {
@@ -45,6 +49,13 @@ async function grow(story: RepositoryStory, streams: readonly string[]): Promise
 }
 
 describe("the released version", { skip }, () => {
+  let directory: string;
+  before(async () => {
+    directory = await mkdtemp(join(tmpdir(), "relight-released-"));
+    program = await buildReleased(firstRelease, directory);
+  });
+  after(() => rm(directory, { recursive: true, force: true }));
+
   it("RP-96: continues and restores merged segments, keeps index pages, and refuses to read them", async () => {
     await using story = await RepositoryStory.start("2.15", { encrypted: false });
     const { nc, session } = story.server;

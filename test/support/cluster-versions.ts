@@ -1,15 +1,11 @@
-import { isWide, scenarioVersions } from "./cluster-harness/scenario-versions.ts";
 import { isLong } from "./tested-versions.ts";
 
 const named = process.env.RELIGHT_CLUSTER_VERSIONS?.split(",");
 
-/**
- * The server versions for cluster tests. By default the last of the usual ones, because clusters take long. `npm run
- * test:long` uses all usual ones, `npm run test:cluster` every version with its own behaviour.
- */
-export function clusterVersions(...usual: readonly string[]): readonly string[] {
-  return named ?? scenarioVersions(["2.9", "2.10", "2.15"], isLong ? usual : usual.slice(-1));
+/** The server versions for cluster tests. `npm test` takes only the last one, because clusters take long. */
+export function clusterVersions(...all: readonly string[]): readonly string[] {
+  return named ?? (isLong ? all : all.slice(-1));
 }
 
-/** Whether the wide tests run too. */
-export const wideClusterTests = isWide || named !== undefined;
+/** Whether the slow tests of a cluster run too. */
+export const wideClusterTests = isLong || named !== undefined;

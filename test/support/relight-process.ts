@@ -31,7 +31,7 @@ const cache = dirname(await serverCache(process.env));
 
 const quiet = "--disable-warning=ExperimentalWarning";
 
-/** The path of the one file, which `npm run test:binary` tests in place of the scripts. */
+/** The path of the one file, which `npm run test:full -- --binary` tests in place of the scripts. */
 export const testedBinary = process.env.RELIGHT_TEST_BINARY;
 
 /** The program and its first arguments, for tests that start `relight` themselves. */
@@ -90,7 +90,7 @@ function start(home: string, program: string, args: readonly string[], variables
   return { child, ended };
 }
 
-/** Runs `relight` to its end. Commands share processes, except in `npm run test:long` and `test:binary`. */
+/** Runs `relight` to its end. Commands share processes, except in `npm run test:full`. */
 export function runRelight(home: string, args: readonly string[]): Promise<RelightRun> {
   if (isLong || testedBinary !== undefined) return startRelight(home, args).ended;
   const module = new URL(isBuilt() ? "../../dist/program/main.js" : "../../src/cli/main.ts", import.meta.url);

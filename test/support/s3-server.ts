@@ -17,9 +17,6 @@ import { freePorts } from "../../src/drill/servers/free-ports.ts";
 import { eventually } from "./eventually.ts";
 import { s3Credentials, useS3Credentials } from "./s3-credentials.ts";
 
-/** The path of versitygw or MinIO, or the address of a server that runs. `npm run test:s3` sets it. */
-export const testedS3 = process.env.RELIGHT_TEST_S3;
-
 /** A real S3 server with buckets for one test. */
 export class S3Server implements AsyncDisposable {
   readonly endpoint: string;

@@ -264,7 +264,7 @@ for (const version of testedVersions(["2.10", "2.14"], "2.9")) {
   });
 }
 
-const needsCli = { skip: !isLong && "may have to compile the nats CLI: npm run test:long" };
+const needsCli = { skip: !isLong && "may have to compile the nats CLI: npm run test:full" };
 
 it(`the nats CLI ${natsCliVersion} restores a captured stream too`, needsCli, async (t) => {
   await using story = await StoryServer.start("2.14");

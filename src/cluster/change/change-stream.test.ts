@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { isWide } from "../../../test/support/cluster-harness/scenario-versions.ts";
 import { clusterVersions } from "../../../test/support/cluster-versions.ts";
 import { compareStreams } from "../../../test/support/compare-streams.ts";
 import { waitTimeoutMs } from "../../../test/support/eventually.ts";
 import { RecoveryCluster } from "../../../test/support/recovery-cluster.ts";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
+import { isLong } from "../../../test/support/tested-versions.ts";
 import { isRelightError } from "../../errors.ts";
 import { FileLock } from "../../system/files/file-lock.ts";
 import { recoveryPlaces } from "../ledger/find-ledger-path.ts";
@@ -16,7 +16,7 @@ import type { StreamChange } from "./group-facts.ts";
 
 const schemas = new ShippedSchemas();
 
-for (const version of clusterVersions("2.10", "2.15")) {
+for (const version of clusterVersions("2.9", "2.10", "2.15")) {
   describe(`changeStream, nats-server ${version}`, () => {
     let at: RecoveryCluster;
     let group: readonly string[];
@@ -85,7 +85,7 @@ for (const version of clusterVersions("2.10", "2.15")) {
     it("moves a stream repeatedly, with every message and consumer", async () => {
       const [contents] = await at.contents("ONE");
       // From a stream's second move on, 2.10 itself loses consumers' positions.
-      for (let moves = isWide ? 4 : 1; moves > 0; moves--) {
+      for (let moves = isLong ? 4 : 1; moves > 0; moves--) {
         const home = await leaderOf("ONE");
         const outcome = await change({ verb: "move", stream: "ONE", server: home });
         assert.equal(outcome.status, "done", JSON.stringify(outcome));

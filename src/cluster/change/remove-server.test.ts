@@ -14,7 +14,7 @@ import { type RemoveServerRequest, removeServer } from "./remove-server.ts";
 
 const schemas = new ShippedSchemas();
 
-for (const version of clusterVersions("2.15")) {
+for (const version of clusterVersions("2.9", "2.10", "2.15")) {
   describe(`removeServer, nats-server ${version}`, () => {
     let at: RecoveryCluster;
     let group: readonly string[];
@@ -100,7 +100,7 @@ for (const version of clusterVersions("2.15")) {
     });
 
     it("leaves streams with a replica too few only if the operator accepts it", {
-      skip: !wideClusterTests && "npm run test:cluster",
+      skip: !wideClusterTests && "npm run test:full",
     }, async () => {
       const recovered = await at.recover({ gone: [victim] }, { backups: [at.at("all")] });
       assert.equal(recovered.status, "recovered", JSON.stringify(recovered));

@@ -29,7 +29,7 @@ const size = 10_000_000 / messages;
 const kept = (retention: "workqueue" | "interest") => ({ retention, num_replicas: 3, allow_direct: true });
 const rounds = isLong ? 10 : 1;
 
-for (const version of clusterVersions("2.10", "2.15")) {
+for (const version of clusterVersions("2.9", "2.10", "2.15")) {
   describe(`verifyCluster, nats-server ${version}`, () => {
     const resources = new AsyncDisposableStack();
     let cluster: LocalCluster;

@@ -64,7 +64,7 @@ const samples = [
 ].map(({ archive }) => ({ archive, decoded: unpackS2(archive) }));
 
 const sample = fc.constantFrom(...samples);
-/** `npm run test:fuzz` sets the number of inputs; `npm test` uses a few. */
+/** `npm run soak -- fuzz` sets the number of inputs; `npm test` uses a few. */
 const runs = Number(process.env.RELIGHT_FUZZ ?? 0);
 const limits = (ms: number): fc.Parameters<unknown> =>
   runs > 0 ? { numRuns: runs } : { numRuns: 5_000, interruptAfterTimeLimit: ms };

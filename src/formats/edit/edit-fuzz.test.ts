@@ -104,7 +104,7 @@ function survives(archive: Uint8Array, spec: EditSpec, to: "v1" | "v2", pieceByt
 
 const sample = fc.constantFrom(...samples);
 const changes = fc.array(change, { minLength: 1, maxLength: 3 });
-/** `npm run test:fuzz` sets the number of inputs; `npm test` uses a few. */
+/** `npm run soak -- fuzz` sets the number of inputs; `npm test` uses a few. */
 const runs = Number(process.env.RELIGHT_FUZZ ?? 0);
 const limits = (ms: number): fc.Parameters<unknown> =>
   runs > 0 ? { numRuns: runs } : { numRuns: 5_000, interruptAfterTimeLimit: ms };

@@ -21,7 +21,7 @@ function stallingStore(store: Store, stall: () => Promise<void>): Store {
 
 describe("a backup to an unreliable store", () => {
   it("continues after the store stalls for 30 s", {
-    skip: !isLong && "takes a minute: npm run test:long",
+    skip: !isLong && "takes a minute: npm run test:full",
   }, async () => {
     await using story = await RepositoryStory.start("2.15");
     await story.server.fill("S", 1);

@@ -1,10 +1,6 @@
-/**
- * True with `npm run test:cluster`, which runs every scenario on every version. `npm test` runs only the most important
- * ones.
- */
-export const isWide = process.env.RELIGHT_CLUSTER === "all";
+import { isLong } from "../tested-versions.ts";
 
-/** The versions for a scenario: `all` with `npm run test:cluster`, `quick` with `npm test`. */
+/** The versions for a scenario: `all` with `npm run test:full`, `quick` with `npm test`. */
 export function scenarioVersions(all: readonly string[], quick: readonly string[]): readonly string[] {
-  return isWide ? all : quick;
+  return isLong ? all : quick;
 }

@@ -83,7 +83,8 @@ export const killedSamples: Readonly<Record<string, KilledSample>> = {
     source: "repository",
     kill: ["before", restores, 2],
     notes: ["repository/restores/*-plan", "repository/restores/*-running"],
-    adapt: oneByOne,
+    // The finished stream must be one in files, or it would not be in the sample.
+    adapt: (command) => oneByOne(`${command} --first JOBS`),
   },
   "recovery-with-ledger": {
     job: "recovery",

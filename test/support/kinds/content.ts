@@ -118,7 +118,7 @@ export const unicodeKind: StreamKind = {
 };
 
 /** `npm test` copies the kinds some thirty times, so it takes fewer bytes of the large ones than the long runs do. */
-const inFull = isLong || process.env.RELIGHT_MATRIX === "all";
+const inFull = isLong;
 const blockMebibytes = inFull ? 8 : 4;
 
 export const multiBlockKind: StreamKind = {

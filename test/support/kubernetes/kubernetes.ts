@@ -5,13 +5,19 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { stringify } from "yaml";
 import { eventually } from "../eventually.ts";
+import { isLong } from "../tested-versions.ts";
 import { ControlPlane } from "./control-plane.ts";
+import { pathWithKubernetes } from "./find-programs.ts";
 import { Kubelet } from "./kubelet.ts";
 import { OwnProcess } from "./own-process.ts";
 import { claimDirectory } from "./pod-setting.ts";
 import type { RunningPod } from "./running-pod.ts";
 
-export const needsKubernetes = { skip: !process.env.RELIGHT_TEST_KUBERNETES && "npm run test:kubernetes runs it" };
+/** Each pod gets a loopback address of its own, which needs Linux. */
+export const needsKubernetes = {
+  skip: isLong ? process.platform !== "linux" && "needs Linux" : "npm run test:full runs it",
+};
+if (!needsKubernetes.skip) process.env.PATH = pathWithKubernetes();
 
 const project = fileURLToPath(new URL("../../..", import.meta.url));
 

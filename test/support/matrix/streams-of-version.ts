@@ -5,21 +5,21 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { openTestSession } from "../open-test-session.ts";
 import { versionAtLeast } from "../stream-info.ts";
+import { isLong } from "../tested-versions.ts";
 import type { BackedUpAccount } from "./backed-up-account.ts";
 import { comesBack, Machine, takeAway } from "./machine.ts";
 import { turned } from "./turned-account.ts";
 
-const all = process.env.RELIGHT_MATRIX === "all";
 const versions = ["2.9", "2.10", "2.12", "2.14", "2.15"];
 /** One target for each archive format. */
 const chosenTargets: Readonly<Record<string, readonly string[]>> = { "2.10": ["2.15"], "2.15": ["2.10"] };
 const chosenConversions = ["2.15"];
 const targetsOf = (source: string): readonly string[] =>
-  all ? versions.filter((version) => version !== source) : (chosenTargets[source] ?? []);
+  isLong ? versions.filter((version) => version !== source) : (chosenTargets[source] ?? []);
 
 /**
  * Tests every kind of stream of one version with a backup and a restore on real servers, to the same version and to
- * others. `npm test` runs two of the pairs. `npm run test:matrix` sets RELIGHT_MATRIX=all, which runs all.
+ * others. `npm test` runs two of the pairs. `npm run test:full` runs all.
  */
 export function describeStreamsOf(version: string): void {
   describe(`streams of every kind from nats-server ${version}`, () => {
@@ -49,7 +49,7 @@ export function describeStreamsOf(version: string): void {
       await comesBack(machine, account);
     });
 
-    if (all || chosenConversions.includes(version)) {
+    if (isLong || chosenConversions.includes(version)) {
       it("come back there from backups that were turned into the other format and back", async () => {
         await using other = await Machine.start({ version });
         await comesBack(other, await turned(account, join(directory, "turned")));

@@ -7,7 +7,7 @@ import { eventually } from "../eventually.ts";
 
 const root = join(import.meta.dirname, "..", "..", "..");
 
-/** A process of `npm run demo:agent`, and a person at its terminal and its page. */
+/** A process of `npm run demo -- agent`, and a person at its terminal and its page. */
 export class RunningDemo implements AsyncDisposable {
   readonly #child: ChildProcessByStdio<Writable, Readable, null>;
   readonly #ended: Promise<unknown[]>;
@@ -15,7 +15,7 @@ export class RunningDemo implements AsyncDisposable {
   #cookie: string | undefined;
 
   constructor(env: NodeJS.ProcessEnv = {}) {
-    this.#child = spawn(process.execPath, [join(root, "scripts", "run.mjs"), "scripts/demo-agent.ts"], {
+    this.#child = spawn(process.execPath, [join(root, "scripts", "run.mjs"), "scripts/demo/agent.ts"], {
       cwd: root,
       env: { ...process.env, ...env },
       stdio: ["pipe", "pipe", "inherit"],

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { planRound } from "./plan-round.ts";
 import { playRound } from "./play-round.ts";
 
-/** Quick rounds that cover a lot. `npm run test:trials` plays any number of others. */
+/** Quick rounds that cover a lot. `npm run soak -- trials` plays any number of others. */
 const rounds = [
   ["2.15", 79749, "all was backed up, Relight had seen a stream only while it was empty, and its first run is killed"],
   ["2.10", 115714, "Relight meets the cluster after the death, all is released, and the nats CLI made the backup"],

@@ -9,7 +9,7 @@ import { createStream } from "../../../../test/support/stream-setup.ts";
 import { backupAccount } from "../../../backup/account/backup-account.ts";
 import { peerIdOf } from "../../state/peer-id.ts";
 
-for (const version of clusterVersions("2.10", "2.15")) {
+for (const version of clusterVersions("2.9", "2.10", "2.15")) {
   describe(`streams that Relight hardly knows, nats-server ${version}`, () => {
     it("CA-12: are restored from backups, whether they were last seen empty or never seen", async () => {
       await using on = await RecoveryCluster.start({ version, size: 4 });

@@ -3,8 +3,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery-scene.ts";
-import { isWide, scenarioVersions } from "../../../../test/support/cluster-harness/scenario-versions.ts";
+import { scenarioVersions } from "../../../../test/support/cluster-harness/scenario-versions.ts";
 import { pauseServer, resumeServer } from "../../../../test/support/server-signals.ts";
+import { isLong } from "../../../../test/support/tested-versions.ts";
 import type { ClusterPlan } from "../../plan/cluster-plan.ts";
 
 /** Steps that would change something. */
@@ -40,7 +41,7 @@ for (const version of scenarioVersions(["2.10", "2.15"], ["2.15"])) {
       await scene.assertSame("THREE");
     });
 
-    if (!isWide) return;
+    if (!isLong) return;
 
     it("a suspended node is waited for, and is a member as before when it continues", async () => {
       await using scene = await RecoveryScene.start({ version });

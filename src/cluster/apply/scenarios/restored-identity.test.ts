@@ -13,7 +13,7 @@ import { mergeLedger } from "../../state/merge-ledger.ts";
 import { regressions } from "../../state/regressions.ts";
 import { creationTimes } from "../../state/stream-identity.ts";
 
-for (const version of clusterVersions("2.10")) {
+for (const version of clusterVersions("2.9", "2.15", "2.10")) {
   describe(`a stream restored to three replicas, nats-server ${version}`, () => {
     it("LG-20: keeps its identity under every leader, and earlier backups still cover it", async () => {
       await using on = await RecoveryCluster.start({ version, size: 3 });

@@ -1,9 +1,11 @@
 /** Nodes that return: with their disk, without it, after their removal, or all with the wrong volume. */
+
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { assertRecovered, stepsDone } from "../../../../test/support/cluster-harness/recovery-outcome.ts";
 import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery-scene.ts";
-import { isWide, scenarioVersions } from "../../../../test/support/cluster-harness/scenario-versions.ts";
+import { scenarioVersions } from "../../../../test/support/cluster-harness/scenario-versions.ts";
+import { isLong } from "../../../../test/support/tested-versions.ts";
 
 for (const version of scenarioVersions(["2.9", "2.10", "2.15"], ["2.15"])) {
   describe(`a node that returns to a cluster of ${version}`, () => {
@@ -22,7 +24,7 @@ for (const version of scenarioVersions(["2.9", "2.10", "2.15"], ["2.15"])) {
       await scene.assertRestored("ONE");
     });
 
-    if (!isWide) return;
+    if (!isLong) return;
 
     it("a slow node returns with its disk: Relight waited for it and changed nothing", async () => {
       await using scene = await RecoveryScene.start({ version });

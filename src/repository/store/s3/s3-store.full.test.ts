@@ -9,8 +9,9 @@ import {
   PutObjectCommand,
 } from "@aws-sdk/client-s3";
 import { BucketStory } from "../../../../test/support/bucket-story.ts";
+import { findS3Server } from "../../../../test/support/find-s3-server.ts";
 import { RepositoryStory } from "../../../../test/support/repository-story.ts";
-import { S3Server, testedS3 } from "../../../../test/support/s3-server.ts";
+import { S3Server } from "../../../../test/support/s3-server.ts";
 import { itIsAStore } from "../../../../test/support/store-tests.ts";
 import { createStream } from "../../../../test/support/stream-setup.ts";
 import { forgetSnapshots } from "../../retention/forget.ts";
@@ -20,10 +21,10 @@ import { limitedStore } from "../limited-store.ts";
 import { S3Store } from "./s3-store.ts";
 
 const dayMs = 24 * 3_600_000;
-const skip = testedS3 ? false : "npm run test:s3 starts an S3 server for it";
+const server = findS3Server();
 
-describe("a store in an S3 bucket", { skip }, () => {
-  const start = (): Promise<S3Server> => S3Server.start(testedS3 ?? "");
+describe("a store in an S3 bucket", () => {
+  const start = (): Promise<S3Server> => S3Server.start(server);
 
   itIsAStore(async () => {
     const server = await start();

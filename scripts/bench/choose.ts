@@ -1,0 +1,14 @@
+// npm run bench -- <name>: measures the figures of docs/speed.md. Each script begins with its flags.
+import { runNamed } from "../run-named.ts";
+
+await runNamed("bench", import.meta.url, {
+  archive: ["archive.ts", "verifying, editing and converting archives"],
+  directory: ["directory.ts", "backups into directories and their restores, beside the nats CLI"],
+  follow: ["follow.ts", "what a follower promises"],
+  growth: ["growth.ts", "what a backup costs after thousands of others"],
+  kernels: ["kernels.ts", "each WebAssembly kernel on one core"],
+  page: ["page.ts", "the web page with 10,000 streams"],
+  repository: ["repository.ts", "backups into repositories and their restores, beside the nats CLI"],
+  shards: ["shards.ts", "what shards cost beside one process"],
+  undo: ["undo.ts", "how long an undo holds publishers up"],
+});

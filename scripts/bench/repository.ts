@@ -1,0 +1,78 @@
+// npm run bench -- repository: measures repositories beside the `nats` CLI, and prints each figure with its goal.
+// Name cases to run only those; --list shows them. --size N sets how much of what a case counts there is. --rounds N
+// sets how often a comparison with the CLI is repeated. --build path/bin/relight.js measures another build.
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { parseArgs } from "node:util";
+import { NatsCli } from "../../test/support/nats-cli.ts";
+import { buildIfStale } from "../package/build-if-stale.ts";
+import { agent } from "./repository/agent.ts";
+import { Bench, type BenchCase } from "./repository/bench.ts";
+import { fromS3, noDownload } from "./repository/from-s3.ts";
+import { manyStreams } from "./repository/many-streams.ts";
+import { largeBucket, largeStream } from "./repository/one-stream.ts";
+import {
+  firstBackup,
+  memoryOfBytes,
+  memoryOfStreams,
+  restoreTo,
+  smallStreams,
+  toCluster,
+} from "./repository/restores.ts";
+
+/** These run if no case is named. Together they take a few minutes. */
+const usual: ReadonlyMap<string, BenchCase> = new Map([
+  ["to-2.15", restoreTo("2.15", 0.45)],
+  ["to-2.10", restoreTo("2.10", 1.4)],
+  ["small-streams", smallStreams],
+  ["no-download", noDownload],
+  ["first-backup", firstBackup],
+]);
+const cases: ReadonlyMap<string, BenchCase> = new Map([
+  ...usual,
+  ["from-s3", fromS3],
+  ["to-cluster", toCluster],
+  ["memory-5gb", memoryOfBytes],
+  ["memory-streams", memoryOfStreams],
+  ["large-stream", largeStream],
+  ["large-bucket", largeBucket],
+  ["many-streams", manyStreams],
+  ["agent", agent],
+]);
+
+const { values, positionals } = parseArgs({
+  options: {
+    size: { type: "string" },
+    rounds: { type: "string", default: "3" },
+    build: { type: "string" },
+    list: { type: "boolean" },
+  },
+  allowPositionals: true,
+});
+const unknown = positionals.filter((name) => !cases.has(name));
+if (values.list || unknown.length > 0) {
+  if (unknown.length > 0) console.error(`There is no case ${unknown.join(", ")}.`);
+  for (const [name, { size, about }] of cases) console.log(`${name.padEnd(16)}${size} ${about}`);
+  process.exit(unknown.length > 0 ? 2 : 0);
+}
+if (![values.size ?? "1", values.rounds].every((count) => /^[1-9]\d*$/.test(count))) {
+  console.error("--size and --rounds take a whole number above 0.");
+  process.exit(2);
+}
+
+if (values.build === undefined) buildIfStale();
+const program = resolve(values.build ?? fileURLToPath(new URL("../../bin/relight.js", import.meta.url)));
+const nats = (await NatsCli.find(tmpdir(), console.error)).path;
+for (const name of positionals.length > 0 ? positionals : usual.keys()) {
+  const one = cases.get(name) as BenchCase;
+  const size = Number(values.size ?? one.size);
+  console.log(`\n${name}: ${size} ${one.about}`);
+  const scratch = await mkdtemp(join(tmpdir(), "relight-bench-"));
+  try {
+    await one.run(new Bench({ program, nats, size, rounds: Number(values.rounds), scratch }));
+  } finally {
+    await rm(scratch, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,124 @@
+import { join } from "node:path";
+import { connect, type NatsConnection } from "@nats-io/transport-node";
+import { LocalCluster } from "../../../src/drill/servers/local-cluster.ts";
+import { LocalServer } from "../../../src/drill/servers/local-server.ts";
+import { JetStreamApi } from "../../../src/jetstream/jetstream-api.ts";
+import { inParallel } from "../../../src/system/in-parallel.ts";
+import { assertSameStream } from "../../../test/support/compare-streams.ts";
+import { fillStream } from "../../../test/support/fill.ts";
+import { fillAccount, smallStream } from "../../../test/support/fill-account.ts";
+import { readStream, type StreamContents } from "../../../test/support/read-stream.ts";
+import { createStream } from "../../../test/support/stream-setup.ts";
+import type { Bench, Goals, Run } from "./bench.ts";
+
+const atOnce = 8;
+
+/** A server or a cluster with streams that are backed up, deleted and restored. */
+export class Site implements AsyncDisposable {
+  readonly url: string;
+  readonly #bench: Bench;
+  readonly #running: LocalServer | LocalCluster;
+  readonly #servers: readonly LocalServer[];
+  readonly #connection: NatsConnection;
+  readonly #api: JetStreamApi;
+  readonly #streams: string[] = [];
+  readonly #contents = new Map<string, StreamContents>();
+
+  private constructor(bench: Bench, running: LocalServer | LocalCluster, connection: NatsConnection) {
+    this.url = running.url;
+    this.#bench = bench;
+    this.#running = running;
+    this.#servers = running instanceof LocalCluster ? running.servers : [running];
+    this.#connection = connection;
+    this.#api = new JetStreamApi(connection, { timeoutMs: 60_000 });
+  }
+
+  static async start(bench: Bench, version: string, { isCluster = false } = {}): Promise<Site> {
+    const running = isCluster ? await LocalCluster.start({ version }) : await LocalServer.start({ version });
+    return new Site(bench, running, await connect({ servers: running.url }));
+  }
+
+  /** Adds one stream with messages of 0.5 KB, and a replica on every server. */
+  async addEvents(messages: number): Promise<void> {
+    await createStream(this.#connection, {
+      name: "EVENTS",
+      subjects: ["EVENTS.>"],
+      num_replicas: this.#servers.length,
+    });
+    const subjects = Array.from({ length: 20 }, (_, index) => `EVENTS.${index}`);
+    await fillStream(this.#connection, "EVENTS", { messages, size: 500, kind: "json", subjects });
+    this.#streams.push("EVENTS");
+  }
+
+  async addSmallStreams(count: number): Promise<void> {
+    await fillAccount(this.#connection, { to: count });
+    for (let index = 0; index < count; index++) this.#streams.push(smallStream(index));
+  }
+
+  /** Creates an encrypted repository, and measures the first backup into it. `repository`: the flags that name it. */
+  async backUp(repository: readonly string[]): Promise<Run> {
+    await this.#bench.relight(["init", ...repository]);
+    return await this.#relight(["backup", ...repository]);
+  }
+
+  backUpByCli(directory: string): Promise<Run> {
+    const [only, other] = this.#streams;
+    const what = other ? ["account", directory, "--force"] : ["stream", `${only}`, directory, "--no-progress"];
+    return this.#nats(["backup", ...what]);
+  }
+
+  /** Deletes all streams, and measures their restore. Throws if they differ afterwards. */
+  async restore(repository: readonly string[]): Promise<Run> {
+    await this.deleteStreams();
+    const run = await this.#relight(["restore", "latest", ...repository]);
+    await inParallel([...this.#contents], atOnce, async ([name, before]) =>
+      assertSameStream(before, await readStream(this.#connection, name)),
+    );
+    return run;
+  }
+
+  /** Restores in turns with Relight and with the CLI, and prints the medians. */
+  async compareRestores(what: string, repository: readonly string[], goals: Goals): Promise<void> {
+    const directory = join(this.#bench.scratch, `nats-${this.#servers[0]?.port}`);
+    await this.backUpByCli(directory);
+    const ours: Run[] = [];
+    const theirs: Run[] = [];
+    for (let round = 0; round < this.#bench.rounds; round++) {
+      ours.push(await this.restore(repository));
+      theirs.push(await this.#restoreByCli(directory));
+    }
+    this.#bench.compare(what, ours, theirs, goals);
+  }
+
+  /** The first call reads the streams, so that restores can be compared with them. */
+  async deleteStreams(): Promise<void> {
+    await inParallel(this.#streams, atOnce, async (name) => {
+      if (!this.#contents.has(name)) this.#contents.set(name, await readStream(this.#connection, name));
+      await this.#api.deleteStream(name);
+    });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#connection.close();
+    await this.#running.stop();
+  }
+
+  async #restoreByCli(directory: string): Promise<Run> {
+    await this.deleteStreams();
+    const what = this.#streams.length > 1 ? ["account", directory] : ["stream", directory, "--no-progress"];
+    const run = await this.#nats(["backup", "restore", ...what]);
+    await inParallel([...this.#contents], atOnce, async ([name, before]) => {
+      const { messages } = (await this.#api.streamInfo(name)).state;
+      if (messages !== before.messages.length) throw new Error(`the CLI restored ${messages} messages of ${name}`);
+    });
+    return run;
+  }
+
+  #relight(args: readonly string[]): Promise<Run> {
+    return this.#bench.relight([...args, "--server", this.url], { servers: this.#servers });
+  }
+
+  #nats(args: readonly string[]): Promise<Run> {
+    return this.#bench.nats(["--server", this.url, ...args], { servers: this.#servers });
+  }
+}

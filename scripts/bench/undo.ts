@@ -1,0 +1,97 @@
+// npm run bench -- undo [--size 100MB] [--message-size 1000] [--server-version 2.15] [--servers 1|3] [--rounds 3]
+// [--requests]: purges a stream and undoes that while a publisher runs. It prints how long the publisher got no
+// acknowledgement. `--requests` lists what the command asked the server in that time. Servers and repository lie in
+// TMPDIR.
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { connect, type NatsConnection } from "@nats-io/transport-node";
+import { LocalCluster } from "../../src/drill/servers/local-cluster.ts";
+import { LocalServer } from "../../src/drill/servers/local-server.ts";
+import { Publisher } from "../../test/support/accidents/publisher.ts";
+import { fillStream } from "../../test/support/fill.ts";
+import { jsRequest } from "../../test/support/js-request.ts";
+import { builtRelight } from "../../test/support/relight-process.ts";
+import type { StreamFacts } from "../../test/support/stream-info.ts";
+import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
+import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
+import { buildIfStale } from "../package/build-if-stale.ts";
+import { type Measured, measure, median } from "./measure-command.ts";
+
+const { values } = parseArgs({
+  options: {
+    size: { type: "string", default: "100MB" },
+    "message-size": { type: "string", default: "1000" },
+    "server-version": { type: "string", default: "2.15" },
+    servers: { type: "string" },
+    rounds: { type: "string", default: "3" },
+    requests: { type: "boolean", default: false },
+  },
+});
+const [, amount, unit = ""] = /^([\d.]+) ?([KMG])B$/i.exec(values.size) ?? [];
+const size = Number(values["message-size"]);
+const messages = Math.round((Number(amount) * 1000 ** ("KMG".indexOf(unit.toUpperCase()) + 1)) / size);
+const rounds = Number(values.rounds);
+const topologies = ([1, 3] as const).filter((count) => String(count) === (values.servers ?? String(count)));
+if (![size, messages, rounds, topologies.length].every((count) => Number.isSafeInteger(count) && count > 0)) {
+  console.error(
+    "--size takes 100MB or 5GB, --message-size and --rounds take whole numbers, and --servers takes 1 or 3",
+  );
+  process.exit(2);
+}
+
+type Relight = (...words: readonly string[]) => Promise<Measured>;
+
+/** Returns the seconds without an acknowledgement. Throws if a message is missing afterwards. */
+async function undoPurge(nc: NatsConnection, relight: Relight, stream: string, replicas: number): Promise<number> {
+  await createStream(nc, { name: stream, subjects: [`${stream}.>`] }, { replicas });
+  await createConsumer(nc, stream, { durable_name: "billing" });
+  await fillStream(nc, stream, { messages, size, kind: "json", subjects: [`${stream}.old`] });
+  await relight("backup", stream);
+  await jsRequest(nc, `STREAM.PURGE.${stream}`, undefined, { timeout: 120_000 });
+  const publisher = new Publisher(nc, { name: "new", subjectOf: () => `${stream}.new`, retries: true, timeoutMs: 250 });
+  publisher.pauseMs = 5;
+  try {
+    await publisher.start().acknowledged(10);
+    const began = performance.now();
+    const tell = (subject: string): void => console.log(`${(performance.now() - began).toFixed(0)} ms ${subject}`);
+    const watching = values.requests && nc.subscribe("$JS.API.>", { callback: (_, { subject }) => tell(subject) });
+    const { seconds, peak, said } = await relight("undo", stream, "--yes");
+    if (watching) watching.unsubscribe();
+    await publisher.acknowledged(10);
+    await publisher.stop();
+    const { state } = await jsRequest<StreamFacts>(nc, `STREAM.INFO.${stream}`);
+    const all = messages + publisher.sent.filter(({ seq }) => seq > 0).length;
+    assert.deepEqual([state.messages, state.last_seq], [all, all], said);
+    const refused = publisher.longestGap(began);
+    const estimate = /errors for about (.*)\./.exec(said)?.[1];
+    const command = `the command took ${seconds.toFixed(1)} s and ${(peak / 2 ** 20).toFixed(0)} MiB`;
+    console.log(`  refused for ${refused.toFixed(2)} s (the plan said ${estimate}); ${command}`);
+    return refused;
+  } finally {
+    await publisher.stop();
+  }
+}
+
+buildIfStale();
+for (const servers of topologies) {
+  await using started = await (servers === 1 ? LocalServer : LocalCluster).start({ version: values["server-version"] });
+  await using nc = await connect({ servers: started.url.split(",") });
+  const where = `${started.version} ${servers === 1 ? "single" : "R3"}`;
+  console.log(`${where}: ${messages.toLocaleString("en")} messages of ${size} bytes`);
+  const refused: number[] = [];
+  for (let round = 1; round <= rounds; round++) {
+    await inTemporaryDirectory(async (home) => {
+      const own = { RELIGHT_REPOSITORY: join(home, "repository"), RELIGHT_PASSWORD: "bench", NATS_URL: started.url };
+      const relight: Relight = async (...words) => {
+        const run = await measure([process.execPath, builtRelight, ...words], { env: { HOME: home, ...own } });
+        assert.equal(run.code, 0, run.said);
+        return run;
+      };
+      await relight("init");
+      refused.push(await undoPurge(nc, relight, `ORDERS${round}`, servers));
+    });
+    await jsRequest(nc, `STREAM.DELETE.ORDERS${round}`, undefined, { timeout: 120_000 });
+  }
+  console.log(`${where}, ${values.size}: publishers were refused for ${median(refused).toFixed(2)} s`);
+}

@@ -1,0 +1,223 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { cpSync, readFileSync } from "node:fs";
+import { devNull } from "node:os";
+import { dirname, join } from "node:path";
+import { describe, it } from "node:test";
+import { parse, parseAllDocuments } from "yaml";
+import { readSettings } from "../../src/agent/configuration/settings.ts";
+import { ExitCode } from "../../src/errors.ts";
+import { pathWithKubernetes } from "../../test/support/kubernetes/find-programs.ts";
+import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
+import { isLong } from "../../test/support/tested-versions.ts";
+import { root } from "../project-root.ts";
+
+const chart = join(root, "deploy", "helm", "relight");
+
+interface Resource {
+  readonly kind: string;
+  readonly metadata: { readonly name: string; readonly labels: Readonly<Record<string, string>> };
+  readonly data?: Readonly<Record<string, string>>;
+  readonly spec?: unknown;
+}
+
+const helm = (args: readonly string[], values: object = {}) =>
+  spawnSync("helm", args, {
+    encoding: "utf8",
+    input: JSON.stringify(values),
+    env: { ...process.env, KUBECONFIG: devNull },
+  });
+
+const inBucket = "server: nats://nats:4222\nrepository: s3://bucket/nats\n";
+const template = (values: object, from = chart) =>
+  helm(["template", "night", from, "--values", "-"], { configuration: inBucket, ...values });
+
+function render(values: object = {}, from = chart): readonly Resource[] {
+  const { status, stdout, stderr } = template(values, from);
+  assert.equal(status, 0, stderr);
+  return parseAllDocuments(stdout).flatMap((document) => (document.toJS() as Resource | null) ?? []);
+}
+
+const kindsOf = (values: object): readonly string[] =>
+  render(values)
+    .map(({ kind }) => kind)
+    .sort();
+/** The objects of one kind, as JSON. */
+const textOf = (kind: string, values: object): string =>
+  JSON.stringify(render(values).filter((one) => one.kind === kind));
+const fileOf = (values: object): string => render(values).find(({ data }) => data)?.data?.["relight.yaml"] ?? "";
+const argumentsOf = (values: object): string =>
+  (JSON.parse(/"args":(\[.*?\])/.exec(JSON.stringify(render(values)))?.[1] ?? "") as string[]).join(" ");
+
+function assertRefused(values: object, sentence: RegExp): void {
+  const { status, stderr } = template(values);
+  assert.notEqual(status, 0);
+  assert.match(stderr, sentence);
+}
+
+if (isLong && process.platform === "linux") process.env.PATH = pathWithKubernetes();
+const skip = helm(["version"]).status !== 0 && "helm is not installed: npm run test:full gets it";
+
+describe("the Helm chart", { skip }, () => {
+  it("has no faults that helm finds", () => {
+    for (const mode of ["agent", "job", "restore", "drill"]) {
+      const { status, stdout } = helm(["lint", "--strict", chart, "--set", `mode=${mode},claims.backups=b,shards=2`]);
+      assert.equal(status, 0, stdout);
+    }
+  });
+
+  it("runs an agent, with a configuration that the agent accepts", () => {
+    assert.deepEqual(kindsOf({}), ["ConfigMap", "Service", "Service", "StatefulSet"]);
+    assert.deepEqual(readSettings(fileOf({}), "relight.yaml").listen, { host: "0.0.0.0", port: 8420 });
+    assert.equal(argumentsOf({}), "agent");
+  });
+
+  it("refuses a repository that would be lost with its pod", () => {
+    const at = (place: string): object => ({ configuration: `server: nats\nrepository: ${place}` });
+    const mounted = (volume: object): object => ({
+      extraVolumes: [{ name: "x", ...volume }],
+      extraVolumeMounts: [{ name: "x", mountPath: "/mnt" }],
+    });
+    const sentence = /is on no volume that outlives a pod/;
+    for (const mode of ["agent", "job", "restore", "drill"]) {
+      assert.match(helm(["template", "night", chart, "--set", `mode=${mode}`]).stderr, sentence);
+    }
+    assertRefused({ ...at("/backups2"), claims: { backups: "b" } }, sentence);
+    assertRefused(at("backups"), sentence);
+    assertRefused({ ...at("/mnt/nats"), ...mounted({ emptyDir: {} }) }, sentence);
+    assertRefused({ mode: "job", environment: { RELIGHT_REPOSITORY: "/backups" } }, sentence);
+    render({ ...at("/mnt/nats"), ...mounted({ nfs: { server: "nfs", path: "/" } }) });
+    render({ ...at("/backups"), claims: { backups: "b" } });
+    // biome-ignore lint/suspicious/noTemplateCurlyInString: the agent expands it
+    render(at("${PLACE}/nats"));
+  });
+
+  it("takes the user's `listen`, and refuses one that no probe reaches", () => {
+    for (const line of ["listen: 0.0.0.0:9000", 'Listen: "[::]:9000"']) {
+      const values = { configuration: `---\n${inBucket}${line}`, networkPolicy: { enabled: true } };
+      assert.equal(readSettings(fileOf(values), "relight.yaml").listen.port, 9000);
+      assert.doesNotMatch(JSON.stringify(render(values)), /8420/);
+    }
+    assertRefused({ configuration: `${inBucket}listen: 8420` }, /cannot reach the agent/);
+    assertRefused({ configuration: JSON.stringify(parse(inBucket)) }, /cannot add `listen`/);
+    assertRefused({ configuration: "a: [" }, /must be the text of a relight.yaml/);
+  });
+
+  it("gives each pod its shard", () => {
+    const shard = "--shard $(SHARD_INDEX)/4";
+    const of = (mode: string, more = {}): string => argumentsOf({ mode, shards: 4, ...more });
+    assert.equal(of("agent"), `agent ${shard}`);
+    assert.equal(of("job"), `backup --fail-until-released ${shard}`);
+    assert.equal(of("job", { job: { arguments: ["prune"] } }), "prune");
+    const plain = of("restore", { shards: 1, restore: { ifExists: "fail" } });
+    assert.equal(plain, "restore latest --if-exists fail --shard $(SHARD_INDEX)/1");
+    assert.equal(of("drill"), `drill restore latest ${shard}`);
+    assert.equal(
+      of("restore", { restore: { arguments: ["--until-seq", 1_000_000] } }),
+      `restore latest --if-exists merge --yes ${shard} --until-seq 1000000`,
+    );
+    assert.equal(textOf("StatefulSet", { shards: 4, replicas: 2 }).match(/"replicas":4/g)?.length, 2);
+  });
+
+  it("leads agents and jobs to all accounts", () => {
+    const secrets = { systemCreds: "system", signingKeys: "keys" };
+    const { site } = readSettings(fileOf({ secrets }), "relight.yaml");
+    const mounted = textOf("StatefulSet", { secrets });
+    assert.equal(site?.allAccounts, true);
+    assert.ok(mounted.includes(`"mountPath":"${site.signingKeys}"`));
+    assert.ok(mounted.includes(`"mountPath":"${dirname(site.systemCreds ?? "")}"`));
+    assert.match(argumentsOf({ mode: "restore", secrets, restore: { ifExists: "fail" } }), / --yes --all-accounts/);
+    assertRefused({ secrets: { signingKeys: "keys" } }, /through the system account/);
+  });
+
+  it("runs a command again and again, without an agent", () => {
+    const environment = { RELIGHT_REPOSITORY: "s3://bucket/nats" };
+    assert.deepEqual(kindsOf({ mode: "job", environment, serviceMonitor: { enabled: true } }), ["CronJob"]);
+    assert.deepEqual(kindsOf({ mode: "job" }), ["ConfigMap", "CronJob"]);
+  });
+
+  it("does not let the retry of a backup hide a loss", () => {
+    const job = (values: object): string => argumentsOf({ mode: "job", job: values });
+    assert.equal(job({ arguments: ["backup", "ORDERS"] }), "backup --fail-until-released ORDERS");
+    assert.equal(job({ failUntilReleased: false }), "backup");
+  });
+
+  it("has a deadline for each job, and one rule for each exit code", () => {
+    for (const mode of ["job", "restore", "drill"]) {
+      const text = JSON.stringify(render({ mode, [mode]: { deadlineSeconds: 1_000_000, retries: 0 } }));
+      assert.match(text, /"activeDeadlineSeconds":1000000,"backoffLimitPerIndex":0/);
+      const ruled = [...text.matchAll(/"values":\[(.*?)\]/g)].flatMap(([, codes = ""]) => codes.split(","));
+      assert.deepEqual(ruled.sort(), Object.values(ExitCode).filter(Boolean).map(String).sort());
+    }
+  });
+
+  it("makes a repository only for those who back up, and only with a password", () => {
+    const values = { init: true, secrets: { environment: "relight" } };
+    assert.match(textOf("Job", values), /"helm.sh\/hook":"pre-install".*"args":\["init","--if-missing"\]/);
+    assert.doesNotMatch(textOf("Job", { ...values, mode: "restore" }), /"init"/);
+    assertRefused({ init: true }, /needs a password/);
+  });
+
+  it("gives agents and jobs a workload identity", () => {
+    const identity = { podLabels: { use: true }, podAnnotations: { skip: 1 }, serviceAccountAnnotations: { id: 7 } };
+    for (const mode of ["agent", "job", "restore"]) {
+      assert.match(textOf("ServiceAccount", { mode, ...identity }), /"name":"night-relight".*"annotations":{"id":"7"}/);
+      const pod = /"use":"true".*"skip":"1".*"serviceAccountName":"night-relight"/;
+      assert.match(JSON.stringify(render({ mode, ...identity })), pod);
+    }
+    assert.equal(textOf("ServiceAccount", { serviceAccountName: "mine" }), "[]");
+    assert.match(textOf("StatefulSet", { serviceAccountName: "mine" }), /"serviceAccountName":"mine"/);
+  });
+
+  it("passes on what places and confines a pod", () => {
+    const pod = textOf("StatefulSet", {
+      affinity: { nodeAffinity: { a: 1 } },
+      priorityClassName: "high",
+      temporaryStorageClass: "fast",
+      podSecurityContext: { runAsUser: null },
+      securityContext: { runAsGroup: 7 },
+      extraEnv: [{ name: "X" }],
+    });
+    for (const part of ['"affinity":{"nodeAffinity":{"a":1}}', '"priorityClassName":"high"', '{"name":"X"}']) {
+      assert.ok(pod.includes(part), part);
+    }
+    assert.match(pod, /"runAsNonRoot":true.*"readOnlyRootFilesystem":true,"runAsGroup":7.*"storageClassName":"fast"/);
+    assert.doesNotMatch(pod, /runAsUser/);
+    assert.match(textOf("Job", { mode: "drill", temporarySpace: "50Gi" }), /"ephemeral-storage":"50Gi"/);
+  });
+
+  it("makes the objects that are switched on, each with the common labels", () => {
+    const on = { enabled: true };
+    const page = "page: { Sign_In: users, behind proxy: https://a.example }";
+    const values = { networkPolicy: on, serviceMonitor: on, prometheusRule: on, ingress: { ...on, host: "a.example" } };
+    const resources = render({ ...values, configuration: inBucket + page, commonLabels: { team: 7 } });
+    assert.deepEqual(
+      [...new Set(resources.map(({ kind }) => kind))].sort(),
+      "ConfigMap Ingress NetworkPolicy PrometheusRule Service ServiceMonitor StatefulSet".split(" "),
+    );
+    for (const { metadata } of resources) assert.equal(metadata.labels.team, "7");
+    assert.deepEqual(resources.find(({ kind }) => kind === "PrometheusRule")?.spec, parse(rulesIn("prometheus")));
+    assertRefused(values, /only if people sign in/);
+  });
+
+  it("works with only the values that chart 0.1.0 had, as after --reuse-values", () =>
+    inTemporaryDirectory(async (copy) => {
+      cpSync(chart, copy, { recursive: true });
+      cpSync(join(root, "testdata", "released", "helm-values.yaml"), join(copy, "values.yaml"));
+      for (const mode of ["agent", "job", "restore", "drill"])
+        assert.deepEqual(render({ mode }, copy), render({ mode }));
+    }));
+
+  it("refuses values that it does not know", () => assertRefused({ replica: 2 }, /replica/));
+});
+
+const rulesIn = (folder: string): string => readFileSync(join(root, "deploy", folder, "relight.rules.yaml"), "utf8");
+
+it("the Helm chart has the current alert rules", () => {
+  assert.equal(rulesIn("helm/relight"), rulesIn("prometheus"), "run: npm run docs");
+});
+
+it("the Helm chart has the version of the package", () => {
+  const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { readonly version: string };
+  assert.equal(parse(readFileSync(join(chart, "Chart.yaml"), "utf8")).appVersion, version);
+});

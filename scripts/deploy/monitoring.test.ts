@@ -1,0 +1,103 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { before, describe, it } from "node:test";
+import { parse } from "yaml";
+import { Metrics } from "../../src/agent/http/metrics.ts";
+import { lesser } from "../../src/agent/notifications/messages.ts";
+import { RepositoryView } from "../../src/agent/repository-view.ts";
+import { Repository } from "../../src/repository/repository.ts";
+import { MemoryStore } from "../../test/support/memory-store.ts";
+import { root } from "../project-root.ts";
+
+/** Labels that Prometheus gives to everything. It renames those of the agent that have the same name. */
+const ownLabels: readonly string[] = ["job", "instance"];
+const operators: readonly string[] = ["and", "or", "unless"];
+
+interface Named {
+  readonly metrics: readonly string[];
+  readonly labels: readonly string[];
+}
+
+/** What an expression in PromQL names. */
+function namedIn(expression: string): Named {
+  const labels: string[] = [];
+  const rest = expression
+    .replace(/\{([^}]*)\}/g, (_, matchers: string) => {
+      labels.push(...[...matchers.matchAll(/(\w+)\s*(?:=|!)/g)].map(([, label = ""]) => label));
+      return "";
+    })
+    .replace(/\b(?:by|on)\s*\(([^)]*)\)/g, (_, list: string) => {
+      labels.push(...list.split(/\s*,\s*/));
+      return "";
+    })
+    .replace(/\[\$?\w+\]/g, "");
+  const words = [...rest.matchAll(/[a-z_]\w*\b(?!\s*\()/gi)].map(([word]) => word);
+  return { metrics: words.filter((word) => !operators.includes(word)), labels };
+}
+
+/** All expressions below a value. */
+function expressionsIn(value: unknown): readonly string[] {
+  if (typeof value !== "object" || value === null) return [];
+  return Object.entries(value).flatMap(([key, below]) => (key === "expr" ? [String(below)] : expressionsIn(below)));
+}
+
+const noPromtool =
+  spawnSync("promtool", ["--version"]).status !== 0 && "promtool is not installed: apt install prometheus";
+
+describe("what is shipped for Prometheus and Grafana", () => {
+  let registry: Metrics["registry"];
+  /** Labels of the agent's metrics, by name. */
+  let known: ReadonlyMap<string, readonly string[]>;
+
+  before(async () => {
+    const view = new RepositoryView(await Repository.init(new MemoryStore(), undefined));
+    ({ registry } = new Metrics({ view, isWorking: () => true, isPaused: () => false }));
+    const metrics = registry.getMetricsAsArray() as unknown as readonly { name: string; labelNames: string[] }[];
+    known = new Map(metrics.map(({ name, labelNames }) => [name, labelNames]));
+  });
+
+  for (const file of ["deploy/prometheus/relight.rules.yaml", "deploy/grafana/relight.json"]) {
+    it(`${file} uses metrics and labels that the agent has`, () => {
+      const expressions = expressionsIn(parse(readFileSync(join(root, file), "utf8")));
+      assert.ok(expressions.length > 0);
+      for (const expression of expressions) {
+        const { metrics, labels } = namedIn(expression);
+        assert.ok(metrics.length > 0, expression);
+        for (const metric of metrics) assert.ok(known.has(metric), `there is no ${metric}: ${expression}`);
+        const usable = [...ownLabels, ...metrics.flatMap((metric) => known.get(metric) ?? [])];
+        for (const label of labels) assert.ok(usable.includes(label), `there is no label ${label}: ${expression}`);
+      }
+    });
+  }
+
+  it("Prometheus and the agent agree which alarms can wait", () => {
+    const rules = readFileSync(join(root, "deploy/prometheus/relight.rules.yaml"), "utf8");
+    assert.deepEqual(
+      [...rules.matchAll(/kind(..)"(.+)"/g)].map(([, operator, kinds]) => [operator, kinds]),
+      [
+        ["!~", lesser.join("|")],
+        ["=~", lesser.join("|")],
+      ],
+    );
+  });
+
+  it("alerts fire when they should", { skip: noPromtool }, () => {
+    const { status, stdout, stderr } = spawnSync("promtool", ["test", "rules", "scripts/deploy/alerts.yaml"], {
+      cwd: root,
+      encoding: "utf8",
+    });
+    assert.equal(status, 0, stdout + stderr);
+  });
+
+  it("a repository that was never verified has no time of it", async () => {
+    const text = await registry.metrics();
+    assert.match(text, /^relight_agent_working 1$/m);
+    assert.doesNotMatch(text, /^relight_verified_timestamp_seconds \d/m);
+  });
+
+  it("no metric has a label that Prometheus would rename", () => {
+    for (const [name, labels] of known) assert.ok(!labels.some((label) => ownLabels.includes(label)), name);
+  });
+});

@@ -1,0 +1,152 @@
+// npm run docs -- pictures [directory [pattern]]: writes docs/page.png, the screenshot in the README, from the demo of
+// the agent. Given a directory, it writes screenshots of all views there: of made-up documents in three widths, light
+// and dark, and of the demo in each of its accidents ("demo-*").
+
+import assert from "node:assert/strict";
+import { mkdirSync } from "node:fs";
+import { join, resolve } from "node:path";
+import type { Page } from "playwright-core";
+import type { OverviewDocument } from "../../src/web/server/api.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { openBrowser } from "../../test/support/page/open-browser.ts";
+import { RunningDemo } from "../../test/support/page/running-demo.ts";
+import { empty, locked, many, safe, shop, unreadable } from "../../test/support/page/scenes.ts";
+import { type Answers, StandInServer } from "../../test/support/page/stand-in-server.ts";
+import { root } from "../project-root.ts";
+
+const stream = "#/streams/APP/ORDERS";
+
+interface View {
+  readonly answers: Answers;
+  readonly hash?: string;
+  /** What somebody does before the picture is taken. */
+  readonly act?: (page: Page) => Promise<void>;
+}
+
+const views: Readonly<Record<string, View>> = {
+  wrong: { answers: shop },
+  safe: { answers: safe },
+  many: { answers: many, act: (page) => page.mouse.wheel(0, 90_000) },
+  empty: { answers: empty },
+  unreadable: { answers: unreadable },
+  "sign-in": { answers: locked, act: (page) => signIn(page) },
+  stream: { answers: shop, hash: stream, act: (page) => page.locator("summary").first().click() },
+  plan: { answers: shop, hash: stream, act: (page) => page.getByRole("button", { name: "Show the plan" }).click() },
+  undo: { answers: shop, hash: `${stream}?undo=last`, act: (page) => page.getByText("What will happen").waitFor() },
+  restoring: { answers: shop, hash: `${stream}?job=7` },
+  cluster: { answers: shop, hash: "#/cluster" },
+  recovery: { answers: shop, hash: "#/cluster?gone=n3" },
+  recovering: { answers: shop, hash: "#/cluster?gone=n3&job=8" },
+  drills: { answers: shop, hash: "#/drills" },
+  report: { answers: shop, hash: "#/drills/d2" },
+  paper: { answers: shop, hash: "#/drills/d0", act: (page) => page.emulateMedia({ media: "print" }) },
+};
+
+async function signIn(page: Page): Promise<void> {
+  await page.getByLabel("Name").fill("alice");
+  await page.getByLabel("Password").fill("wrong");
+  await page.getByRole("button").click();
+  await page.getByRole("alert").getByText("wrong").waitFor();
+}
+
+const browser = await openBrowser();
+await using server = await StandInServer.start(shop);
+
+async function picture(view: View, path: string, options: Parameters<typeof browser.newPage>[0]): Promise<void> {
+  server.answers = view.answers;
+  const page = await browser.newPage(options);
+  page.on("pageerror", (error) => console.error(`${path}: ${error.stack}`));
+  page.on("console", (message) => message.type() === "error" && console.error(`${path}: ${message.text()}`));
+  await page.goto(server.address + (view.hash ?? ""));
+  await page.locator("h1").waitFor();
+  await view.act?.(page);
+  // Charts draw with the next frame.
+  await page.waitForTimeout(200);
+  await page.screenshot({ path, fullPage: view.answers !== many && view.answers !== safe });
+  await page.close();
+}
+
+const waitFor = (demo: RunningDemo, text: RegExp): Promise<void> =>
+  eventually(async () => assert.match((await demo.ask<OverviewDocument>("overview")).headline.join(" "), text));
+
+/** Signs in, once a drill has proven the backups. */
+async function openDemo(demo: RunningDemo): Promise<Page> {
+  await waitFor(demo, /^4 streams are safe.*proven/);
+  const page = await browser.newPage();
+  page.on("pageerror", (error) => console.error(error.stack));
+  await page.goto(await demo.page);
+  await page.getByLabel("Name").fill("demo");
+  await page.getByLabel("Password").fill(await demo.password);
+  await page.keyboard.press("Enter");
+  await page.locator("table.streams").waitFor();
+  return page;
+}
+
+async function picturesOfDemo(directory: string): Promise<void> {
+  await using demo = new RunningDemo();
+  const page = await openDemo(demo);
+  const orders = "streams/%24G/ORDERS";
+  const hashes = {
+    stream: orders,
+    undo: `${orders}?undo=last`,
+    backups: "backups",
+    restore: "restore",
+    cluster: "cluster",
+    drills: "drills",
+    overview: "",
+  };
+  const everyView = async (trouble: string): Promise<void> => {
+    for (const [name, hash] of Object.entries(hashes)) {
+      await page.evaluate(`location.hash = "#/${hash}"`);
+      await page.waitForTimeout(700);
+      for (const width of [390, 1280]) {
+        await page.setViewportSize({ width, height: 780 });
+        await page.waitForTimeout(200);
+        await page.screenshot({ path: resolve(directory, `demo-${trouble}-${name}-${width}.png`), fullPage: true });
+      }
+    }
+  };
+  for (const [typed, headline] of [
+    ["purge", /^ORDERS has lost/],
+    ["delete", /^2 streams have lost/],
+    ["server", /^2 streams have lost data\. (?!\d+ streams? \w+ safe)/],
+    ["disk", /^The repository cannot/],
+  ] as const) {
+    demo.type(typed);
+    await waitFor(demo, headline);
+    await page.reload();
+    await everyView(typed);
+  }
+  await demo.stop();
+  await page.getByRole("heading", { name: "Relight does not answer" }).waitFor();
+  await everyView("agent");
+}
+
+const [directory, pattern = ""] = process.argv.slice(2);
+const wanted = new RegExp(pattern);
+if (directory === undefined) {
+  await using demo = new RunningDemo();
+  const page = await openDemo(demo);
+  // Until then, the streams have no growth to show.
+  await page.waitForTimeout(30_000);
+  await page.setViewportSize({ width: 1200, height: 720 });
+  await page.reload();
+  await page.locator("td.trend svg").first().waitFor();
+  await page.screenshot({ path: join(root, "docs", "page.png"), fullPage: true });
+} else {
+  mkdirSync(resolve(directory), { recursive: true });
+  for (const [name, view] of Object.entries(views)) {
+    for (const width of [390, 800, 1280]) {
+      for (const colorScheme of ["light", "dark"] as const) {
+        const file = `${name}-${width}-${colorScheme}.png`;
+        if (!wanted.test(file)) continue;
+        await picture(view, resolve(directory, file), {
+          colorScheme,
+          viewport: { width, height: Math.min(900, width * 2) },
+        });
+      }
+    }
+  }
+  if (wanted.test("demo-")) await picturesOfDemo(directory);
+}
+await browser.close();

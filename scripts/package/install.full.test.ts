@@ -1,0 +1,140 @@
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { promisify } from "node:util";
+import { isLong } from "../../test/support/tested-versions.ts";
+import { root } from "../project-root.ts";
+
+const run = promisify(execFile);
+const archive = join(root, "src", "formats", "testdata", "2.15.1", "MIXED.s2");
+
+const program = `
+import { readArchive } from "relight/formats";
+import { snapshotStream } from "relight/jetstream";
+import { openRepository } from "relight/repository";
+console.log(typeof readArchive, typeof snapshotStream);
+await openRepository("nowhere").catch(({ code }) => console.log(code));
+`;
+
+/** Also fails to compile if the types are not found. */
+const typed = `
+import { connect } from "@nats-io/transport-node";
+import { ArchiveInspector } from "relight/formats";
+import { snapshotStream } from "relight/jetstream";
+import { openRepository } from "relight/repository";
+const { state } = await snapshotStream(await connect(), "ORDERS");
+export const messages: number = state.messages;
+// @ts-expect-error
+export const text: string = state.messages;
+// @ts-expect-error
+export const inspector: string = new ArchiveInspector();
+export const backups: readonly { readonly id: string }[] = await (await openRepository("backups")).snapshots();
+`;
+
+describe("the package, as npm installs it", { concurrency: true }, () => {
+  let scratch: string;
+  /** The package that `npm test` has built. */
+  let tarball: string;
+
+  before(async () => {
+    scratch = mkdtempSync(join(tmpdir(), "relight-install-"));
+    await run("npm", ["pack", "--ignore-scripts", "--pack-destination", scratch], { cwd: root });
+    tarball = join(scratch, readdirSync(scratch)[0] ?? "");
+  });
+  after(() => rmSync(scratch, { recursive: true, force: true }));
+
+  /** Creates a project and installs the package. Returns its directory. */
+  async function install(name: string, ...args: string[]): Promise<string> {
+    const project = join(scratch, name);
+    mkdirSync(project);
+    writeFileSync(join(project, "package.json"), '{ "type": "module" }');
+    // With the versions that are installed here, npm need not ask the registry about each package.
+    if (!isLong) cpSync(join(root, "package-lock.json"), join(project, "package-lock.json"));
+    const flags = ["--no-audit", "--no-fund", "--prefer-offline", "--loglevel=error"];
+    await run("npm", ["install", ...flags, ...args], { cwd: project });
+    return project;
+  }
+
+  /** Tests the command, one of its workers, and all imports. `directory` contains node_modules. */
+  async function assertWorks(directory: string, command = join(directory, "node_modules", ".bin", "relight")) {
+    assert.match((await run(command, ["archive", "verify", archive])).stdout, /^✓ .*: \d+ messages/);
+    writeFileSync(join(directory, "program.mjs"), program);
+    const { stdout } = await run(process.execPath, ["program.mjs"], { cwd: directory });
+    assert.equal(stdout, "function function\nREPOSITORY_NOT_FOUND\n");
+  }
+
+  /** Makes a repository of the present sources, including uncommitted ones. Returns its URL. */
+  async function makeRepository(name: string): Promise<string> {
+    const repository = join(scratch, name);
+    const left = /^(?:node_modules|\.git|dist.*|testdata|.*\.(?:generated|test)\.ts)$/;
+    cpSync(root, repository, { recursive: true, filter: (path) => path === root || !left.test(basename(path)) });
+    const git = (...args: string[]) =>
+      run("git", ["-c", "core.compression=0", "-c", "user.name=test", "-c", "user.email=test@localhost", ...args], {
+        cwd: repository,
+      });
+    await git("init", "-q");
+    await git("add", "--all");
+    await git("commit", "-q", "-m", "sources");
+    return `git+file://${repository}`;
+  }
+
+  // Each of these installs all dependencies again, and those from git also build again.
+  if (isLong) {
+    it("works installed for everybody, with a prefix", async () => {
+      const prefix = join(scratch, "prefix");
+      await install("global", "--global", "--prefix", prefix, tarball);
+      await assertWorks(join(prefix, "lib"), join(prefix, "bin", "relight"));
+    });
+
+    it("works where dependencies are linked", async () => {
+      await assertWorks(await install("linked", "--install-strategy=linked", tarball));
+    });
+
+    it("works from a git URL, of which npm makes the package itself", async () => {
+      await assertWorks(await install("git", await makeRepository("repository")));
+    });
+
+    it("works from a git URL for everybody, also over an older one", async () => {
+      const prefix = join(scratch, "git-prefix");
+      const url = await makeRepository("global-repository");
+      for (const name of ["git-global", "git-again"]) {
+        await install(name, "--global", "--prefix", prefix, url);
+        await assertWorks(join(prefix, "lib"), join(prefix, "bin", "relight"));
+      }
+    });
+  }
+
+  it("works packed, and TypeScript finds its types", async () => {
+    const project = await install("packed", tarball);
+    await assertWorks(project);
+    writeFileSync(join(project, "typed.ts"), typed);
+    const tsc = join(root, "node_modules", "typescript", "bin", "tsc");
+    const options = [
+      "--noEmit",
+      "--strict",
+      "--target",
+      "es2022",
+      "--types",
+      "node",
+      "--typeRoots",
+      join(root, "node_modules", "@types"),
+    ];
+    for (const [module, resolution] of [
+      ["nodenext", "nodenext"],
+      ["esnext", "bundler"],
+    ] as const) {
+      await run(process.execPath, [tsc, ...options, "--module", module, "--moduleResolution", resolution, "typed.ts"], {
+        cwd: project,
+      });
+    }
+  });
+
+  it("has no maps of sources that it does not hold", async () => {
+    const { stdout } = await run("tar", ["-tzf", tarball]);
+    assert.match(stdout, /^package\/dist\/program\/main\.js$/m);
+    assert.doesNotMatch(stdout, /\.map$|\.test\./m);
+  });
+});

@@ -1,0 +1,70 @@
+// npm run soak -- accidents [--count 60] [--seed 1] [--only 13,17] [--server-version 2.15,2.10] [--servers 1|3]
+// [--controller MS] [--parallel 3] [--verbose]: plays random accidents while publishers and consumers run, and undoes
+// them. In half of them the command is killed and run again. A failed round prints what happened and the command that
+// repeats it. The last line is "N of N accidents were undone".
+import { parseArgs } from "node:util";
+import { planRound } from "../../test/support/accidents/plan-round.ts";
+import type { PlayedRound } from "../../test/support/accidents/play-round.ts";
+import { playRounds, tellRound } from "../../test/support/accidents/play-rounds.ts";
+import { nameSetting } from "../../test/support/histories/history.ts";
+import { buildIfStale } from "../package/build-if-stale.ts";
+import { prepareServers } from "../test/prepare-servers.ts";
+
+const { values } = parseArgs({
+  options: {
+    count: { type: "string", default: "60" },
+    seed: { type: "string", default: "1" },
+    only: { type: "string" },
+    "server-version": { type: "string" },
+    servers: { type: "string" },
+    controller: { type: "string" },
+    parallel: { type: "string", default: "3" },
+    verbose: { type: "boolean", default: false },
+  },
+});
+const [seed, count, parallel] = [Number(values.seed), Number(values.count), Number(values.parallel)];
+const numbers = values.only?.split(",").map(Number) ?? Array.from({ length: count }, (_, index) => index + 1);
+const servers = ([1, 3] as const).find((size) => String(size) === values.servers);
+const isCount = (value: number): boolean => Number.isSafeInteger(value) && value > 0;
+const controllerMs = values.controller === undefined ? undefined : Number(values.controller);
+const counts = [count, parallel, controllerMs ?? 1, ...numbers];
+if (!Number.isSafeInteger(seed) || !counts.every(isCount) || (values.servers && !servers)) {
+  console.error("--seed, --count, --only, --controller and --parallel take whole numbers, and --servers takes 1 or 3");
+  process.exit(2);
+}
+const versions = values["server-version"]?.split(",");
+const rounds = [...new Set(numbers)].map((number) => planRound(seed, number, { versions, servers, controllerMs }));
+const missing = await prepareServers([...new Set(rounds.map(({ setting }) => setting.version))], console.error);
+if (missing.length > 0) {
+  console.error(missing.join("\n"));
+  process.exit(1);
+}
+buildIfStale();
+process.env.RELIGHT_IS_BUILT = "1";
+
+function report(played: PlayedRound): void {
+  const { number, setting, accident } = played.round;
+  const failed = played.faults.length > 0;
+  const what = `${accident} on ${nameSetting(setting)}${played.wasKilled ? ", killed" : ""}`;
+  console.log(`${failed ? "FAILED" : "ok    "} round ${number} of seed ${seed}: ${what}`);
+  if (failed || values.verbose) for (const line of tellRound(played)) console.log(`         ${line}`);
+  const flags = ["server-version", "servers", "controller"] as const;
+  const where = flags.map((flag) => (values[flag] ? ` --${flag} ${values[flag]}` : "")).join("");
+  if (failed) console.log(`         repeat it with: npm run soak -- accidents --seed ${seed} --only ${number}${where}`);
+}
+
+// The client makes two errors in advance for each request, and their stack traces take much processor time.
+Error.stackTraceLimit = 0;
+const began = Date.now();
+const all = await playRounds(rounds, { parallel, onPlayed: report });
+const failed = all.filter(({ faults }) => faults.length > 0).map(({ round }) => round.number);
+const acknowledged = all.reduce((sum, played) => sum + played.acknowledged, 0).toLocaleString("en");
+const killed = all.filter(({ wasKilled }) => wasKilled).length;
+console.log(`${acknowledged} acknowledged messages, ${killed} kills, ${Math.round((Date.now() - began) / 1000)} s`);
+const named = all.filter(({ neededTime }) => neededTime).map(({ round }) => round.number);
+if (named.length > 0) console.log(`needed --to, because the purge of a queue looked like work: ${named.join(",")}`);
+const overtaken = all.filter(({ wasOvertaken }) => wasOvertaken).map(({ round }) => round.number);
+if (overtaken.length > 0) console.log(`repeats not counted, because a controller made a consumer first: ${overtaken}`);
+if (failed.length > 0) console.log(`failed: ${failed.join(",")}`);
+console.log(`${all.length - failed.length} of ${all.length} accidents were undone`);
+process.exitCode = failed.length === 0 ? 0 : 1;

@@ -1,0 +1,12 @@
+// npm run soak -- <name>: plays long or random stories against real servers. Each script begins with its flags.
+import { runNamed } from "../run-named.ts";
+
+await runNamed("soak", import.meta.url, {
+  accidents: ["accidents.ts", "undoes random accidents while publishers and consumers run"],
+  agent: ["agent.ts", "runs two agents among random failures"],
+  fuzz: ["fuzz.ts", "gives each fuzzed decoder a million inputs"],
+  histories: ["histories.ts", "backs up random histories of streams, and restores every backup"],
+  kills: ["kills.ts", "kills each kind of restore at every request, and lets a new host finish it"],
+  site: ["site.ts", "wipes a site of many accounts, and restores it with one command"],
+  trials: ["trials.ts", "recovers clusters from random disasters"],
+});

@@ -1,0 +1,40 @@
+import { startsRelight } from "./test-needs.ts";
+import { isFullOnly } from "./test-order.ts";
+
+/**
+ * How test files are run. `quick`: as in `npm test`. `long`: with long loops and all server versions. `binary`: with
+ * the one file in place of the scripts.
+ */
+export type Pass = "quick" | "long" | "binary";
+
+export interface TestChoices {
+  /** `npm run test:full`. */
+  readonly isFull: boolean;
+  /** Only the pass with the one file. */
+  readonly onlyBinary: boolean;
+  /** Parts of paths. None: all files. */
+  readonly words: readonly string[];
+  /** Only each `count`th file, beginning with the `number`th. */
+  readonly part?: { readonly number: number; readonly count: number } | undefined;
+}
+
+const testsBinary = (file: string): boolean => file.startsWith("scripts/binary/") && isFullOnly(file);
+
+/** The passes of a run, each with its files. Paths have forward slashes. Passes without files are left out. */
+export function chooseTests(
+  all: readonly string[],
+  { isFull, onlyBinary, words, part }: TestChoices,
+): readonly (readonly [Pass, readonly string[]])[] {
+  const files = all.filter((file) => words.length === 0 || words.some((word) => file.includes(word))).sort();
+  const isNamed = (file: string): boolean => words.some((word) => word.includes(".full") && file.includes(word));
+  const runsAgain = (file: string): boolean =>
+    (onlyBinary || words.length === 0) && !isFullOnly(file) && startsRelight(file);
+  const passes: readonly (readonly [Pass, readonly string[]])[] = isFull
+    ? [
+        ["long", onlyBinary ? [] : files.filter((file) => !testsBinary(file))],
+        ["binary", files.filter((file) => testsBinary(file) || runsAgain(file))],
+      ]
+    : [["quick", files.filter((file) => !isFullOnly(file) || isNamed(file))]];
+  const inPart = (_: string, index: number): boolean => !part || index % part.count === part.number - 1;
+  return passes.map(([pass, chosen]) => [pass, chosen.filter(inPart)] as const).filter(([, { length }]) => length > 0);
+}

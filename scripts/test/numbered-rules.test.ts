@@ -1,0 +1,23 @@
+import assert from "node:assert/strict";
+import { globSync } from "node:fs";
+import { it } from "node:test";
+import { readProjectFile } from "../../test/support/documented-rules.ts";
+import { root } from "../project-root.ts";
+import { isFullOnly } from "./test-order.ts";
+
+const filesLike = (pattern: string): readonly string[] => globSync(pattern, { cwd: root });
+
+it("each numbered rule of the design pages is in the title of a test that npm test runs", () => {
+  const rules = filesLike("docs/design/*.md").flatMap((page) =>
+    [...readProjectFile(page).matchAll(/^\| ([A-Z][A-Z0-9]-\d+) \|/gm)].map(([, id]) => id),
+  );
+  assert.ok(rules.length > 300, `${rules.length} rules`);
+  const strings = filesLike("{src,test}/**/*.test.ts")
+    .filter((file) => !isFullOnly(file))
+    .flatMap((file) => readProjectFile(file).match(/["`][^"`\n]*\b[A-Z][A-Z0-9]-\d+\b[^"`\n]*/g) ?? []);
+  const tested = new Set<string | undefined>(strings.flatMap((text) => text.match(/\b[A-Z][A-Z0-9]-\d+\b/g) ?? []));
+  assert.deepEqual(
+    rules.filter((id) => !tested.has(id)),
+    [],
+  );
+});

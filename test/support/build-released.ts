@@ -1,0 +1,31 @@
+import { execFile } from "node:child_process";
+import { symlink } from "node:fs/promises";
+import { join } from "node:path";
+import { promisify } from "node:util";
+
+const run = promisify(execFile);
+const root = join(import.meta.dirname, "..", "..");
+
+/** The first release. */
+export const firstRelease = "22894439";
+
+/** A shallow clone and an unpacked archive lack it. */
+export function hasCommit(commit: string): Promise<boolean> {
+  return run("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: root }).then(
+    () => true,
+    () => false,
+  );
+}
+
+/** Builds a release from git in an empty directory, with this checkout's packages. Returns its `bin/relight.js`. */
+export async function buildReleased(commit: string, directory: string): Promise<string> {
+  const archive = join(directory, "source.tar");
+  await run("git", ["archive", "--output", archive, commit], { cwd: root });
+  await run("tar", ["-xf", archive], { cwd: directory });
+  await symlink(join(root, "node_modules"), join(directory, "node_modules"), "junction");
+  // Its own scripts/run.mjs might install packages, and those are this checkout's.
+  for (const script of ["scripts/build-kernels.mjs", "scripts/build.ts"]) {
+    await run(process.execPath, ["--disable-warning=ExperimentalWarning", script], { cwd: directory });
+  }
+  return join(directory, "bin", "relight.js");
+}
