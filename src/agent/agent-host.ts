@@ -1,21 +1,10 @@
 import type { RequestListener } from "node:http";
-import { openAllAccounts } from "../cluster/apply/all-accounts.ts";
-import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
 import { type ErrorCode, isRelightError, RelightError } from "../errors.ts";
 import { shellCommand } from "../hints/shell-command.ts";
-import { SiteAccess } from "../jetstream/accounts/site-access.ts";
-import type { Purpose } from "../jetstream/accounts/user-permissions.ts";
-import { connect, openSettingsSession } from "../jetstream/connection/connect.ts";
-import type { ConnectionSettings } from "../jetstream/connection/connection-settings.ts";
-import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
-import { orAnnouncedServers } from "../jetstream/connection/with-announced-servers.ts";
-import type { Session } from "../jetstream/session.ts";
 import type { Failure } from "../maintenance/overview/alarm.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { Store } from "../repository/store/store.ts";
-import { type AccountSettings, accountEnvironment } from "./configuration/accounts.ts";
 import type { AgentSettings, RepositorySettings } from "./configuration/settings.ts";
-import { type Connections, resolveSite, type SiteSettings } from "./configuration/site.ts";
 import type { RepositoryView } from "./repository-view.ts";
 
 /** What the agent needs of the command line. */
@@ -103,62 +92,4 @@ export async function openConfigured(
     if (!isRelightError(error) || hint === undefined) throw error;
     throw new RelightError(error.code, error.message, { context: error.context, cause: error, hint });
   }
-}
-
-/**
- * Reads contexts and credentials anew each time, as they may have changed. Throws what `resolveConnectionSettings` and
- * `connect` throw.
- */
-export async function openAccount(account: AccountSettings, signal: AbortSignal): Promise<Session> {
-  return await openSettingsSession(settingsOf(account), { signal });
-}
-
-/** Connects to the system account, for settings that have a `site`. Throws what `SiteAccess.connect` throws. */
-export async function openSiteAccess(
-  { accounts, site }: Connections,
-  signal: AbortSignal,
-  told?: readonly string[],
-): Promise<SiteAccess> {
-  const { signingKeys, credentialsCommand } = site as SiteSettings;
-  const users = accounts.map(settingsOf);
-  return await SiteAccess.connect(
-    { ...resolveSite(site as SiteSettings), users, signingKeys, credentialsCommand, told },
-    signal,
-  );
-}
-
-const settingsOf = ({ connection }: AccountSettings): ConnectionSettings =>
-  resolveConnectionSettings({ ...connection, connectionName: "relight-agent" }, accountEnvironment());
-
-/**
- * Connects to the cluster with a user of the system account, if there is one, and with all accounts that can be
- * reached. `told`: servers that an earlier connection was told of. `purpose`: what issued users may do. Throws what connecting throws.
- */
-export async function openCluster(
-  { accounts, site }: Connections,
-  told: readonly string[],
-  signal: AbortSignal,
-  purpose: Purpose = "backup",
-): Promise<ClusterSession> {
-  if (site?.allAccounts)
-    return await openAllAccounts(await openSiteAccess({ accounts, site }, signal, told), { purpose, signal });
-  await using opening = new AsyncDisposableStack();
-  const settings = site && resolveSite(site).system;
-  const system =
-    settings &&
-    (await orAnnouncedServers(
-      settings,
-      () => told,
-      (to) => connect(to, { signal }),
-    ));
-  opening.defer(() => system?.close());
-  const sessions = [];
-  for (const account of accounts) {
-    // An account that cannot be reached has an alarm of its own.
-    const session = await openAccount(account, signal).catch(() => undefined);
-    if (session) sessions.push(opening.use(session));
-  }
-  const [session, ...others] = sessions;
-  const resources = opening.move();
-  return { session, account: session?.api, others, system, [Symbol.asyncDispose]: () => resources.disposeAsync() };
 }

@@ -4,16 +4,17 @@ import {
   type RepositoryBackup,
 } from "../backup/repository/backup-to-repository.ts";
 import { asRelightError, RelightError } from "../errors.ts";
+import { inEachAccount } from "../jetstream/accounts/in-each-account.ts";
 import type { RepositoryFacts } from "../maintenance/overview/facts.ts";
 import { coverage, type Targets } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { isInShard, type Shard } from "../repository/snapshots/shard.ts";
-import { inParallel } from "../system/in-parallel.ts";
-import type { AccountLine, AccountProbe } from "./account-line.ts";
+import type { AccountProbe, AgentAccount, AgentAccounts } from "./agent-accounts.ts";
 import { type RoundSite, selectionOf, sourceOf } from "./site-round.ts";
 
 export interface BackupRound {
+  readonly accounts: AgentAccounts;
   readonly repository: Repository;
   readonly facts: RepositoryFacts;
   readonly targets: Pick<Targets, "streams" | "exclude" | "expectPurges" | "compareWithinMs">;
@@ -24,7 +25,7 @@ export interface BackupRound {
   /** Set with all accounts. */
   readonly site?: RoundSite | undefined;
   /** Whether an account may still wait for its cluster to be well. */
-  readonly mayWait: (line: AccountLine) => boolean;
+  readonly mayWait: (account: AgentAccount) => boolean;
   /** Large streams whose first backup is under way. */
   readonly underWay: ReadonlySet<string>;
   /** Set if streams are followed meanwhile. */
@@ -37,9 +38,9 @@ export interface RoundResult {
   /** Undefined: every account waits. */
   readonly backup: RepositoryBackup | undefined;
   /** Accounts whose cluster is in trouble, and why. */
-  readonly obstacles: ReadonlyMap<AccountLine, readonly string[]>;
+  readonly obstacles: ReadonlyMap<AgentAccount, readonly string[]>;
   /** Those of them that wait. */
-  readonly waiting: ReadonlySet<AccountLine>;
+  readonly waiting: ReadonlySet<AgentAccount>;
   /** Streams that need a run of their own, and how to begin it. */
   readonly large: readonly string[];
   readonly beginLarge: () => Promise<RepositoryBackup>;
@@ -52,38 +53,37 @@ const atOnce = { named: 16, issued: 6 };
  * Backs up accounts in one run. The snapshot records the accounts that cannot be reached. Accounts whose cluster is in
  * trouble wait. Throws what the repository throws, and CANCELLED.
  */
-export async function backUpRound(lines: readonly AccountLine[], round: BackupRound): Promise<RoundResult> {
+export async function backUpRound(due: readonly AgentAccount[], round: BackupRound): Promise<RoundResult> {
   const { repository, facts, targets, shard, tool, signal, giveWay } = round;
   const probes: AccountProbe[] = [];
   const unreachable: FailedAccount[] = [...(round.site?.failed ?? [])];
-  const obstacles = new Map<AccountLine, readonly string[]>();
-  const waiting = new Set<AccountLine>();
+  const obstacles = new Map<AgentAccount, readonly string[]>();
+  const waiting = new Set<AgentAccount>();
   const listed = new Map<string, readonly string[]>();
   const isCovered = coverage(targets);
-  await inParallel(lines, round.site ? atOnce.issued : atOnce.named, async (line) => {
-    try {
-      const probe = await line.probe(signal, shard);
-      if (probes.some(({ account }) => account === probe.account)) throw sameAccount(line, probe.account);
-      const names = [
-        ...probe.list.streams.map(({ config }) => config.name),
-        ...probe.list.missing,
-        ...(probe.list.others ?? []),
-      ];
-      listed.set(
-        probe.account,
-        names.filter((stream) => isCovered({ account: probe.account, stream })),
-      );
-      if (probe.obstacles.length > 0) obstacles.set(line, probe.obstacles);
-      if (probe.obstacles.length > 0 && round.mayWait(line)) waiting.add(line);
-      else probes.push(probe);
-    } catch (error) {
-      signal.throwIfAborted();
-      unreachable.push({ account: line.name ?? line.settings.label, error: asRelightError(error) });
-      const account = line.name ?? "";
-      const seen = round.site?.streamsOf(account)?.filter((stream) => isCovered({ account, stream }));
-      if (seen) listed.set(account, seen);
-    }
+  const request = { accounts: due, atOnce: round.site ? atOnce.issued : atOnce.named };
+  const { failed } = await inEachAccount(round, request, async (one) => {
+    const probe = await round.accounts.probe({ signal }, one, shard);
+    if (probes.some(({ account }) => account === probe.account)) throw sameAccount(one, probe.account);
+    const names = [
+      ...probe.list.streams.map(({ config }) => config.name),
+      ...probe.list.missing,
+      ...(probe.list.others ?? []),
+    ];
+    listed.set(
+      probe.account,
+      names.filter((stream) => isCovered({ account: probe.account, stream })),
+    );
+    if (probe.obstacles.length > 0) obstacles.set(one, probe.obstacles);
+    if (probe.obstacles.length > 0 && round.mayWait(one)) waiting.add(one);
+    else probes.push(probe);
   });
+  for (const { account: one, error } of failed) {
+    unreachable.push({ account: one.name ?? one.label, error });
+    const account = one.name ?? "";
+    const seen = round.site?.streamsOf(account)?.filter((stream) => isCovered({ account, stream }));
+    if (seen) listed.set(account, seen);
+  }
   await round.onListed(listed);
   const stored = new Set(facts.streams.map(keyOf));
   const { large, count, ...chosen } = chooseStreams(probes, targets, stored, shard);
@@ -96,10 +96,10 @@ export async function backUpRound(lines: readonly AccountLine[], round: BackupRo
   const result = { obstacles, waiting, large: fresh, beginLarge: () => run({ streams: fresh }) };
   if (count === 0 && large.length > 0 && unreachable.length === 0) return { ...result, backup: undefined };
   if (probes.length + unreachable.length === 0) return { ...result, backup: undefined };
-  const source = round.site && sourceOf(round.site, unreachable);
+  const source = round.site && sourceOf(round.site, round.accounts, unreachable);
   if (round.site && source) {
     const tried = new Set([...probes, ...unreachable].map(({ account }) => account));
-    const selection = selectionOf(round.site, targets, { large, tried });
+    const selection = selectionOf(round.site, targets, { accounts: round.accounts.all, large, tried });
     return { ...result, backup: await backupToRepository(repository, source, { ...usual, ...selection }) };
   }
   try {
@@ -131,8 +131,8 @@ const ofServers = [
 ];
 
 /** Two unnamed accounts also count as the same, because nothing distinguishes them. */
-function sameAccount(line: AccountLine, account: string): RelightError {
-  line.name = null;
+function sameAccount(one: AgentAccount, account: string): RelightError {
+  one.name = null;
   const message = account ? `the account ${account} is configured twice` : "its server does not name its accounts";
   return new RelightError("USAGE", message, { hint: "Name each account once. Give an unnamed account its own agent." });
 }

@@ -5,7 +5,7 @@ import { nextNewStreams, streamsWithoutBackup } from "../maintenance/overview/ne
 import { ifWritable } from "../repository/reports/reports.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { countText, groupDigits, shortNameList, shortTextList } from "../text/text.ts";
-import type { AccountLine } from "./account-line.ts";
+import type { AgentAccount } from "./agent-accounts.ts";
 import { backUpRound } from "./backup-round.ts";
 import { partOfShard } from "./due-work.ts";
 import type { Following } from "./following.ts";
@@ -36,7 +36,7 @@ export class Backups {
   readonly #site: SiteWatch | undefined;
   readonly #isLeading: () => boolean;
   /** Accounts whose cluster is in trouble, since when, and whether that was said. */
-  readonly #troubled = new Map<AccountLine, { readonly since: number; isSaid: boolean }>();
+  readonly #troubled = new Map<AgentAccount, { readonly since: number; isSaid: boolean }>();
   /** Large streams whose first backup is under way. */
   readonly #first = new Set<string>();
   /** The log says that once, and not after every backup. */
@@ -67,13 +67,14 @@ export class Backups {
   }
 
   /** Backs up these accounts, and those that are new. Returns whether all went well. Throws what `backUpRound` throws. */
-  async run(due: readonly AccountLine[]): Promise<boolean> {
+  async run(due: readonly AgentAccount[]): Promise<boolean> {
     const { repository, settings, view, tool } = this.#context;
     const [began, since] = [view.now.toISOString(), performance.now()];
     const site = settings.site?.allAccounts ? this.#site : undefined;
-    const lines = site ? await site.begin(due, this.#signal) : due;
+    const accounts = site ? await site.begin(due, this.#signal) : due;
     if (!site) await this.#lookAround();
-    const round = await backUpRound(lines, {
+    const round = await backUpRound(accounts, {
+      accounts: this.#context.accounts,
       repository,
       facts: view.facts,
       targets: targetsOf(this.#context),
@@ -81,7 +82,7 @@ export class Backups {
       tool,
       signal: this.#signal,
       shard: settings.shard,
-      mayWait: (line) => this.#mayWait(line),
+      mayWait: (account) => this.#mayWait(account),
       underWay: this.#first,
       giveWay: this.#following?.giveWay,
       onListed: async (listed) => {
@@ -91,10 +92,10 @@ export class Backups {
         if (streams) await ifWritable(reportOf(repository, "new-streams", { streams }));
       },
     });
-    for (const line of lines) if (!round.waiting.has(line)) line.triedAt = began;
-    const tried = lines.filter((line) => !round.waiting.has(line));
+    const tried = accounts.filter((account) => !round.waiting.has(account));
+    for (const account of tried) account.triedAt = began;
     if (site && this.#isLeading()) await site.noteFaults(tried, round.backup?.failedAccounts ?? []);
-    this.#sayTrouble(lines, round.obstacles);
+    this.#sayTrouble(accounts, round.obstacles);
     if (round.waiting.size > 0) this.restsUntil = performance.now() + obstacleMs;
     if (round.large.length > 0) this.#begin("first-backup", () => this.#runLarge(round.large, round.beginLarge));
     return round.backup === undefined || (await this.#say(round.backup, since));
@@ -169,11 +170,11 @@ export class Backups {
   }
 
   /** An account waits for its cluster until two thirds of what it may lose are used up. */
-  #mayWait(line: AccountLine): boolean {
+  #mayWait(one: AgentAccount): boolean {
     const { view, settings } = this.#context;
-    const since = this.#troubled.get(line)?.since ?? view.now.getTime();
+    const since = this.#troubled.get(one)?.since ?? view.now.getTime();
     const streams = partOfShard(view, settings.shard).overview.streams.filter(
-      ({ account, vanishedAt }) => account === line.name && vanishedAt === null,
+      ({ account, vanishedAt }) => account === one.name && vanishedAt === null,
     );
     const strictest = Math.min(settings.targets.loseAtMostMs, ...streams.map(({ target }) => target.loseAtMostMs));
     const lost = Math.max(view.now.getTime() - since, ...streams.map(({ lossMs }) => lossMs));
@@ -181,16 +182,16 @@ export class Backups {
   }
 
   /** A replica may lag for a moment, so trouble is logged only when it is seen twice. */
-  #sayTrouble(lines: readonly AccountLine[], obstacles: ReadonlyMap<AccountLine, readonly string[]>): void {
+  #sayTrouble(accounts: readonly AgentAccount[], obstacles: ReadonlyMap<AgentAccount, readonly string[]>): void {
     const { report, view } = this.#context;
-    for (const line of lines) {
-      const known = this.#troubled.get(line);
-      const why = obstacles.get(line);
-      const name = line.name || line.settings.label;
+    for (const one of accounts) {
+      const known = this.#troubled.get(one);
+      const why = obstacles.get(one);
+      const name = one.name || one.label;
       if (why === undefined) {
-        this.#troubled.delete(line);
+        this.#troubled.delete(one);
         if (known?.isSaid) report("paused", `${name}: the cluster is well again, and backups no longer wait`);
-      } else if (known === undefined) this.#troubled.set(line, { since: view.now.getTime(), isSaid: false });
+      } else if (known === undefined) this.#troubled.set(one, { since: view.now.getTime(), isSaid: false });
       else if (!known.isSaid) {
         known.isSaid = true;
         report("paused", `${name}: backups wait a while for the cluster: ${shortTextList(why, 3)}`);

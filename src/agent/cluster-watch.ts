@@ -1,4 +1,5 @@
 import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
+import { openCluster } from "../cluster/apply/open-cluster.ts";
 import { findLedgerPath } from "../cluster/ledger/find-ledger-path.ts";
 import { mergeLedgerFile } from "../cluster/ledger/ledger-file.ts";
 import { shareLedger, takeOverLedger } from "../cluster/ledger/open-ledger.ts";
@@ -7,7 +8,7 @@ import { watchCluster } from "../cluster/watch/watch-cluster.ts";
 import { asRelightError } from "../errors.ts";
 import { shellCommand } from "../hints/shell-command.ts";
 import type { Alarm } from "../maintenance/overview/alarm.ts";
-import { openCluster } from "./agent-host.ts";
+import { agentLogins } from "./agent-logins.ts";
 import { clusterWords } from "./agent-whereabouts.ts";
 import { type AlarmedThing, thingsWithDisks } from "./emptied-servers.ts";
 import type { JobContext } from "./job-context.ts";
@@ -43,7 +44,9 @@ export class ClusterWatch {
   /** Ends when the signal is aborted. Never throws: what cannot be reached is an alarm, too. */
   async run(signal: AbortSignal, sleep: (ms: number) => Promise<void>): Promise<void> {
     const { settings, tool } = this.#context;
-    const open = (told: readonly string[]): Promise<ClusterSession> => openCluster(settings, told, signal);
+    // An account that cannot be reached has an alarm of its own.
+    const open = async (told: readonly string[]): Promise<ClusterSession> =>
+      await openCluster({ signal }, { ...agentLogins(settings), told }, { purpose: "backup" });
     while (!signal.aborted) {
       try {
         const first = await open([]);

@@ -1,7 +1,6 @@
 import { followText } from "../backup/follow/follow-text.ts";
 import { type ConfirmedStream, Follower } from "../backup/follow/follower.ts";
 import type { RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
-import type { NamedSession } from "../backup/repository/named-accounts.ts";
 import { asRelightError } from "../errors.ts";
 import type { Session } from "../jetstream/session.ts";
 import { ConfirmationWriter } from "../repository/log/confirmations.ts";
@@ -78,19 +77,17 @@ export class Following {
   /** Call it before a backup. Never rejects. */
   async prepare(): Promise<void> {
     if (this.#follower) this.#readTargets();
-    await this.#follower?.prepare(this.#context.lines.flatMap(({ connected }) => connected));
+    await this.#follower?.prepare(this.#context.accounts.connected());
   }
 
   /** Whether a stream or an account cannot be followed without a backup, which was not asked for just now. */
   wantsBackup(): boolean {
     if (this.#follower === undefined) return false;
-    const isOpen = ({ session }: NamedSession): boolean =>
-      this.#sessions.has(session) && !session.api.connection.isClosed();
-    const closed = this.#context.lines.filter(({ connected }) => !connected.some(isOpen));
-    const reasons = new Set([
-      ...this.#follower.waiting.map(({ key }) => key),
-      ...closed.map((one) => one.settings.label),
-    ]);
+    const { accounts } = this.#context;
+    const closed = accounts.all.filter(
+      (one) => !accounts.connected([one]).some(({ session }) => this.#sessions.has(session)),
+    );
+    const reasons = new Set([...this.#follower.waiting.map(({ key }) => key), ...closed.map(({ label }) => label)]);
     const before = this.#asked;
     const isNew = [...reasons].some((one) => !before.reasons.has(one));
     const isDue = isNew || (reasons.size > 0 && performance.now() >= before.againAt);
@@ -122,9 +119,9 @@ export class Following {
 
   /** `began`: before the backup's run, by `performance.now()`. Never rejects: the next backup tries again. */
   async learn(backup: RepositoryBackup, began: number): Promise<void> {
-    const { repository, lines } = this.#context;
+    const { repository, accounts } = this.#context;
     if (this.#follower === undefined) return;
-    const sessions = lines.flatMap(({ connected }) => connected);
+    const sessions = accounts.connected();
     for (const entry of backup.snapshot.streams) {
       const shown = this.#shown.get(keyOf(entry));
       if (shown !== undefined && shown < entry.takenAt) this.#shown.set(keyOf(entry), entry.takenAt);

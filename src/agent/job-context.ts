@@ -1,6 +1,6 @@
 import type { AlarmOrigin } from "../maintenance/overview/alarm.ts";
 import type { Repository } from "../repository/repository.ts";
-import type { AccountLine } from "./account-line.ts";
+import type { AgentAccounts } from "./agent-accounts.ts";
 import type { AgentSettings, RepositorySettings } from "./configuration/settings.ts";
 import type { RepositoryView } from "./repository-view.ts";
 
@@ -58,7 +58,7 @@ export interface JobContext {
   readonly repository: Repository;
   readonly view: RepositoryView;
   /** With all accounts, `SiteWatch` keeps them. */
-  readonly lines: AccountLine[];
+  readonly accounts: AgentAccounts;
   readonly tool: string;
   readonly report: Report;
   readonly origin: AlarmOrigin;

@@ -53,12 +53,12 @@ export class RepositoryWork {
 
   /** Stores the targets where they changed, so that others can judge the repository, too. Throws like `Jobs.record`. */
   async promise(): Promise<void> {
-    const { settings, repository, view, lines } = this.#context;
+    const { settings, repository, view } = this.#context;
     const provenWithinMs = repository.readsMessages ? settings.targets.provenWithinMs : null;
-    const accounts = lines.map(({ name, settings: { label } }) => ({ label, name }));
+    const accounts = this.#context.accounts.all.map(({ label, name }) => ({ label, name }));
     const allAccounts = settings.site?.allAccounts || undefined;
     const [named, { site, streams }] = [targetsOf(this.#context), view.facts];
-    // These are known before the first backup has made the lines, and include accounts whose streams are all gone.
+    // These are known before the first backup has opened them, and include accounts whose streams are all gone.
     const all = new Set(
       allAccounts ? [...(site ? coveredAccounts(site, named) : []), ...storedAccounts(site, streams)] : [],
     );

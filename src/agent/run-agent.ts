@@ -6,7 +6,7 @@ import { shardText } from "../repository/snapshots/shard.ts";
 import { guardedStore } from "../repository/store/guarded-store.ts";
 import type { Store } from "../repository/store/store.ts";
 import { systemClock } from "../system/clock.ts";
-import { AccountLine } from "./account-line.ts";
+import { AgentAccounts } from "./agent-accounts.ts";
 import { type AgentHost, openConfigured } from "./agent-host.ts";
 import { agentLeases, holderText } from "./agent-lease.ts";
 import { agentWhereabouts } from "./agent-whereabouts.ts";
@@ -56,7 +56,7 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
   const announce = (port: number): { readonly origin: AlarmOrigin; readonly startAlarm: StartAlarm } => {
     report("page", `the page is at ${prepared.address(port)}`);
     const origin = alarmOrigin(settings, prepared.address(port));
-    const channels = channelsOf(settings.alarms, origin, publishOnce(settings, signal));
+    const channels = channelsOf(settings.alarms, origin, publishOnce(options, settings));
     return {
       origin,
       startAlarm: new StartAlarm(
@@ -145,12 +145,12 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
     },
     async (held) => {
       report("working", `working on ${repository.store.address}${shard ? ` as shard ${shardText(shard)}` : ""}`);
-      const lines = settings.site?.allAccounts ? [] : settings.accounts.map((account) => new AccountLine(account));
+      await using accounts = new AgentAccounts(settings);
       const context: JobContext = {
         settings,
         repository,
         view,
-        lines,
+        accounts,
         tool: host.tool,
         report,
         origin,
@@ -167,7 +167,6 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
         stop.abort();
         await leading;
         scheduler = undefined;
-        for (const line of lines) await line[Symbol.asyncDispose]();
       }
     },
   );

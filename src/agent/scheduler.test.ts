@@ -9,7 +9,7 @@ import { RelightError } from "../errors.ts";
 import { unfinishedDrills } from "../maintenance/overview/drill-attempts.ts";
 import { streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
 import { listReports, writeReport } from "../repository/reports/reports.ts";
-import { AccountLine } from "./account-line.ts";
+import { AgentAccounts } from "./agent-accounts.ts";
 import { Backups } from "./backups.ts";
 import { readSettings } from "./configuration/settings.ts";
 import type { JobContext } from "./job-context.ts";
@@ -38,7 +38,7 @@ async function prepareScheduler(story: RepositoryStory, more: string, watch: Wat
     onDone: () => {},
     confirm: async () => {},
     openRepository: async () => repository,
-    lines: settings.accounts.map((account) => new AccountLine(account)),
+    accounts: new AgentAccounts(settings),
     report: (kind, said) => log.push(`${kind}: ${said}`),
   };
   const end = new AbortController();
@@ -56,7 +56,7 @@ async function prepareScheduler(story: RepositoryStory, more: string, watch: Wat
     async [Symbol.asyncDispose](): Promise<void> {
       end.abort();
       await running;
-      for (const line of context.lines) await line[Symbol.asyncDispose]();
+      await context.accounts[Symbol.asyncDispose]();
     },
   };
 }
@@ -177,7 +177,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     await using hooks = await startHooks();
     const beatsAfter = async (more: string): Promise<number> => {
       await using scheduler = await prepareScheduler(story, `heartbeat: ${hooks.url}\n${more}`);
-      await new Backups(scheduler.context, new AbortController().signal, () => {}).run(scheduler.context.lines);
+      await new Backups(scheduler.context, new AbortController().signal, () => {}).run(scheduler.context.accounts.all);
       return hooks.calls.length;
     };
     assert.equal(await beatsAfter("streams: ODRERS"), 0);

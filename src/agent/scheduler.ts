@@ -75,9 +75,9 @@ export class Scheduler implements AgentWork {
   }
 
   get #accounts(): readonly DueAccount[] {
-    const { lines, settings } = this.#context;
+    const { accounts, settings } = this.#context;
     return [
-      ...lines.map(({ name, triedAt, settings: { label } }) => ({ label, name, triedAt })),
+      ...accounts.all,
       // New accounts are found by a backup, so one is due also where no account is known.
       ...(settings.site?.allAccounts ? [{ label: wholeSite, name: null, triedAt: this.#site?.triedAt }] : []),
     ];
@@ -141,11 +141,11 @@ export class Scheduler implements AgentWork {
   }
 
   async #tick(): Promise<void> {
-    const { settings, view, lines, repository } = this.#context;
+    const { settings, view, accounts, repository } = this.#context;
     const [jobs, signal, post] = [this.#jobs, this.#signal, this.#post];
     await view.refresh();
     const stored = view.facts.newest.targets?.content.accounts;
-    for (const line of lines) line.name ??= stored?.find(({ label }) => label === line.settings.label)?.name ?? null;
+    for (const one of accounts.all) one.name ??= stored?.find(({ label }) => label === one.label)?.name ?? null;
     const request = await post?.openRequest();
     if (post) await jobs.record("state of the shard", () => post.write(jobs.failures));
     await this.#whole?.promise();
@@ -154,8 +154,8 @@ export class Scheduler implements AgentWork {
     if (request !== undefined && !jobs.isRunning("backup")) this.backUpNow();
     const { facts, overview } = partOfShard(view, settings.shard);
     const due = dueWork(settings, this.#accounts, facts, overview, view.facts.streams.length > 0);
-    const late = lines.filter(({ settings: { label } }) => this.#isAsked || due.backups.includes(label));
-    const isDue = late.length > 0 || due.backups.includes(wholeSite) || (this.#isAsked && lines.length === 0);
+    const late = accounts.all.filter(({ label }) => this.#isAsked || due.backups.includes(label));
+    const isDue = late.length > 0 || due.backups.includes(wholeSite) || (this.#isAsked && accounts.all.length === 0);
     const isResting = !this.#isAsked && performance.now() < this.#backups.restsUntil;
     // A backup that is running may have passed a stream before somebody asked.
     if (!jobs.isRunning("backup")) this.#isAsked = false;

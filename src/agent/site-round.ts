@@ -3,7 +3,7 @@ import type { SiteSource } from "../backup/repository/site-accounts.ts";
 import type { SiteSurvey } from "../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../jetstream/accounts/site-access.ts";
 import { streamMatcher, type Targets } from "../repository/reports/targets.ts";
-import type { AccountLine } from "./account-line.ts";
+import type { AgentAccount, AgentAccounts } from "./agent-accounts.ts";
 import { isRefusal } from "./site-faults.ts";
 
 /** What a round of backups knows with `all accounts`. */
@@ -12,15 +12,14 @@ export interface RoundSite {
   readonly failed: readonly FailedAccount[];
   /** Undefined in that case. */
   readonly surveyed: { readonly access: SiteAccess; readonly survey: SiteSurvey } | undefined;
-  /** Also those that are not in this round. */
-  readonly lines: readonly AccountLine[];
   /** The streams that the system account sees in an account. */
   readonly streamsOf: (account: string) => readonly string[] | undefined;
 }
 
 /** The site for one run. It spares the run a second survey, new connections, and a second try of what was refused. */
 export function sourceOf(
-  { surveyed, lines }: RoundSite,
+  { surveyed }: RoundSite,
+  accounts: AgentAccounts,
   unreachable: readonly FailedAccount[],
 ): SiteSource | undefined {
   if (surveyed === undefined) return undefined;
@@ -31,21 +30,28 @@ export function sourceOf(
     survey: async (signal) => unused.pop() ?? (await access.survey(signal)),
     open: async (account, options) => {
       const failed = unreachable.find((one) => one.account === account);
-      const [kept] = lines.find(({ name }) => name === account)?.connected ?? [];
+      const [kept] = accounts.connected(accounts.all.filter(({ name }) => name === account));
       // Many connections at once may be too slow, so one that did not come about gets a second try.
       if (failed && (kept || isRefusal(failed.error))) throw failed.error;
-      return kept ? { ...kept.session, [Symbol.asyncDispose]: async () => {} } : await access.open(account, options);
+      return kept?.session ?? (await access.open(account, options));
     },
   };
 }
 
+interface Round {
+  /** Also those that are not in this round. */
+  readonly accounts: readonly AgentAccount[];
+  readonly large: readonly string[];
+  readonly tried: ReadonlySet<string>;
+}
+
 /** The streams of a run: all that the targets cover, but for `large` ones and the accounts that are not `tried`. Pure. */
 export function selectionOf(
-  { lines, streamsOf }: RoundSite,
+  { streamsOf }: RoundSite,
   targets: Pick<Targets, "streams" | "exclude">,
-  { large, tried }: { readonly large: readonly string[]; readonly tried: ReadonlySet<string> },
+  { large, tried, ...round }: Round,
 ): Pick<Targets, "exclude"> & { readonly streams: readonly string[] | undefined } {
-  const accounts = lines.flatMap(({ name }) => name ?? []);
+  const accounts = round.accounts.flatMap(({ name }) => name ?? []);
   const all = (): readonly Record<"account" | "stream", string>[] =>
     accounts.flatMap((account) => (streamsOf(account) ?? []).map((stream) => ({ account, stream })));
   const present = targets.streams ? all() : [];

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { FailedAccount } from "../backup/repository/backup-to-repository.ts";
 import { asRelightError, isRelightError, type RelightError } from "../errors.ts";
+import { connectSite } from "../jetstream/accounts/connect-accounts.ts";
 import type { SiteSurvey } from "../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../jetstream/accounts/site-access.ts";
 import { reportOf } from "../maintenance/overview/facts.ts";
@@ -15,8 +16,8 @@ import { ifWritable } from "../repository/reports/reports.ts";
 import { coverage } from "../repository/reports/targets.ts";
 import { writeSiteRecord } from "../repository/sites/site-records.ts";
 import { shortNameList } from "../text/text.ts";
-import { AccountLine } from "./account-line.ts";
-import { openSiteAccess } from "./agent-host.ts";
+import type { AgentAccount } from "./agent-accounts.ts";
+import { agentLogins } from "./agent-logins.ts";
 import type { JobContext } from "./job-context.ts";
 import { withIdentities } from "./named-targets.ts";
 import { isOutage, lastingMs, nextFaults } from "./site-faults.ts";
@@ -25,7 +26,7 @@ import type { RoundSite } from "./site-round.ts";
 /** Without `all accounts`, no backup needs the survey, which asks every server for every stream. */
 const surveyMs = 60_000;
 
-/** Asks the system account which accounts there are. With `all accounts`, it keeps a line for each one with streams. */
+/** Asks the system account which accounts there are. With `all accounts`, it gives the agent those with streams. */
 export class SiteWatch implements RoundSite, AsyncDisposable {
   readonly #context: JobContext;
   readonly #isWhole: boolean;
@@ -56,16 +57,16 @@ export class SiteWatch implements RoundSite, AsyncDisposable {
     await this.#looking;
   }
 
-  /** Looks at the site, and returns the lines for a backup: those that are due, and new ones. Throws like `look`. */
-  async begin(due: readonly AccountLine[], signal: AbortSignal): Promise<readonly AccountLine[]> {
-    const { lines, view } = this.#context;
+  /** Looks at the site, and returns the accounts for a backup: those that are due, and new ones. Throws like `look`. */
+  async begin(due: readonly AgentAccount[], signal: AbortSignal): Promise<readonly AgentAccount[]> {
+    const { accounts, view } = this.#context;
     const began = view.now.toISOString();
     this.looksAgainAt = Number.POSITIVE_INFINITY;
     await this.look(signal);
     this.triedAt = began;
-    if (!isOutage(this.#failure)) return lines.filter((line) => due.includes(line) || line.triedAt === undefined);
+    if (!isOutage(this.#failure)) return accounts.all.filter((one) => due.includes(one) || one.triedAt === undefined);
     // One failure stands for all accounts, which would each fail in the same way.
-    for (const line of lines) line.triedAt = began;
+    for (const one of accounts.all) one.triedAt = began;
     return [];
   }
 
@@ -78,18 +79,14 @@ export class SiteWatch implements RoundSite, AsyncDisposable {
     return access && survey && !this.#failure ? { access, survey } : undefined;
   }
 
-  get lines(): readonly AccountLine[] {
-    return this.#context.lines;
-  }
-
   readonly streamsOf = (account: string): readonly string[] | undefined =>
     this.#facts?.identities.find(({ identity }) => identity === account)?.streams;
 
   /** Writes down what cannot be read or seen. `tried`: the accounts of this backup. Throws what the repository throws. */
-  async noteFaults(tried: readonly AccountLine[], failed: readonly FailedAccount[]): Promise<void> {
-    const { repository, view, lines } = this.#context;
+  async noteFaults(tried: readonly AgentAccount[], failed: readonly FailedAccount[]): Promise<void> {
+    const { repository, view, accounts } = this.#context;
     const before = view.facts.newest["site-faults"]?.content.faults ?? [];
-    const untried = lines.filter((line) => !tried.includes(line)).map(({ name }) => name);
+    const untried = accounts.all.filter((one) => !tried.includes(one)).map(({ name }) => name);
     const found = { gaps: this.#survey?.gaps ?? [], failure: this.#failure, failed, untried };
     const faults = nextFaults(before, found, view.now);
     // Backups may be hours apart, and neither the alarm nor the page should wait for the next one.
@@ -124,7 +121,7 @@ export class SiteWatch implements RoundSite, AsyncDisposable {
       this.#survey = survey;
       await view.refresh({ atOnce: true });
     }
-    if (this.#isWhole) await this.#keepLines(this.#facts);
+    if (this.#isWhole) await this.#keepAccounts(this.#facts);
   }
 
   async #ask(signal: AbortSignal): Promise<SiteSurvey> {
@@ -133,15 +130,15 @@ export class SiteWatch implements RoundSite, AsyncDisposable {
       if (!isRelightError(error) || signal.aborted) throw error;
     });
     if (survey) return survey;
-    const fresh = await openSiteAccess(this.#context.settings, signal);
+    const fresh = await connectSite({ signal }, agentLogins(this.#context.settings, { asSite: true }));
     await this.#access?.[Symbol.asyncDispose]();
     this.#access = fresh;
     return await fresh.survey(signal);
   }
 
-  /** An account needs a line if it has streams that are backed up, or had them at its last backup. */
-  async #keepLines(site: SiteFacts): Promise<void> {
-    const { settings, view, lines, report } = this.#context;
+  /** An account is kept if it has streams that are backed up, or had them at its last backup. */
+  async #keepAccounts(site: SiteFacts): Promise<void> {
+    const { settings, view, accounts, report } = this.#context;
     const targets = withIdentities(settings.targets, site);
     const isCovered = coverage(targets);
     const wanted = new Set([
@@ -151,17 +148,10 @@ export class SiteWatch implements RoundSite, AsyncDisposable {
         view.facts.streams.filter((one) => one.vanishedAt === null && isCovered(one)),
       ),
     ]);
-    const { kept = [], gone = [] } = Object.groupBy(lines, ({ name }) => (wanted.delete(name ?? "") ? "kept" : "gone"));
-    const added = [...wanted].map((account) =>
-      AccountLine.ofSite(account, (signal) =>
-        (this.#access as SiteAccess).open(account, { purpose: "backup", signal }),
-      ),
-    );
-    const names = [...wanted].map((account) => site.names.nameOf(account)).sort();
-    if (names.length > 0)
-      report("settings", `${lines.length > 0 ? "new accounts" : "accounts"}: ${shortNameList(names)}`);
-    lines.splice(0, lines.length, ...kept, ...added);
-    for (const line of gone) await line[Symbol.asyncDispose]();
+    const what = accounts.all.length > 0 ? "new accounts" : "accounts";
+    const added = await accounts.follow(this.#access as SiteAccess, wanted);
+    const names = added.map((account) => site.names.nameOf(account)).sort();
+    if (names.length > 0) report("settings", `${what}: ${shortNameList(names)}`);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

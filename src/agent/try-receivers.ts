@@ -1,4 +1,6 @@
-import { asRelightError, RelightError } from "../errors.ts";
+import { RelightError } from "../errors.ts";
+import { attempt } from "../maintenance/check/setup-check.ts";
+import { type Context, clockOf } from "../system/context.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 import { channelsOf, publishOnce } from "./notifications/channels.ts";
 import { alarmOrigin, type SentAlarm } from "./notifications/messages.ts";
@@ -15,25 +17,20 @@ export interface Tried {
 /** `attempt` returns the text of a success. */
 export type Attempt = readonly [what: string, attempt: () => Promise<string>];
 
-/** Makes the attempts in turn. Throws only if the signal is aborted. */
-export async function tryAll(attempts: readonly Attempt[], signal: AbortSignal): Promise<readonly Tried[]> {
+/** Makes the attempts in turn. Throws only CANCELLED. */
+export async function tryAll(context: Context, attempts: readonly Attempt[]): Promise<readonly Tried[]> {
   const tried: Tried[] = [];
-  for (const [what, attempt] of attempts) {
-    try {
-      tried.push({ what, text: await attempt(), error: undefined });
-    } catch (thrown) {
-      signal.throwIfAborted();
-      const error = asRelightError(thrown);
-      tried.push({ what, text: error.message, error });
-    }
+  for (const [what, check] of attempts) {
+    const { text, error } = await attempt(context, check);
+    tried.push({ what, text, error });
   }
   return tried;
 }
 
 /** Tries the way to each receiver, and alerts nobody. */
-export function receiverChecks(settings: AgentSettings, page: string, signal: AbortSignal): readonly Attempt[] {
+export function receiverChecks(context: Context, settings: AgentSettings, page: string): readonly Attempt[] {
   const { alarms, heartbeat } = settings;
-  const channels = channelsOf(alarms, alarmOrigin(settings, page), publishOnce(settings, signal));
+  const channels = channelsOf(alarms, alarmOrigin(settings, page), publishOnce(context, settings));
   const attempts = channels.map(({ key, name, send }, index): Attempt => {
     const isSubject = key === "subject";
     return [
@@ -48,7 +45,7 @@ export function receiverChecks(settings: AgentSettings, page: string, signal: Ab
   const { host } = new URL(heartbeat.url);
   const tryHeartbeat = async (): Promise<string> => {
     // A GET would count as a heartbeat.
-    await knock(heartbeat, { followsAll: true, signal }).catch(failureOf(host));
+    await knock(heartbeat, { followsAll: true, signal: context.signal }).catch(failureOf(host));
     return `${host} answers`;
   };
   return [...attempts, ["heartbeat", tryHeartbeat]];
@@ -65,29 +62,30 @@ const testMs = 5 * 60_000;
 
 /** Sends a real alarm to every receiver. It needs no repository. Throws USAGE if there is no receiver. */
 export async function sendTestAlarm(
+  context: Context,
   settings: AgentSettings,
   page: string,
-  signal: AbortSignal,
 ): Promise<readonly Tried[]> {
-  const channels = channelsOf(settings.alarms, alarmOrigin(settings, page), publishOnce(settings, signal));
+  const channels = channelsOf(settings.alarms, alarmOrigin(settings, page), publishOnce(context, settings));
   if (channels.length === 0) {
     throw new RelightError("USAGE", "the configuration names no receiver of alarms", {
       hint: "Add `slack`, `alertmanager`, `webhook` or `subject` below `alarms`.",
     });
   }
-  const since = new Date().toISOString();
+  const now = clockOf(context).now();
+  const since = new Date(now).toISOString();
   const alarm: SentAlarm = {
     id: `test ${since}`,
     kind: "test",
     account: null,
     stream: null,
     since,
-    until: new Date(Date.now() + testMs).toISOString(),
+    until: new Date(now + testMs).toISOString(),
     text: "this is a test of Relight's alarms, and nothing is wrong",
     cure: "Do nothing. Somebody has run `relight agent test-alarm`.",
   };
   const deliveries = channels.map(({ name, send }): Attempt => {
     return [name, () => send({ began: [alarm], ended: [] }).then(() => "it has accepted the alarm")];
   });
-  return await tryAll(deliveries, signal);
+  return await tryAll(context, deliveries);
 }

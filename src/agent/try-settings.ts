@@ -1,94 +1,129 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { accountName } from "../backup/repository/account-name.ts";
-import { probeAsSystem } from "../cluster/observe/system-view.ts";
-import { isKnown } from "../cluster/state/known.ts";
 import { RelightError } from "../errors.ts";
-import { connect } from "../jetstream/connection/connect.ts";
-import type { SiteFacts } from "../maintenance/overview/site-facts.ts";
+import { OpenAccounts } from "../jetstream/accounts/open-accounts.ts";
+import { checkRepository, checkSetup } from "../maintenance/check/check-setup.ts";
+import type { CheckResult } from "../maintenance/check/setup-check.ts";
+import { coveredAccounts, type SiteFacts, siteFactsOf } from "../maintenance/overview/site-facts.ts";
 import { coverage, streamMatcher } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
-import { probeStore } from "../repository/store/probe-store.ts";
 import { nearMisses } from "../source/select-streams.ts";
+import type { Context } from "../system/context.ts";
 import { didYouMean } from "../text/nearest-name.ts";
 import { countText } from "../text/text.ts";
-import { type AgentHost, openAccount, openConfigured } from "./agent-host.ts";
+import { type AgentHost, openConfigured } from "./agent-host.ts";
+import { agentLogins, userOf } from "./agent-logins.ts";
 import type { AgentSettings, RepositorySettings } from "./configuration/settings.ts";
-import { resolveSite, type SiteSettings } from "./configuration/site.ts";
 import { openCopy } from "./copies.ts";
 import { withIdentities } from "./named-targets.ts";
+import { triedSite, triedUser } from "./tried-accounts.ts";
 import { type Attempt, receiverChecks, type Tried, tryAll } from "./try-receivers.ts";
-import { leftOutText, lookAtSite, trySite } from "./try-site.ts";
+import { leftOutText, lookAtSite, trySystem } from "./try-system.ts";
 
-/** Tries all that the settings name. It makes no backup, raises no alarm, and does not count as a heartbeat. */
+/**
+ * Makes the checks of `relight check`, and tries what only an agent's settings name. It makes no backup, raises no
+ * alarm, and does not count as a heartbeat. Throws only CANCELLED.
+ */
 export async function trySettings(
+  context: Context,
   settings: AgentSettings,
   host: AgentHost,
-  signal: AbortSignal,
 ): Promise<readonly Tried[]> {
   const { accounts, site, listen, copies } = settings;
   const open = (one: RepositorySettings): Promise<Repository> => openConfigured(host, one);
   let source: Repository | undefined;
-  const found: Found[] = [];
-  const ofSite = site?.allAccounts ? await trySite(settings, signal) : undefined;
-  const seen = ofSite ? ofSite.site : site && (await lookAtSite(settings, signal));
-  const targets = withIdentities(settings.targets, seen);
-  for (const { identity: account, streams } of ofSite?.site?.identities ?? []) {
-    for (const stream of streams) found.push({ account, stream });
-  }
+  // With all accounts, the checks survey the site themselves.
+  let seen = site && !site.allAccounts ? await lookAtSite(context, settings) : undefined;
+  let targets = withIdentities(settings.targets, seen);
+  let isCovered = coverage(targets);
+  let opened: OpenAccounts | undefined;
+  const checks = await Array.fromAsync(
+    checkSetup(context, {
+      address: settings.repository.repository,
+      openRepository: async () => (source = await open(settings.repository)),
+      openAccounts: async () => {
+        const logins = site?.allAccounts ? agentLogins(settings) : { users: accounts.map(userOf) };
+        opened = await OpenAccounts.open(context, logins, {
+          purpose: "backup",
+          choose: (survey) => {
+            seen = siteFactsOf(survey);
+            targets = withIdentities(settings.targets, seen);
+            isCovered = coverage(targets);
+            return coveredAccounts(seen, targets);
+          },
+        });
+        return opened;
+      },
+      allowEmpty: true,
+      isCovered: (stream) => isCovered(stream),
+    }),
+  );
+  const listed = site?.allAccounts
+    ? (seen?.identities ?? []).map(({ identity: account, streams }) => ({ account, streams }))
+    : checks.flatMap(({ name, listed }) => (name === "server" && listed) || []);
+  const found = listed.flatMap(({ account, streams }) => streams.map((stream) => ({ account, stream })));
+
+  const repositories = await tryAll(context, [
+    ["repository", () => describeRepository(checks, source)],
+    ...copies.map(({ name, repository }): Attempt => {
+      const openOther = (): Promise<Repository> => (source ? openCopy(source, repository, open) : open(repository));
+      return [`copy to ${name}`, () => tryCopy(context, repository, openOther)];
+    }),
+  ]);
+  const ofAccounts = site?.allAccounts
+    ? triedSite(checks, opened?.site, isCovered)
+    : accounts.flatMap(({ label }) => triedUser(label, checks, isCovered));
+  const ofClocks = checks.flatMap(({ name, text, error }) =>
+    name === "clocks" && error ? { what: name, text, error } : [],
+  );
+
   // Names count as the file has them: "SHOP/ORDERS" is right if one of the domains has that stream.
   const { streams, exceptions, exclude } = settings.targets;
   const patterns = [...(streams ?? []), ...exceptions.map(({ match }) => match)];
-  const named = (): readonly Found[] => underAllNames(found, seen);
-  // This never fails, because a stream that is left out may not exist yet.
-  const tryExclusions = async (): Promise<string> => {
+  const named = underAllNames(found, seen);
+  const attempts: Attempt[] = [];
+  if (patterns.length > 0) attempts.push(["stream names", async () => tryNames(patterns, named)]);
+  if (exclude.length > 0) {
+    // This never fails, because a stream that is left out may not exist yet.
     const leftOut = countText(found.filter(streamMatcher(targets.exclude)).length, "stream");
-    return [`leaves out ${leftOut}`, ...nearMisses(exclude, named())].join("; ");
-  };
+    attempts.push(["exclude", async () => [`leaves out ${leftOut}`, ...nearMisses(exclude, named)].join("; ")]);
+  }
+  if (site && !site.allAccounts) {
+    const what = site.systemCreds ? "system creds" : "system context";
+    attempts.push([what, async () => (await trySystem(context, site)) + leftOutText(seen, targets, found)]);
+  }
   const preparing = host.preparePage(settings);
-  const attempts: readonly Attempt[] = [
-    [
-      "repository",
-      async () => {
-        source = await open(settings.repository);
-        return await tryRepository(source);
-      },
-    ],
-    ...copies.map(({ name, repository }) => {
-      const opened = (): Promise<Repository> => (source ? openCopy(source, repository, open) : open(repository));
-      return [`copy to ${name}`, async () => await tryRepository(await opened())] as const;
-    }),
-    ...(ofSite?.tried ?? []).map(
-      ({ what, text, error }): Attempt => [what, () => (error ? Promise.reject(error) : Promise.resolve(text))],
-    ),
-    ...(ofSite ? [] : accounts).map((account) => {
-      return [account.label, () => tryAccount({ targets }, account, found, signal)] as const;
-    }),
-    ...(patterns.length === 0 ? [] : [["stream names", async () => tryNames(patterns, named())] as const]),
-    ...(exclude.length === 0 ? [] : [["exclude", tryExclusions] as const]),
-    ...(site && !ofSite
-      ? [
-          [
-            site.systemCreds ? "system creds" : "system context",
-            async () => (await trySystem(site, signal)) + leftOutText(seen, targets, found),
-          ] as const,
-        ]
-      : []),
-    ...receiverChecks(settings, (await preparing.catch(() => undefined))?.address(listen.port) ?? "", signal),
+  attempts.push(
+    ...receiverChecks(context, settings, (await preparing.catch(() => undefined))?.address(listen.port) ?? ""),
     ["listen", () => tryPort(listen)],
     ["page", async () => (await preparing).address(listen.port)],
-  ];
-  const tried = await tryAll(attempts, signal);
+  );
+  const tried = [...repositories, ...ofAccounts, ...ofClocks, ...(await tryAll(context, attempts))];
   return tried.map((one) => ({ ...one, text: seen?.names.inText(one.text) ?? one.text }));
 }
 
-async function tryRepository(repository: Repository): Promise<string> {
-  await probeStore(repository.store);
+/** One line for a repository, its key and its store. Throws the first failure of their checks. */
+async function describeRepository(checks: readonly CheckResult[], repository: Repository | undefined): Promise<string> {
+  const failed = checks.find(({ name, error }) => ["repository", "key", "store"].includes(name) && error);
+  if (failed || !repository) throw failed?.error;
   const snapshots = (await repository.snapshots()).length;
   const blind = repository.readsMessages
     ? ""
     : "; this key reads no messages, so the agent runs no drills and verifies no message data";
   return `${repository.store.address}, ${countText(snapshots, "snapshot")}${blind}`;
+}
+
+async function tryCopy(
+  context: Context,
+  settings: RepositorySettings,
+  open: () => Promise<Repository>,
+): Promise<string> {
+  let copy: Repository | undefined;
+  const checks = checkRepository(context, {
+    address: settings.repository,
+    openRepository: async () => (copy = await open()),
+  });
+  return await describeRepository(await Array.fromAsync(checks), copy);
 }
 
 interface Found {
@@ -116,43 +151,6 @@ function underAllNames(found: readonly Found[], site: SiteFacts | undefined): re
   return found.flatMap(({ account, stream }) =>
     (aliases.get(account) ?? [account]).map((alias) => ({ account: alias, stream })),
   );
-}
-
-/** Adds the streams of the account to `found`. */
-async function tryAccount(
-  { targets }: Pick<AgentSettings, "targets">,
-  account: AgentSettings["accounts"][number],
-  found: Found[],
-  signal: AbortSignal,
-): Promise<string> {
-  await using session = await openAccount(account, signal);
-  const name = await accountName(session.api);
-  const streams = await session.api.streamNames();
-  for (const stream of streams) found.push({ account: name, stream });
-  const covered = streams.filter((stream) => coverage(targets)({ account: name, stream })).length;
-  if (covered > 0) return `account ${name}, backs up ${covered} of ${countText(streams.length, "stream")}`;
-  const hint =
-    streams.length > 0
-      ? "Correct `streams` and `exclude`."
-      : "Check the credentials: they may belong to another account.";
-  throw new RelightError(
-    "NO_STREAMS",
-    `account ${name} has ${countText(streams.length, "stream")}, and none is backed up`,
-    {
-      hint,
-    },
-  );
-}
-
-async function trySystem(site: SiteSettings, signal: AbortSignal): Promise<string> {
-  const connection = await connect(resolveSite(site).system, { signal });
-  try {
-    const view = await probeAsSystem(connection, { signal });
-    if (isKnown(view)) return `sees ${countText(view.servers.length, "server")}`;
-    throw new RelightError("PERMISSION_DENIED", "its user sees no servers: it does not belong to the system account");
-  } finally {
-    await connection.close();
-  }
 }
 
 async function tryPort({ host, port }: AgentSettings["listen"]): Promise<string> {

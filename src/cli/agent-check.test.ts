@@ -52,6 +52,25 @@ describe("relight agent --check", () => {
     assert.match(stdout, /FAILED {2}alarm subject: this user may not publish to "alarms"/);
   });
 
+  it("makes the checks of relight check, for the streams that the file covers", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const users = '[{user: app, password: secret, permissions: {publish: {deny: "$JS.API.CONSUMER.LIST.SECRET"}}}]';
+    const config = `no_auth_user: app\nauthorization: {users: ${users}}`;
+    await using strict = await LocalServer.start({ version: "2.15", config });
+    await using session = await openTestSession(strict.url);
+    for (const name of ["ORDERS", "SECRET"]) await createStream(session.api.connection, { name });
+    const file = story.server.path("relight.yaml");
+    const check = (...lines: readonly string[]): Promise<RelightRun> => {
+      writeFileSync(file, [`server: ${strict.url}`, "repository: repository", "listen: 0", ...lines].join("\n"));
+      return runRelight(story.server.directory, ["agent", "--config", file, "--check"]);
+    };
+    const all = await check();
+    assert.match(all.stdout, /FAILED {2}\S+: this user may not publish to "\$JS.API.CONSUMER.LIST.SECRET"/);
+    const some = await check("exclude: SECRET");
+    assert.deepEqual([all.code, some.code], [3, 0], some.stdout);
+    assert.match(some.stdout, /backs up 1 of 2 streams/);
+  });
+
   it("has a help that does not start it", async () => {
     const { code, stderr } = await runRelight("/", ["agent", "--help"]);
     assert.deepEqual([code, stderr], [0, ""]);

@@ -3,7 +3,7 @@ import type { Tried } from "../agent/try-receivers.ts";
 import type { DrillReport } from "../drill/cluster/drill-report.ts";
 import { ExitCode, type RelightError } from "../errors.ts";
 import type { Manifest } from "../formats/directory/manifest.ts";
-import type { SetupCheck } from "../maintenance/check/check-setup.ts";
+import type { SetupCheck } from "../maintenance/check/setup-check.ts";
 import type { StreamDifference } from "../maintenance/inspect/diff-streams.ts";
 import type { DrilledStream, RestoreDrillReport } from "../maintenance/overview/restore-drill-report.ts";
 import type { PruneResult } from "../repository/retention/prune.ts";

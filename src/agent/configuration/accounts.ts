@@ -1,4 +1,5 @@
 import { asRelightError } from "../../errors.ts";
+import { withOwnLabels } from "../../jetstream/accounts/logins.ts";
 import {
   type ConnectionFlags,
   resolveConnectionSettings,
@@ -51,7 +52,7 @@ export function accountsOf(
         connection: { server, creds: file, ...shared, context: false },
       }));
   if (isPlain) for (const { connection } of accounts) checkConnection(connection, context ? "context" : "server", text);
-  return accounts;
+  return withOwnLabels(accounts);
 }
 
 /** Notes at `key` why the connection's settings cannot be used. */

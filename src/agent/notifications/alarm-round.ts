@@ -13,7 +13,7 @@ import { type AgentReports, reportOf } from "../../maintenance/overview/facts.ts
 import { strictestLossMs } from "../../repository/reports/targets.ts";
 import { ageOf } from "../../repository/snapshots/times.ts";
 import { endsWithin } from "../../system/ends-within.ts";
-import type { AccountLine } from "../account-line.ts";
+import type { AgentAccount } from "../agent-accounts.ts";
 import type { ClusterWatch } from "../cluster-watch.ts";
 import type { JobContext } from "../job-context.ts";
 import { RestoreNews } from "../restore-news.ts";
@@ -48,8 +48,8 @@ export class AlarmRound {
     this.#signal = signal;
     this.#restores = new RestoreNews(context.report);
     const publish = async (subject: string, message: string): Promise<void> => {
-      if (context.settings.site?.allAccounts) return await publishOnce(context.settings, signal)(subject, message);
-      const { api } = await (context.lines[0] as AccountLine).session(signal);
+      if (context.settings.site?.allAccounts) return await publishOnce({ signal }, context.settings)(subject, message);
+      const { api } = await context.accounts.session({ signal }, context.accounts.all[0] as AgentAccount);
       await publishAlarms(api.connection, subject, message);
     };
     this.#service = new AlarmService(channelsOf(context.settings.alarms, context.origin, publish), context.report);

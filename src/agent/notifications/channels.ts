@@ -1,7 +1,8 @@
-import { connect } from "../../jetstream/connection/connect.ts";
+import { logIn, logInAsSystem } from "../../jetstream/accounts/log-in.ts";
 import type { AlarmOrigin } from "../../maintenance/overview/alarm.ts";
+import type { Context } from "../../system/context.ts";
 import { visibleJson } from "../../text/visible-text.ts";
-import { openAccount } from "../agent-host.ts";
+import { userOf } from "../agent-logins.ts";
 import type { Receiver } from "../configuration/receiver.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
 import { resolveSite, type SiteSettings } from "../configuration/site.ts";
@@ -83,11 +84,11 @@ function alertsOf(alertmanager: Receiver): Receiver {
 }
 
 /** Connects for each message: as the first user that the file names, or else to the system account. */
-export function publishOnce({ accounts: [first], site }: AgentSettings, signal: AbortSignal): Publish {
+export function publishOnce(context: Context, { accounts: [first], site }: AgentSettings): Publish {
   return async (subject, message) => {
     const connection = first
-      ? (await openAccount(first, signal)).api.connection
-      : await connect(resolveSite(site as SiteSettings).system, { signal });
+      ? (await logIn(context, { settings: userOf(first).settings() })).api.connection
+      : await logInAsSystem(context, { settings: resolveSite(site as SiteSettings).system });
     await publishAlarms(connection, subject, message).finally(() => connection.close());
   };
 }

@@ -1,10 +1,11 @@
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
+import { inEachAccount } from "../../jetstream/accounts/in-each-account.ts";
 import { serverTime } from "../../jetstream/server-times.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readAccountNames } from "../../repository/sites/site-records.ts";
 import type { BackupSelection } from "./account-streams.ts";
-import { type AccountsOfRun, type FailedAccount, inEachAccount, nameAccounts } from "./named-accounts.ts";
+import { type AccountsOfRun, type FailedAccount, nameAccounts } from "./named-accounts.ts";
 import { SiteAccounts, type SiteSource } from "./site-accounts.ts";
 
 /** What a backup reads: the accounts of these sessions, or all accounts of a site. */
@@ -39,7 +40,13 @@ export async function accountsOfRun<Given extends Options>(
     serverTime: async () => api && (await serverTime(api)),
     record: async () => undefined,
     async visit(_known, _selection, work) {
-      const { done, failedAccounts } = await inEachAccount(accounts, given, work);
+      const { done, failed } = await inEachAccount(given, { accounts, atOnce: 1 }, work);
+      const failedAccounts = [
+        ...(given.unreachable ?? []),
+        ...failed.map(({ account: { account }, error }) => ({ account, error })),
+      ];
+      // The failure of the only account is that of the run.
+      if (failed[0] && done.length + failedAccounts.length === 1) throw failed[0].error;
       return { done, failedAccounts, accounts, present: done.flatMap((one) => one.present), vanished: [], failed: [] };
     },
   };

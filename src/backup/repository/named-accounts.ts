@@ -1,13 +1,14 @@
 import type { NatsConnection } from "@nats-io/nats-core";
-import { asRelightError, RelightError } from "../../errors.ts";
+import { RelightError } from "../../errors.ts";
+import { accountName } from "../../jetstream/accounts/account-name.ts";
 import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
+import type { FailedAccount } from "../../jetstream/accounts/in-each-account.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
-import { accountName } from "./account-name.ts";
 import type { AccountStreams, BackupSelection, FailedStream } from "./account-streams.ts";
 
 export interface NamedSession {
@@ -16,11 +17,7 @@ export interface NamedSession {
   readonly account: string;
 }
 
-export interface FailedAccount {
-  /** The account's name, or the name of the context or file used to connect to it. */
-  readonly account: string;
-  readonly error: RelightError;
-}
+export type { FailedAccount };
 
 /** The accounts that a run reads. */
 export interface AccountsOfRun {
@@ -70,32 +67,6 @@ export async function nameAccounts(sessions: readonly Session[]): Promise<readon
     named.push({ session, account });
   }
   return named;
-}
-
-/**
- * If one account fails, the others continue. With a single account, its error is thrown. `unreachable` lists accounts
- * that have already failed.
- */
-export async function inEachAccount<Result>(
-  accounts: readonly NamedSession[],
-  {
-    unreachable = [],
-    signal,
-  }: { readonly unreachable?: readonly FailedAccount[] | undefined; signal?: AbortSignal | undefined },
-  work: (account: NamedSession) => Promise<Result>,
-): Promise<{ readonly done: readonly Result[]; readonly failedAccounts: readonly FailedAccount[] }> {
-  const failedAccounts = [...unreachable];
-  const done: Result[] = [];
-  for (const one of accounts) {
-    try {
-      done.push(await work(one));
-    } catch (error) {
-      signal?.throwIfAborted();
-      if (accounts.length + unreachable.length === 1) throw error;
-      failedAccounts.push({ account: one.account, error: asRelightError(error) });
-    }
-  }
-  return { done, failedAccounts };
 }
 
 /** Reports the names that match no stream in any account. `present`: the streams of all accounts. */

@@ -1,5 +1,6 @@
-import { asRelightError, ignoring, isRelightError, RelightError } from "../../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
+import { inEachAccount } from "../../jetstream/accounts/in-each-account.ts";
 import { accountIdentity, type SiteSurvey, splitIdentity, streamsOfSite } from "../../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import { serverTime } from "../../jetstream/server-times.ts";
@@ -8,7 +9,6 @@ import { nextSite, type RecordedSite, writeSiteRecord } from "../../repository/s
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { inParallel } from "../../system/in-parallel.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import { type BackupSelection, isSelected } from "./account-streams.ts";
 import type { AccountsOfRun, AccountWork, FailedAccount, NamedSession, Visited } from "./named-accounts.ts";
@@ -71,7 +71,6 @@ export class SiteAccounts implements AccountsOfRun {
     work: (account: NamedSession) => Promise<Result>,
     { atOnce = accountsAtOnce } = {},
   ): Promise<Visited<Result>> {
-    const done: Result[] = [];
     const listed = new Set<string>();
     const vanished: StreamEntry[] = [];
     const existing = new Set(this.#survey.accounts.map(({ id }) => id));
@@ -81,19 +80,19 @@ export class SiteAccounts implements AccountsOfRun {
     failedAccounts.push(...this.#misnamed(existing, selection));
     const stored = Map.groupBy(known.values(), ({ account }) => account);
     const wanted = this.#wanted(stored, selection);
-    await inParallel([...wanted], atOnce, async ([account, streams]) => {
-      try {
-        await using session = await this.#open(account);
-        done.push(await work({ session, account }));
-        listed.add(account);
-      } catch (error) {
-        this.#signal?.throwIfAborted();
-        // A deleted account lets nobody in, so the system account has to bear witness.
-        if (this.#isEmpty(account)) {
-          vanished.push(...(stored.get(account) ?? []).filter((one) => isInShard(one, selection.shard)));
-        } else failedAccounts.push({ account, error: this.#unread(account, streams, error) });
-      }
+    const accounts = [...wanted.keys()];
+    const { done, failed } = await inEachAccount({ signal: this.#signal }, { accounts, atOnce }, async (account) => {
+      await using session = await this.#open(account);
+      const result = await work({ session, account });
+      listed.add(account);
+      return result;
     });
+    for (const { account, error } of failed) {
+      // A deleted account lets nobody in, so the system account has to bear witness.
+      if (this.#isEmpty(account)) {
+        vanished.push(...(stored.get(account) ?? []).filter((one) => isInShard(one, selection.shard)));
+      } else failedAccounts.push({ account, error: this.#unread(account, wanted.get(account) ?? [], error) });
+    }
     const present = done.flatMap((one) => one.present);
     const hidden = await this.#hidden(listed, present, selection);
     failedAccounts.sort((a, b) => (this.names.nameOf(a.account) < this.names.nameOf(b.account) ? -1 : 1));
@@ -177,8 +176,7 @@ export class SiteAccounts implements AccountsOfRun {
     return this.#isSeenWhole(identity) && !this.#seen.has(identity);
   }
 
-  #unread(identity: string, streams: readonly string[], thrown: unknown): RelightError {
-    const error = asRelightError(thrown);
+  #unread(identity: string, streams: readonly string[], error: RelightError): RelightError {
     const { domain } = splitIdentity(identity);
     const isCutOff =
       isRelightError(error, "JETSTREAM_UNAVAILABLE", "TIMEOUT") && !this.#seen.has(identity) && domain !== null;

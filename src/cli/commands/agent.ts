@@ -135,7 +135,7 @@ async function check({ config, shard, json = false }: AgentFlags, signal: AbortS
   const [understood, { warnings }] = [describeSettings(settings, new Date()), settings];
   if (!json) for (const { what, text } of understood) printText(`ok      ${what}: ${text}\n`);
   if (!json) for (const warning of warnings) printText(`NOTE    ${warning}\n`);
-  return printTried(await trySettings(settings, host, signal), json, { understood, warnings });
+  return printTried(await trySettings({ signal }, settings, host), json, { understood, warnings });
 }
 
 async function testAlarm({ config, json = false }: AgentFlags, signal: AbortSignal): Promise<ExitCode> {
@@ -143,7 +143,7 @@ async function testAlarm({ config, json = false }: AgentFlags, signal: AbortSign
   const { sendTestAlarm } = await import("../../agent/try-receivers.ts");
   const settings = await loadSettings(config);
   const page = (await host.preparePage(settings)).address(settings.listen.port);
-  return printTried(await sendTestAlarm(settings, page, signal), json);
+  return printTried(await sendTestAlarm({ signal }, settings, page), json);
 }
 
 function printTried(tried: readonly Tried[], json: boolean, more = {}): ExitCode {

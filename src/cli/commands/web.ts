@@ -9,7 +9,7 @@ import type { Servers } from "../../web/server/changes/servers.ts";
 import { askSecret } from "../ask-secret.ts";
 import { accountFlags, addClusterOptions, connectionFlags, systemFlags } from "../options/connection-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
-import { addSiteOptions, checkSiteFlags, siteFlags, usesSite } from "../options/site-options.ts";
+import { addSiteOptions, checkSiteFlags, siteFlags } from "../options/site-options.ts";
 import { printJson, printSummary, printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
 import { connectCluster, runCommand } from "../run-command.ts";
@@ -98,18 +98,9 @@ export function registerWeb(parent: Command): void {
 
 /** Throws USAGE where the connection leads to another account. */
 async function openAccount(command: Command, account: string, signal: AbortSignal): Promise<Session> {
-  if (usesSite(command)) {
-    const { openSite } = await import("../open-site.ts");
-    await using access = await openSite(command, signal);
-    return await access.open(account, { purpose: "restore", signal });
-  }
-  const { openSession } = await import("../open-session.ts");
-  const { accountName } = await import("../../backup/repository/account-name.ts");
-  const session = await openSession(connectionFlags(command), signal);
-  const found = (await accountName(session.api)) || account;
-  if (found === account) return session;
-  await session[Symbol.asyncDispose]();
-  throw new RelightError("USAGE", `the connection leads to account ${found}, and not to ${account}`);
+  const { loginsOf } = await import("../logins-of.ts");
+  const { openNamedAccount } = await import("../../jetstream/accounts/connect-accounts.ts");
+  return await openNamedAccount({ signal }, loginsOf(command), { identity: account, purpose: "restore" });
 }
 
 function registerUser(parent: Command): void {

@@ -86,7 +86,7 @@ async function whoHas(
 
 async function ask(command: Command, account: AccountSettings, stream?: string): Promise<Asked> {
   const { openSession } = await import("../open-session.ts");
-  const { accountName } = await import("../../backup/repository/account-name.ts");
+  const { accountName } = await import("../../jetstream/accounts/account-name.ts");
   try {
     await using session = await openSession(
       { ...connectionFlags(command), ...account.connection },

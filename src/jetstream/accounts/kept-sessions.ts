@@ -1,50 +1,75 @@
 import type { Session } from "../session.ts";
-import type { SiteSurvey } from "./site.ts";
-import type { OpenOptions, SiteAccess } from "./site-access.ts";
+import type { AccountAccess, OpenOptions } from "./account-access.ts";
+import { isWholeSurvey, type SiteSurvey, splitIdentity } from "./site.ts";
+import type { SiteAccess } from "./site-access.ts";
 
-/** A `SiteAccess` whose sessions stay open for the next use, as following needs. It closes them, but not the access. */
-export class KeptSessions implements AsyncDisposable {
-  readonly #access: SiteAccess;
+/** Keeps one session of each account open, and replaces one that its client has given up. It does not close the access. */
+export class KeptSessions<Access extends Pick<AccountAccess, "system" | "open"> = SiteAccess>
+  implements AsyncDisposable
+{
+  readonly #access: Access;
   readonly #opening = new Map<string, Promise<Session>>();
   readonly #open = new Map<string, Session>();
 
-  constructor(access: SiteAccess) {
+  constructor(access: Access) {
     this.#access = access;
   }
 
-  get system(): SiteAccess["system"] {
+  get system(): Access["system"] {
     return this.#access.system;
   }
 
-  /** Those that have been opened, and that their client has not given up. */
-  get sessions(): readonly Session[] {
-    return [...this.#open.values()].filter(({ api }) => !api.connection.isClosed());
+  /** The accounts whose sessions are open. */
+  get accounts(): readonly string[] {
+    return [...this.#open.keys()].filter((account) => this.current(account));
   }
 
-  /** Also closes the sessions of accounts that no longer exist, which would try to reconnect. */
-  async survey(signal?: AbortSignal): Promise<SiteSurvey> {
+  get sessions(): readonly Session[] {
+    return this.accounts.flatMap((account) => this.current(account) ?? []);
+  }
+
+  /** Undefined if none is open. */
+  current(account: string): Session | undefined {
+    const session = this.#open.get(account);
+    return session?.api.connection.isClosed() ? undefined : session;
+  }
+
+  /**
+   * Connects unless a session is open. Disposing of the result does nothing. Use it for one purpose only. Throws what
+   * `AccountAccess.open` throws.
+   */
+  async open(account: string, options: OpenOptions): Promise<Session> {
+    return this.current(account) ?? (await (this.#opening.get(account) ?? this.#connect(account, options)));
+  }
+
+  #connect(account: string, options: OpenOptions): Promise<Session> {
+    const connecting = async (): Promise<Session> => {
+      const session = { ...(await this.#access.open(account, options)), [Symbol.asyncDispose]: async () => {} };
+      this.#open.set(account, session);
+      return session;
+    };
+    const opening = connecting().finally(() => this.#opening.delete(account));
+    this.#opening.set(account, opening);
+    return opening;
+  }
+
+  /** Closes the sessions of all other accounts. Those of a deleted account would keep trying to reconnect. */
+  async keepOnly(isWanted: (account: string) => boolean): Promise<void> {
+    const dropped = [...this.#open].filter(([account]) => !isWanted(account));
+    for (const [account] of dropped) this.#open.delete(account);
+    await Promise.allSettled(dropped.map(([, { api }]) => api.connection.close()));
+  }
+
+  /** As `SiteAccess.survey`. It also closes the sessions of accounts that no longer exist. */
+  async survey(this: KeptSessions<SiteAccess>, signal?: AbortSignal): Promise<SiteSurvey> {
     const survey = await this.#access.survey(signal);
     const ids = new Set(survey.accounts.map(({ id }) => id));
-    for (const { api } of survey.listsAll && survey.gaps.length === 0 ? this.sessions : []) {
-      if (api.account !== undefined && !ids.has(api.account)) await api.connection.close();
-    }
+    if (isWholeSurvey(survey)) await this.keepOnly((account) => ids.has(splitIdentity(account).account));
     return survey;
-  }
-
-  /** As `SiteAccess.open`, but disposing of the result does nothing. Use it for one purpose only. */
-  async open(identity: string, options: OpenOptions): Promise<Session> {
-    let session = this.#open.get(identity);
-    if (session === undefined || session.api.connection.isClosed()) {
-      const opening = this.#opening.get(identity) ?? this.#access.open(identity, options);
-      this.#opening.set(identity, opening);
-      session = await opening.finally(() => this.#opening.delete(identity));
-      this.#open.set(identity, session);
-    }
-    return { ...session, [Symbol.asyncDispose]: async () => {} };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.allSettled(this.#opening.values());
-    await Promise.all(this.sessions.map((session) => session[Symbol.asyncDispose]()));
+    await this.keepOnly(() => false);
   }
 }

@@ -3,13 +3,18 @@ import { test } from "node:test";
 import { addStream } from "../../../test/support/site/fill-site.ts";
 import { TestSite } from "../../../test/support/site/test-site.ts";
 import { resolveConnectionSettings } from "../connection/resolve-connection-settings.ts";
+import { connectSite } from "./connect-accounts.ts";
+import type { Logins } from "./logins.ts";
+import { OpenAccounts } from "./open-accounts.ts";
 import { streamsOfSite } from "./site.ts";
-import { SiteAccess } from "./site-access.ts";
+import type { SiteAccess } from "./site-access.ts";
 
-function accessTo(site: TestSite): Promise<SiteAccess> {
+function loginsOf(site: TestSite): Logins {
   const system = resolveConnectionSettings({ server: site.url, creds: site.systemCreds, context: false }, {});
-  return SiteAccess.connect({ system, base: system, signingKeys: site.signingKeys });
+  return { system, users: [], site: { base: system, signingKeys: site.signingKeys } };
 }
+
+const accessTo = (site: TestSite): Promise<SiteAccess> => connectSite({}, loginsOf(site));
 
 for (const [version, size] of [
   ["2.10", 1],
@@ -40,7 +45,7 @@ for (const [version, size] of [
       Object.fromEntries([site.system, ...site.accounts].map(({ name, jwt }) => [name, jwt])),
     );
     const seen = streamsOfSite(survey);
-    await using opened = await access.openAll(seen.keys(), { purpose: "backup" });
+    await using opened = await OpenAccounts.open({}, loginsOf(site), { purpose: "backup" });
     const listed = opened.sessions.map(async ({ account, session }) => {
       assert.deepEqual(await session.api.streamNames(), seen.get(account));
       await assert.rejects(session.api.request("STREAM.DELETE.NONE"), {

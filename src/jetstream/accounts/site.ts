@@ -44,6 +44,9 @@ export interface SiteSurvey extends Site {
   readonly listsAll: boolean;
 }
 
+/** Whether an account that the survey lacks does not exist. */
+export const isWholeSurvey = ({ listsAll, gaps }: SiteSurvey): boolean => listsAll && gaps.length === 0;
+
 /** An account in one JetStream domain as repositories name it: "APP", "APP@hub", or the same with a public key. */
 export const accountIdentity = (account: string, domain: string | null): string =>
   domain === null ? account : `${account}@${domain}`;

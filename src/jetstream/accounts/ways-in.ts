@@ -1,22 +1,18 @@
 import { isRelightError, RelightError } from "../../errors.ts";
 import { connectedAs } from "../connected-as.ts";
-import { openSettingsSession } from "../connection/connect.ts";
 import type { ConnectionSettings, Credentials } from "../connection/connection-settings.ts";
 import { loadCredentials } from "../connection/load-credentials.ts";
 import { accountOfUser, claimsOf } from "./account-jwt.ts";
 import { runCredentialsCommand } from "./credentials-command.ts";
 import { type Issuer, issuersOf, issueUser } from "./issue-user.ts";
+import { logIn } from "./log-in.ts";
+import type { SiteWays } from "./logins.ts";
 import { findSigningKeys, type SigningKeys } from "./signing-keys.ts";
 import type { UserNeeds } from "./user-permissions.ts";
 
-export interface WayOptions {
-  /** Servers, TLS and timeouts for the users that are issued or printed. Its own credentials are not used. */
-  readonly base: ConnectionSettings;
+export interface WayOptions extends SiteWays {
   /** Users that a person has given. The servers say which account each belongs to. */
   readonly users?: readonly ConnectionSettings[] | undefined;
-  /** A directory with seeds of accounts. */
-  readonly signingKeys?: string | undefined;
-  readonly credentialsCommand?: string | undefined;
 }
 
 interface Wanted {
@@ -138,7 +134,7 @@ export class WaysIn {
 
 async function askOwner(user: ConnectionSettings): Promise<Owner> {
   try {
-    await using session = await openSettingsSession(user);
+    await using session = await logIn({}, { settings: user });
     const { account, server } = await connectedAs(session.api, { timeoutMs: user.timeoutMs });
     if (account !== undefined) return { account, domain: /^\$JS\.([^.]+)\.API$/.exec(server.api)?.[1] ?? null };
     return new RelightError("PERMISSION_DENIED", "it may not publish to $SYS.REQ.USER.INFO");

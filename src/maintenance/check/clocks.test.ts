@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { isRelightError } from "../../errors.ts";
-import { compareClocks } from "./check-setup.ts";
+import { compareClocks } from "./clocks.ts";
 
 describe("compareClocks", () => {
   const reading = (of: string, time: number) => ({ of, time, before: 100_000, after: 108_000 });

@@ -1,0 +1,102 @@
+import { noStreams } from "../../backup/account/no-streams.ts";
+import { RelightError } from "../../errors.ts";
+import type { ListedSite } from "../../jetstream/accounts/account-access.ts";
+import { accountNameOf } from "../../jetstream/accounts/account-name.ts";
+import type { OpenAccounts } from "../../jetstream/accounts/open-accounts.ts";
+import { silentStream } from "../../jetstream/api-error.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { planCapture } from "../../jetstream/capture/capture-stream.ts";
+import { connectedAs, connectedAsText } from "../../jetstream/connected-as.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { hasSnapshots } from "../../jetstream/version-rules.ts";
+import { type Context, clockOf } from "../../system/context.ts";
+import { readAhead } from "../../system/in-parallel.ts";
+import { countText, groupDigits, shortNameList } from "../../text/text.ts";
+import { checkPermissions } from "./check-permissions.ts";
+import type { ClockReading } from "./clocks.ts";
+import { attempt, type CheckResult } from "./setup-check.ts";
+
+export interface AccountRules {
+  readonly allowEmpty?: boolean | undefined;
+  /** Whether a backup would read this stream. Default: all. */
+  readonly isCovered?: ((stream: { readonly account: string; readonly stream: string }) => boolean) | undefined;
+}
+
+const atOnce = 4;
+
+/** Checks the site and each account. It adds the servers' times to `clocks`. Throws only CANCELLED. */
+export async function* checkAccounts(
+  context: Context,
+  { site, sessions, unreachable }: OpenAccounts,
+  rules: AccountRules,
+  clocks: ClockReading[],
+): AsyncGenerator<CheckResult> {
+  if (site) yield { name: "server", ...(await attempt(context, () => describeSite(site))) };
+  const gaps = (site?.survey.gaps ?? []).map(({ about, text }) => {
+    return { account: about, error: new RelightError("SITE_INCOMPLETE", text) };
+  });
+  for (const { account, error } of [...gaps, ...unreachable]) {
+    yield { name: "server", account, text: `${account}: ${error.message}`, error };
+  }
+  const checked = readAhead(sessions, atOnce, async ({ account, session }) => {
+    const checks = await checkAccount(context, session.api, rules, clocks);
+    if (!site) return checks.map((check) => ({ ...check, account }));
+    // One line is enough for each account of a site.
+    return checks
+      .filter(({ name, error }) => name !== "server" || error)
+      .map((check) => ({ ...check, account, text: `${account}: ${check.text}` }));
+  });
+  for await (const checks of checked) yield* checks;
+}
+
+async function describeSite({ survey, lacksWayInto }: ListedSite): Promise<string> {
+  const { accounts, servers, listsAll } = survey;
+  const closed: string[] = [];
+  for (const { id, jwt, domains } of accounts) {
+    const isEmpty = domains.length > 0 && domains.every(({ streams }) => streams.length === 0);
+    if (isEmpty && (await lacksWayInto(id, jwt ?? undefined))) closed.push(id);
+  }
+  return [
+    `the system account sees ${countText(accounts.length, "account")} on ${countText(servers.length, "server")}`,
+    ...(listsAll ? [] : ["their resolver shows only the accounts that are in use"]),
+    ...(closed.length === 0 ? [] : [`${shortNameList(closed)} will need a key or a user with the first stream`]),
+  ].join("; ");
+}
+
+async function checkAccount(
+  context: Context,
+  api: JetStreamApi,
+  { allowEmpty, isCovered = () => true }: AccountRules,
+  clocks: ClockReading[],
+): Promise<readonly CheckResult[]> {
+  const clock = clockOf(context);
+  const as = await connectedAs(api);
+  const account = accountNameOf(as);
+  let listed: CheckResult["listed"];
+  let streams: readonly StreamInfo[] = [];
+  const server = await attempt(context, async () => {
+    const before = clock.now();
+    const list = await api.streams();
+    const ts = list.streams[0]?.ts;
+    if (ts) clocks.push({ of: "that of the server", time: Date.parse(ts), before, after: clock.now() });
+    listed = { account, streams: [...list.streams.map(({ config }) => config.name), ...list.missing] };
+    streams = list.streams.filter(({ config }) => isCovered({ account, stream: config.name }));
+    const silent = list.missing.find((stream) => isCovered({ account, stream }));
+    if (silent !== undefined) throw silentStream(silent, list.offline[silent]);
+    if (list.streams.length === 0 && !allowEmpty) throw await noStreams(api);
+    return `${connectedAsText(as)}, version ${api.serverVersion.text}`;
+  });
+  if (streams.length === 0) return [{ name: "server", listed, ...server }];
+  const permissions = await attempt(context, async () => {
+    if (as.restricted !== false) await checkPermissions(api, streams);
+    // With all permissions, only a stream without snapshots can be out of reach.
+    for (const info of as.restricted === false ? streams : []) {
+      if (!hasSnapshots(api.serverVersion, info.config)) await planCapture(api, info, { inboxPrefix: api.inboxPrefix });
+    }
+    return `enough to back up ${streams.length === 1 ? "the only stream" : `all ${groupDigits(streams.length)} streams`}`;
+  });
+  return [
+    { name: "server", listed, ...server },
+    { name: "permissions", listed, ...permissions },
+  ];
+}
