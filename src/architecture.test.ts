@@ -14,7 +14,7 @@ const order: Readonly<Record<string, string>> = {
   "": "cli results web agent library drill cluster maintenance restore backup source archive repository jetstream formats system time hints text",
   agent: "notifications http configuration",
   archive: "edit read salvage check",
-  backup: "follow import repository account stream",
+  backup: "follow import repository loss account stream",
   cli: "correction completion commands options output",
   cluster: "status watch change apply doctor verify plan diagnose observe ledger state",
   "cluster/apply": "steps",

@@ -14,6 +14,10 @@ export const timings = {
   assignment: { withinMs: 10_000, everyMs: 100 },
   /** Until all replicas have a change. It is enough to copy a few GB from one server to another. */
   replication: { withinMs: 15_000, everyMs: 250 },
+  /** Two rounds of an election. A group that has no leader after them is stuck. */
+  twoElections: { withinMs: 20_000, everyMs: 250 },
+  /** Like `cutOffRestore`, with a margin for one who does not know when the last chunk was sent. */
+  abandonedRestore: { withinMs: 15_000, everyMs: 250 },
   /** A server gives up a restore 5 s after its last chunk, and then removes or completes the stream. */
   cutOffRestore: { withinMs: 7_000, everyMs: 250 },
 } as const satisfies Record<string, Patience>;

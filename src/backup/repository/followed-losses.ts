@@ -8,6 +8,7 @@ import type { Shard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { StreamReader } from "../../source/stream-reader.ts";
+import { compareStates } from "../loss/compare-states.ts";
 import { compareEnd } from "./continue-stream.ts";
 import { findLoss } from "./find-loss.ts";
 import { exactState, seeStream } from "./live-messages.ts";
@@ -70,9 +71,9 @@ async function orElse(last: StreamEntry, work: () => Promise<StreamEntry>): Prom
 async function hasLost(context: StoreContext, { config }: StreamInfo, known: StreamRecord): Promise<boolean> {
   const { session, now } = context;
   const seen = await seeStream(session, config.name, now);
-  const { state } = seen.info;
-  const isNew = seen.info.created !== known.created;
-  if (isNew || state.last_seq < known.state.last_seq) return true;
+  const { created, state } = seen.info;
+  const later = { isOther: created !== known.created, lastSeq: state.last_seq };
+  if (compareStates({ lastSeq: known.state.last_seq }, later)) return true;
   if ((await unlessTooLarge(compareEnd(context, known, seen.info)))?.other !== undefined) return true;
   const exact = await exactState(session, seen, { known, now });
   return exact !== undefined && findLoss(known, exact, context) !== undefined;

@@ -2,7 +2,7 @@ import { keepsUp } from "../../jetstream/keeps-up.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { candidates } from "../plan/candidates.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
-import { isGivenUp } from "../plan/find-losses.ts";
+import { isGivenUp } from "../plan/find-lost-streams.ts";
 import type { View } from "../plan/view.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 

@@ -1,9 +1,9 @@
 import { openArchive } from "../../archive/open-archive.ts";
 import { proveArchive } from "../../archive/prove-archive.ts";
+import { reusesSequences } from "../../backup/loss/history-trace.ts";
 import { asRelightError } from "../../errors.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import { knownOr } from "../state/known.ts";
-import { reusesSequences } from "../state/stream-identity.ts";
 import { type DirectoryBackup, type FoundBackups, provenBy } from "./find-backups.ts";
 
 export interface ProveBackupsOptions {

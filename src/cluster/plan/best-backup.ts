@@ -1,7 +1,8 @@
+import { isSameHistory, reusesSequences } from "../../backup/loss/history-trace.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import type { StreamCounters } from "../state/cluster-state.ts";
 import type { PendingRestore } from "../state/ledger.ts";
-import { isBackupOf, isSameHistory, reusesSequences } from "../state/stream-identity.ts";
+import { isBackupOf } from "../state/stream-identity.ts";
 import type { UsableBackup } from "./plan-request.ts";
 import type { View } from "./view.ts";
 

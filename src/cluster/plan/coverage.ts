@@ -8,7 +8,7 @@ import { type GivenUpStream, pendingBackup } from "../state/pending-restores.ts"
 import { knownTimes } from "../state/stream-identity.ts";
 import { bestBackup } from "./best-backup.ts";
 import type { Blocker } from "./cluster-plan.ts";
-import type { Loss } from "./find-losses.ts";
+import type { LostStream } from "./find-lost-streams.ts";
 import type { UsableBackup } from "./plan-request.ts";
 import { serversOfKind, type View } from "./view.ts";
 
@@ -194,7 +194,7 @@ export function lossBlocker(view: View, account: string, name: string): Blocker 
 }
 
 /** The backup that a lost stream could be restored from, and what it lacks. */
-export function coverageOfLoss(view: View, { account, name, anew, shownBy }: Loss): Coverage {
+export function coverageOfLoss(view: View, { account, name, anew, shownBy }: LostStream): Coverage {
   const coverage = coverageOf(view, account, name, anew ? "lost" : "last");
   if (shownBy === undefined || (coverage.backup === shownBy && coverage.covered)) return coverage;
   // The ledger knows only the stream that took the place of the lost one, so it cannot judge the backup.
@@ -206,16 +206,16 @@ export function coverageOfLoss(view: View, { account, name, anew, shownBy }: Los
 }
 
 /** Why the stream may not be restored yet. */
-export const blockersOf = (view: View, loss: Loss, coverage: Coverage): readonly Blocker[] => [
+export const blockersOf = (view: View, loss: LostStream, coverage: Coverage): readonly Blocker[] => [
   ...loss.blockers,
   ...lackBlockers(view, coverage, loss),
 ];
 
 /** A dead stream does not tell its placement, but its backup does. */
-export const placed = ({ health }: Loss, { backup }: Coverage): StreamHealth | null =>
+export const placed = ({ health }: LostStream, { backup }: Coverage): StreamHealth | null =>
   health && { ...health, settings: health.settings ?? backup?.settings ?? null };
 
-function lackBlockers(view: View, coverage: Coverage, { key, health, cutOff }: Loss): readonly Blocker[] {
+function lackBlockers(view: View, coverage: Coverage, { key, health, cutOff }: LostStream): readonly Blocker[] {
   // If neither the cluster nor the ledger knows the stream, the backup is all there is, even after a restore that was
   // cut off.
   const known = view.memory.get(key);

@@ -1,10 +1,11 @@
+import { reusesSequences } from "../../backup/loss/history-trace.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import { timeText } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { ObservedStream } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
-import { creationTimes, isBackupOf, reusesSequences, wentBack } from "../state/stream-identity.ts";
+import { creationTimes, isBackupOf } from "../state/stream-identity.ts";
 import { isNamed, type UsableBackup } from "./plan-request.ts";
 import type { View } from "./view.ts";
 
@@ -109,7 +110,7 @@ function judge(
   if (leader === null || seen === null || state === null || backup.messages === 0) return [];
   const isEarlier = backup.role === "superseded";
   const same = !isEarlier && isBackupOf(backup, creationTimes(seen), state);
-  if (overwritten && wentBack(state, backup.lastSeq, backup.trace) === "began-again") {
+  if (overwritten && state.lastSeq >= backup.lastSeq && reusesSequences(state, backup.trace)) {
     return [{ ...found, same, text: `${key} began again: ${taken}, and the stream has newer messages under them` }];
   }
   // A replica that is still being copied, or that leads for a moment, may hold less than another one.

@@ -4,14 +4,14 @@ import { countText } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { knownOr } from "../state/known.ts";
 import { creationTimes, knownTimes } from "../state/stream-identity.ts";
-import type { Loss } from "./find-losses.ts";
+import type { LostStream } from "./find-lost-streams.ts";
 import type { UsableBackup } from "./plan-request.ts";
 
 /**
  * Whether the stream that has the name of a lost one is in use, so that the restore merges the backup into it.
  * Otherwise it is deleted first. Pure.
  */
-export function isMergedInPlace({ health, cutOff, another }: Loss, backup: UsableBackup): boolean {
+export function isMergedInPlace({ health, cutOff, another }: LostStream, backup: UsableBackup): boolean {
   if (health?.leader == null || health.state === null) return false;
   const { name, settings, state, remembered } = health;
   // A controller would only create it once more.
@@ -43,7 +43,7 @@ export function newConsumers({ seen, remembered }: StreamHealth, { created, cons
 const nameOf = ({ name }: { readonly name: string }): string => name;
 
 /** What comes back and what stays, as far as counters tell. Pure. */
-export function mergeText({ key, name, health }: Loss, backup: UsableBackup): string {
+export function mergeText({ key, name, health }: LostStream, backup: UsableBackup): string {
   if (isBucketName(name)) {
     return `${key}: the bucket stays with what was written since, and gets back the keys that it lacks`;
   }

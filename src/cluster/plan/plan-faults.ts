@@ -6,7 +6,7 @@ import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { isBehind } from "../state/observed-stream.ts";
 import type { PlanStep } from "./cluster-plan.ts";
-import { isGivenUp } from "./find-losses.ts";
+import { isGivenUp } from "./find-lost-streams.ts";
 import { makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
 import { planLeaderless } from "./plan-leaderless.ts";
 import { planLostMemory, serversWithoutTheirStreams } from "./plan-lost-memory.ts";

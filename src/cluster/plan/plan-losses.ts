@@ -4,7 +4,7 @@ import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { streamKey } from "../state/ledger.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { blockersOf, type Coverage, coverageOfLoss, givenUp, placed } from "./coverage.ts";
-import { findLosses, isDeletedByRelight, type Loss, mayRestoreUnattended } from "./find-losses.ts";
+import { findLostStreams, isDeletedByRelight, type LostStream, mayRestoreUnattended } from "./find-lost-streams.ts";
 import { condition, makeStep, oneMetaLeader, verifications } from "./make-step.ts";
 import { isMergedInPlace, mergeText } from "./merged-in-place.ts";
 import type { MissingServers } from "./missing-servers.ts";
@@ -38,9 +38,9 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
   const restores: PlanStep[] = [];
   const census = censusStep(view);
   if (census !== null) steps.push(census);
-  const losses = findLosses(view);
-  const keyOf = ({ key }: Loss): string => key;
-  const origins = (loss: Loss): readonly string[] => originsOfLost(view, loss);
+  const losses = findLostStreams(view);
+  const keyOf = ({ key }: LostStream): string => key;
+  const origins = (loss: LostStream): readonly string[] => originsOfLost(view, loss);
   const copiesFirst = originsFirst([...losses].reverse(), keyOf, origins).toReversed();
   const lost = new Set(losses.map(keyOf));
   const order = new RestoreOrder(
@@ -166,7 +166,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
   return [...steps, ...copiesFirst.flatMap(({ key }) => stubs.get(key) ?? []), ...restores];
 }
 
-function isDeletedFirst(view: View, loss: Loss): boolean {
+function isDeletedFirst(view: View, loss: LostStream): boolean {
   const { backup } = coverageOfLoss(view, loss);
   return loss.stub && !(backup && isMergedInPlace(loss, backup));
 }
@@ -181,14 +181,14 @@ function fromMirrors(copies: readonly StreamHealth[], { lastSeq }: UsableBackup)
 }
 
 /** Keys of the streams that a lost one copied from, if known. */
-function originsOfLost(view: View, { account, key, health }: Loss): readonly string[] {
+function originsOfLost(view: View, { account, key, health }: LostStream): readonly string[] {
   const told = health === null ? [] : originsOf(health);
   if (told.length > 0) return told;
   return (view.memory.get(key)?.origins ?? []).map((name) => originKey(account, name));
 }
 
 /** Consumers that a restore does not bring back. */
-function consumerSteps({ key, account, name }: Loss, { consumersBehind }: Coverage): readonly PlanStep[] {
+function consumerSteps({ key, account, name }: LostStream, { consumersBehind }: Coverage): readonly PlanStep[] {
   return consumersBehind.flatMap(({ name: consumer, ackFloor, inBackup }) => {
     if (inBackup !== null) return [];
     const id = `${key} > ${consumer}`;
@@ -203,7 +203,7 @@ function consumerSteps({ key, account, name }: Loss, { consumersBehind }: Covera
 }
 
 /** Consumers that the restore sets back because they went on after the backup. That is no loss, but worth knowing. */
-function setBack({ key }: Loss, { consumersBehind }: Coverage): readonly string[] {
+function setBack({ key }: LostStream, { consumersBehind }: Coverage): readonly string[] {
   return consumersBehind.flatMap(({ name, ackFloor, inBackup }) => {
     if (inBackup === null) return [];
     return [

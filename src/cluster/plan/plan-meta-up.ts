@@ -3,7 +3,7 @@ import { streamKey } from "../state/ledger.ts";
 import { isCurrent } from "../state/observed-stream.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { lossBlocker } from "./coverage.ts";
-import { isGivenUp } from "./find-losses.ts";
+import { isGivenUp } from "./find-lost-streams.ts";
 import { verifications, waitStep } from "./make-step.ts";
 import { MissingServers } from "./missing-servers.ts";
 import { planBelowQuorum } from "./plan-below-quorum.ts";

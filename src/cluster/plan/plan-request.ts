@@ -1,6 +1,7 @@
+import type { HistoryTrace } from "../../backup/loss/history-trace.ts";
+import { timings } from "../../jetstream/timings.ts";
 import type { ClusterState, StreamSettings } from "../state/cluster-state.ts";
 import type { Ledger } from "../state/ledger.ts";
-import type { HistoryTrace } from "../state/stream-identity.ts";
 
 /** Everything that a plan is made from. */
 export interface PlanRequest {
@@ -85,7 +86,7 @@ export interface Thresholds {
 export const defaultThresholds: Thresholds = {
   goneAfterMs: 600_000,
   freshBackupMs: 86_400_000,
-  electionMs: 20_000,
+  electionMs: timings.twoElections.withinMs,
   stuckMs: 600_000,
 };
 

@@ -1,5 +1,5 @@
 import { blockersOf, coverageOfLoss, placed } from "./coverage.ts";
-import type { Loss } from "./find-losses.ts";
+import type { LostStream } from "./find-lost-streams.ts";
 import type { MissingServers } from "./missing-servers.ts";
 import type { View } from "./view.ts";
 
@@ -8,13 +8,13 @@ import type { View } from "./view.ts";
  * restored. If a step fails, only the streams that depend on it wait.
  */
 export class RestoreOrder {
-  readonly #origins: (loss: Loss) => readonly string[];
+  readonly #origins: (loss: LostStream) => readonly string[];
   readonly #copies = new Map<string, string[]>();
   readonly #certain: ReadonlySet<string>;
   /** Streams whose order was asked for. If streams copy from each other in a circle, the first one does not wait. */
   readonly #asked = new Set<string>();
 
-  constructor(certain: readonly Loss[], origins: (loss: Loss) => readonly string[]) {
+  constructor(certain: readonly LostStream[], origins: (loss: LostStream) => readonly string[]) {
     this.#origins = origins;
     this.#certain = new Set(certain.map(({ key }) => key));
     for (const loss of certain.filter(({ stub }) => stub)) {
@@ -22,7 +22,7 @@ export class RestoreOrder {
     }
   }
 
-  before(loss: Loss): readonly string[] {
+  before(loss: LostStream): readonly string[] {
     const stubs = (this.#copies.get(loss.key) ?? []).map((key) => `delete-stub:${key}`);
     const restored = this.#origins(loss).filter((key) => this.#certain.has(key) && this.#asked.has(key));
     this.#asked.add(loss.key);
@@ -34,7 +34,7 @@ export class RestoreOrder {
  * Whether the stream can be restored without a person. Otherwise the streams that depend on it would wait for that
  * person.
  */
-export function restoresUnattended(view: View, missingServers: MissingServers, loss: Loss): boolean {
+export function restoresUnattended(view: View, missingServers: MissingServers, loss: LostStream): boolean {
   const coverage = coverageOfLoss(view, loss);
   if (coverage.backup === null || blockersOf(view, loss, coverage).length > 0) return false;
   const health = placed(loss, coverage);

@@ -1,3 +1,4 @@
+import { compareStates } from "../../backup/loss/compare-states.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import type {
   ClusterState,
@@ -19,7 +20,7 @@ import {
 } from "./ledger.ts";
 import { isBehind, isCurrent, laggards, localOrigins } from "./observed-stream.ts";
 import { isRestored } from "./pending-restores.ts";
-import { creationTimes, isSameStream, knownTimes, wentBack } from "./stream-identity.ts";
+import { asState, creationTimes, isSameStream, knownTimes } from "./stream-identity.ts";
 
 /** How long a stream that was deleted on request can still be restored by its name, in ms: a week. */
 const forgottenMs = 604_800_000;
@@ -119,7 +120,7 @@ function mergeStream(before: LedgerStream | undefined, seen: ObservedStream, pro
     state !== null &&
     unbroken &&
     pending === null &&
-    wentBack(state, known?.counters?.lastSeq ?? 0, known?.counters ?? undefined) === null;
+    compareStates(asState(known?.counters), asState(state)) === undefined;
   const peers = knownOr(seen.peers, []);
   const servers = peers.length > 0 ? peers.map(({ name, peer }) => name ?? peer) : leader === null ? [] : [leader];
   // A stream that no server reports may be on a server that answers but has forgotten it.

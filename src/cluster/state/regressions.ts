@@ -1,8 +1,9 @@
+import { compareStates } from "../../backup/loss/compare-states.ts";
 import type { ClusterState, ObservedStream, Probe, StreamCounters } from "./cluster-state.ts";
 import { isKnown, knownOr } from "./known.ts";
 import { type Ledger, type LedgerStream, streamKey } from "./ledger.ts";
 import { isRestored, pendingText } from "./pending-restores.ts";
-import { isSameStream, wentBack } from "./stream-identity.ts";
+import { asState, isSameStream } from "./stream-identity.ts";
 
 /** A sign that something is lost that the ledger remembers. */
 export interface Regression {
@@ -112,7 +113,8 @@ function compare(
     return;
   }
   const less = last !== null && state !== null && state.lastSeq < last.counters.lastSeq;
-  if (!isSameStream(known, seen) && !less) {
+  const loss = compareStates(asState(baseline), { ...asState(state), isOther: !isSameStream(known, seen) && !less });
+  if (loss === "created-anew") {
     const held = `${name} held sequences up to ${known.counters?.lastSeq ?? "?"} on ${known.countersAt ?? known.seenAt}`;
     const whole = state !== null && known.counters !== null && holdsAll(state, known.counters);
     const same = whole ? "; it has at least as many messages, as after a restore by hand" : "";
@@ -121,11 +123,13 @@ function compare(
   }
   const text = `${name} held sequences up to ${baseline?.lastSeq ?? "?"} on ${countersAt ?? known.seenAt}`;
   if (state === null || baseline === null) return;
-  const how = wentBack(state, baseline.lastSeq, baseline);
-  if (how === "emptied") sign("emptied", `${text}, but is empty now, with the same creation time`, certain);
-  else if (how === "ends-earlier") sign("went-back", `${text}, but ends at ${state.lastSeq} now`, certain);
-  else if (how !== null) sign("went-back", `${text}; it was emptied since, and holds only later messages`, certain);
-  if (how !== null) return;
+  if (loss === "went-back") {
+    const endsEarlier = state.lastSeq < baseline.lastSeq;
+    if (!endsEarlier) sign("went-back", `${text}; it was emptied since, and holds only later messages`, certain);
+    else if (state.lastSeq > 0) sign("went-back", `${text}, but ends at ${state.lastSeq} now`, certain);
+    else sign("emptied", `${text}, but is empty now, with the same creation time`, certain);
+    return;
+  }
   for (const consumer of knownOr(seen.consumers, [])) {
     const floor = knownOr(consumer.ackFloor, null);
     const before = known.consumers.find((one) => one.name === consumer.name)?.ackFloor ?? null;

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { now, remembered, replicated, sketchRequest } from "../../../test/support/sketch-situation.ts";
+import { type HistoryTrace, isSameHistory } from "../../backup/loss/history-trace.ts";
 import type { ObservedStream } from "./cluster-state.ts";
 import { emptyLedger, type Ledger } from "./ledger.ts";
 import { mergeLedger } from "./merge-ledger.ts";
 import { regressions } from "./regressions.ts";
-import { type HistoryTrace, isSameHistory } from "./stream-identity.ts";
 
 const three = ["n1", "n2", "n3"];
 const times: Readonly<Record<string, string>> = {

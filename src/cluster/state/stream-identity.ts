@@ -1,4 +1,6 @@
-import { isAmong, sameMomentMs } from "../../jetstream/server-times.ts";
+import type { EarlierState } from "../../backup/loss/compare-states.ts";
+import { type HistoryTrace, isSameHistory } from "../../backup/loss/history-trace.ts";
+import { isAmong } from "../../jetstream/server-times.ts";
 import type { ObservedStream, StreamCounters } from "./cluster-state.ts";
 import { knownOr } from "./known.ts";
 import type { LedgerHistory, LedgerStream } from "./ledger.ts";
@@ -63,58 +65,6 @@ export function isBackupOf(
   return isSameHistory(trace ?? null, counters) ?? (created !== null && isAmong(created, times));
 }
 
-/** The counters and times that tell whether two streams have the same messages. */
-export type HistoryTrace = Pick<StreamCounters, "messages" | "firstSeq" | "lastSeq" | "firstTime" | "lastTime">;
-
-/**
- * Whether two states belong to the same sequence of messages: a message never changes, so the same sequence has the
- * same time. null: they have no message in common, so nobody can tell.
- */
-export function isSameHistory(one: HistoryTrace | null, other: HistoryTrace | null): boolean | null {
-  if (one === null || other === null || one.messages === 0 || other.messages === 0) return null;
-  const [early, late] = one.firstSeq <= other.firstSeq ? [one, other] : [other, one];
-  const first = timeOf(late.firstTime);
-  if (first === null || late.firstSeq > early.lastSeq) return null;
-  if (late.firstSeq === early.firstSeq) {
-    const same = timeOf(early.firstTime);
-    return same === null ? null : same === first;
-  }
-  const [from, to] = [timeOf(early.firstTime), timeOf(early.lastTime)];
-  return from === null || to === null ? null : from <= first && first <= to;
-}
-
-/**
- * Whether a stream began again and uses the sequences of a backup for newer messages. It can then end later than the
- * backup, and still have nothing of it.
- */
-export function reusesSequences(stream: HistoryTrace | null, backup: HistoryTrace | undefined): boolean {
-  if (!stream?.messages || !backup?.messages || stream.firstSeq > backup.lastSeq) return false;
-  const [first, last] = [timeOf(stream.firstTime), timeOf(backup.lastTime)];
-  return first !== null && last !== null && first > last + sameMomentMs;
-}
-
-export type WentBack =
-  /** It has no sequence at all. */
-  | "emptied"
-  /** Its last sequence is lower. */
-  | "ends-earlier"
-  /** It reaches as far, but has newer messages under the same sequences. */
-  | "began-again"
-  /** It reaches as far, but the times of its messages do not fit in another way. */
-  | "other-messages";
-
-/**
- * How a stream fails to continue an earlier state, which ended at `lastSeq`: the ledger's baseline or a backup. null:
- * nothing shows that it went back.
- */
-export function wentBack(now: HistoryTrace, lastSeq: number, before: HistoryTrace | undefined): WentBack | null {
-  if (now.lastSeq < lastSeq) return now.lastSeq === 0 ? "emptied" : "ends-earlier";
-  if (reusesSequences(now, before)) return "began-again";
-  return isSameHistory(before ?? null, now) === false ? "other-messages" : null;
-}
-
-/** The time in whole ms, because formats differ in the digits after that. */
-function timeOf(time: string | null | undefined): number | null {
-  const ms = time == null ? Number.NaN : Date.parse(time);
-  return Number.isNaN(ms) || ms <= 0 ? null : ms;
-}
+/** What counters tell `compareStates`. */
+export const asState = (counters: StreamCounters | null | undefined): Pick<EarlierState, "lastSeq" | "trace"> =>
+  counters ? { lastSeq: counters.lastSeq, trace: counters } : {};

@@ -12,7 +12,7 @@ import { newestTime } from "../../time/newest-time.ts";
 type Entry = Pick<StreamEntry, "account" | "stream" | "takenAt" | "vanishedAt" | "beforeLosses">;
 
 /** A stream that vanished or was created again between two times; RFC 3339. */
-export interface Loss {
+export interface Disappearance {
   readonly entry: Entry;
   readonly after: string;
   readonly before: string;
@@ -24,7 +24,10 @@ export interface Loss {
  *
  * Throws the store's errors.
  */
-export async function lostWithSite(repository: Repository, entries: readonly StreamEntry[]): Promise<readonly Loss[]> {
+export async function lostWithSite(
+  repository: Repository,
+  entries: readonly StreamEntry[],
+): Promise<readonly Disappearance[]> {
   if (entries.every(({ vanishedAt, beforeLosses }) => vanishedAt === null && !beforeLosses)) return [];
   return await lossesWithoutSurvivor(entries, await readRestores(repository), async ({ record }) => {
     const { created } = (await repository.readRecord(record).catch(ignoring())) ?? {};
@@ -50,8 +53,8 @@ export async function lossesWithoutSurvivor<Given extends Entry>(
   entries: readonly Given[],
   restores: readonly Restore[],
   createdOf: (entry: Given) => Promise<string | undefined>,
-): Promise<readonly Loss[]> {
-  const found: Loss[] = [];
+): Promise<readonly Disappearance[]> {
+  const found: Disappearance[] = [];
   const restoresOf = Map.groupBy(restores, keyOf);
   const moved = movedStreams(entries, restores);
   const withBirth = async (entry: Given): Promise<{ entry: Given; born: string | undefined }> => {
@@ -61,7 +64,7 @@ export async function lossesWithoutSurvivor<Given extends Entry>(
     return { entry, born: created && newestTime([created, ...restored]) };
   };
   for (const own of Map.groupBy(entries, ({ account }) => splitIdentity(account).domain).values()) {
-    let losses: Loss[] = own.flatMap((entry) =>
+    let losses: Disappearance[] = own.flatMap((entry) =>
       entry.vanishedAt === null || moved.has(keyOf(entry))
         ? []
         : { entry, after: entry.takenAt, before: entry.vanishedAt },
@@ -91,13 +94,13 @@ export async function lossesWithoutSurvivor<Given extends Entry>(
 
 /** The vanished accounts that went with the streams of `losses`, and were not deleted by somebody. Pure. */
 export function accountsLostWith(
-  losses: readonly Loss[],
+  losses: readonly Disappearance[],
   accounts: readonly Pick<RecordedAccount, "id" | "vanishedAt">[],
   entries: readonly Entry[],
 ): readonly string[] {
   if (losses.length === 0) return [];
   const idOf = ({ account }: Entry): string => splitIdentity(account).account;
-  const spanOf = (some: readonly Loss[]): Pick<Loss, "after" | "before"> => ({
+  const spanOf = (some: readonly Disappearance[]): Pick<Disappearance, "after" | "before"> => ({
     after: newestTime(some.map(({ after }) => after)),
     before: newestTime(some.map(({ before }) => before)),
   });

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { compareStates, type LossKind } from "../../backup/loss/compare-states.ts";
 import { accountName } from "../../backup/repository/account-name.ts";
 import { exactState } from "../../backup/repository/live-messages.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
@@ -19,21 +20,33 @@ import { earlierStreams, statesAt } from "../../source/choose-state.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { findLed, reportedConsumers } from "../merge/live-history.ts";
 import { stateOfNote } from "../merge/snapshot-safety.ts";
-import type { LaterStream, LossKind } from "./loss-between.ts";
+import type { LaterStream } from "./loss-between.ts";
 import { laterIn, lossBetween } from "./loss-between.ts";
 import { LossesInLog, type Span } from "./losses-in-log.ts";
+
+/** `purged` also stands for deleted messages. `went-back`: the stream lost its last messages, as after a crash. */
+type AccidentKind = "purged" | "deleted" | "created-anew" | "went-back";
 
 /** A loss that a merge can undo. */
 export interface Accident {
   readonly account: string;
   readonly stream: string;
   /** `unfinished`: a merge was killed, and the stream may be blocked or missing. */
-  readonly kind: LossKind | "unfinished";
+  readonly kind: AccidentKind | "unfinished";
   /** The time of the last backup before it; RFC 3339. */
   readonly backup: string;
   /** How many messages that backup has. */
   readonly messages: number;
 }
+
+/** The words that users and the JSON of an undo have for a loss. */
+const accidentKinds: Readonly<Record<LossKind | "unfinished", Accident["kind"]>> = {
+  vanished: "deleted",
+  "created-anew": "created-anew",
+  "went-back": "went-back",
+  "messages-lost": "purged",
+  unfinished: "unfinished",
+};
 
 /** An accident, and what to merge to undo it, oldest first. */
 export interface FoundAccident extends Accident {
@@ -140,7 +153,7 @@ export class Accidents {
     info: StreamInfo | undefined,
     evenSmall: boolean,
   ): Promise<FoundAccident | undefined> {
-    if (!info) return accident("deleted", last, await this.#lastStates(last));
+    if (!info) return accident("vanished", last, await this.#lastStates(last));
     const known = await this.#repository.readRecord(last.record);
     const now = (): string => new Date().toISOString();
     const isQueue = (info.config.retention ?? "limits") !== "limits";
@@ -170,7 +183,8 @@ export class Accidents {
   async #within(span: Span, isLast = false): Promise<FoundAccident | undefined> {
     const { entry, record, later } = span;
     const kind = lossBetween(record, later, true);
-    const followed = kind && kind !== "purged" ? [] : await this.#log.statesBefore(span, isLast || kind !== undefined);
+    const followed =
+      kind && kind !== "messages-lost" ? [] : await this.#log.statesBefore(span, isLast || kind !== undefined);
     // An older state of a queue would bring back what was consumed since.
     const isQueue = (record.config.retention ?? "limits") !== "limits";
     const entries = [...(kind && !(isQueue && followed.length > 0) ? [entry] : []), ...followed];
@@ -178,7 +192,7 @@ export class Accidents {
     return (
       newest &&
       accident(
-        kind ?? "purged",
+        kind ?? "messages-lost",
         newest,
         entries.map((one) => ({ entry: one })),
       )
@@ -207,12 +221,15 @@ export class Accidents {
     let laterCreated = created;
     for (const [at, entry] of entries.entries()) {
       const known = await this.#repository.readRecord(entry.record);
-      const kind = before[at]?.isContinued ? "purged" : known.created === laterCreated ? "went-back" : "created-anew";
+      const hasDiverged = !before[at]?.isContinued;
+      const isOther = hasDiverged && known.created !== laterCreated;
+      // A backup has found this loss. If the stream went on, it was one of messages.
+      const kind = compareStates({}, { isOther, hasDiverged }) ?? "messages-lost";
       const isOpen = open.some((place) => isDeepStrictEqual(place, entry.record));
       if (isOpen && !isUndone(this.#since(last), entry)) {
         // Many small deletions end no chain, but add up to a loss between two backups.
         const span = { entry, record: known, later: laterIn(record), segments };
-        const small = kind === "purged" && at === 0 ? await this.#log.statesBefore(span) : [];
+        const small = kind === "messages-lost" && at === 0 ? await this.#log.statesBefore(span) : [];
         const isEnd = end?.record.pack === entry.record.pack && end.record.offset === entry.record.offset;
         const states = [entry, ...small.filter((one) => one.takenAt !== end?.takenAt), ...(isEnd ? [end] : [])];
         found.push(
@@ -256,9 +273,9 @@ export class Accidents {
 export const isBetweenBackups = (found: Accident | undefined, last: StreamEntry): boolean =>
   found?.kind === "purged" && found.backup < last.takenAt;
 
-function accident(kind: Accident["kind"], entry: StreamEntry, states: readonly StreamState[]): FoundAccident {
+function accident(kind: LossKind | "unfinished", entry: StreamEntry, states: readonly StreamState[]): FoundAccident {
   const { account, stream, takenAt: backup, messages } = (kind === "unfinished" && states.at(-1)?.entry) || entry;
-  return { account, stream, kind, backup, messages, states };
+  return { account, stream, kind: accidentKinds[kind], backup, messages, states };
 }
 
 /** A loss after a restore that no backup has followed. */
@@ -270,7 +287,7 @@ function lossSince(
   if (at <= last.takenAt || after.messages === 0) return undefined;
   if (!isRestored) return "created-anew";
   const { retention = "limits" } = info.config;
-  return retention === "limits" && info.state.first_seq > after.lastSequence ? "purged" : undefined;
+  return retention === "limits" && info.state.first_seq > after.lastSequence ? "messages-lost" : undefined;
 }
 
 /**

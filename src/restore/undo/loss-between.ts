@@ -1,15 +1,8 @@
-import { findLoss } from "../../backup/repository/find-loss.ts";
-import { changeOf } from "../../backup/repository/find-loss-change.ts";
-import { evicted } from "../../backup/repository/find-loss-evicted.ts";
-
+import { compareStates, type LossKind } from "../../backup/loss/compare-states.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { oldest } from "../../source/apply-limits.ts";
 import { unseenAfter, wereConsumed } from "../merge/were-consumed.ts";
-
-/** `purged` also stands for deleted messages. `went-back`: the stream lost its last messages, as after a crash. */
-export type LossKind = "purged" | "deleted" | "created-anew" | "went-back";
 
 /** A stream at a later moment: live, or in a later backup. */
 export interface LaterStream {
@@ -40,27 +33,35 @@ export const laterIn = ({ config, created, state, live, consumers, takenAt }: St
  * takes for the work of a program. Pure.
  */
 export function lossBetween(known: StreamRecord, later: LaterStream, evenSmall = false): LossKind | undefined {
-  const { info, live, consumers, isEarly, at, isRestored } = later;
+  const { info, live, at, isRestored } = later;
   const { state, created } = info;
-  const isOther = created !== known.created && !isRestored;
   const hasOldMessages = state.messages > 0 && Date.parse(state.first_ts) <= Date.parse(known.state.last_ts);
   if (known.live.count === 0 && known.consumers.length === 0) return undefined;
-  if (isOther && !hasOldMessages) return "created-anew";
-  if (state.last_seq < known.state.last_seq) return "went-back";
-  if (!live) return undefined;
-  const current = { info, live };
-  if ((info.config.retention ?? "limits") === "limits") {
-    return findLoss(known, current, { expectPurges: [], now: () => at, evenSmall }) && "purged";
-  }
-  const change = changeOf(known, current);
-  const gone = change.gone.difference(oldest(change.gone, evicted(change, { now: () => at })));
+  const messages = live && {
+    stream: { info, live },
+    times: { now: () => at },
+    evenSmall,
+    wereConsumed: (gone: SequenceRanges, unseen: number) => consumersExplain(known, { ...later, live }, gone, unseen),
+  };
+  const isOther = created !== known.created && !isRestored && !hasOldMessages;
+  return compareStates(
+    { lastSeq: known.state.last_seq, record: known },
+    { isOther, lastSeq: state.last_seq, messages },
+  );
+}
+
+function consumersExplain(
+  known: StreamRecord,
+  { info, live, consumers, isEarly }: LaterStream & { readonly live: SequenceRanges },
+  gone: SequenceRanges,
+  cameAndWent: number,
+): boolean {
   const before = known.consumers.map(({ name, delivered, num_ack_pending: pending }) => ({
     name,
     state: { delivered, pending },
   }));
   // Messages may have come and gone since the consumers were read.
   const reached = consumers.reduce((last, one) => Math.max(last, one.delivered.stream_seq), known.state.last_seq);
-  const unseen = Math.max(0, change.unseen - (isEarly ? unseenAfter(reached, live, state.last_seq) : 0));
-  const isExplained = wereConsumed({ config: info.config, gone, unseen, before, after: consumers, isEarly });
-  return gone.count === 0 || isExplained ? undefined : "purged";
+  const unseen = Math.max(0, cameAndWent - (isEarly ? unseenAfter(reached, live, info.state.last_seq) : 0));
+  return wereConsumed({ config: info.config, gone, unseen, before, after: consumers, isEarly });
 }

@@ -69,7 +69,7 @@ function beforeLosses(span: Span, changes: readonly Change[], states: readonly S
     const [state, next] = [states[index] as SeenChange, states[index + 1]];
     if (state.seen.state.messages === 0 || next?.seen.gone.count === 0) continue;
     const known = recordAt(state);
-    if (lossBetween(known, later, true) !== "purged") continue;
+    if (lossBetween(known, later, true) !== "messages-lost") continue;
     // The consumers of a followed state lag behind its messages, so only the end of the span can explain a queue.
     if (isQueue || !next || lossBetween(known, laterIn(recordAt(next)), true)) found.push(state);
   }

@@ -1,4 +1,5 @@
 import { shellCommand } from "../../hints/shell-command.ts";
+import { timings } from "../../jetstream/timings.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown } from "../state/known.ts";
 import { type LedgerStream, streamKey } from "../state/ledger.ts";
@@ -9,7 +10,7 @@ import { isNamed, type UsableBackup } from "./plan-request.ts";
 import type { View } from "./view.ts";
 
 /** A stream to be restored. */
-export interface Loss {
+export interface LostStream {
   readonly account: string;
   readonly name: string;
   readonly key: string;
@@ -31,8 +32,8 @@ export interface Loss {
 /**
  * Streams that no replica holds any more, that were created again without their messages, or whose restore was cut off.
  */
-export function findLosses(view: View): readonly Loss[] {
-  const losses = new Map<string, Loss>();
+export function findLostStreams(view: View): readonly LostStream[] {
+  const losses = new Map<string, LostStream>();
   const everyServer = [...view.servers.keys()];
   for (const known of view.memory.values()) {
     const loss = cutOffLoss(view, known, view.streamsByKey.get(streamKey(known.account, known.name)) ?? null);
@@ -123,14 +124,14 @@ const writtenSince = (key: string): Blocker => ({
  * Streams that the operator asks to restore and that neither the cluster nor the ledger knows: only a backup may have
  * them.
  */
-function onlyInBackups(view: View): readonly Loss[] {
+function onlyInBackups(view: View): readonly LostStream[] {
   const { words, clusterState } = view.request;
   return clusterState.later.accounts.flatMap(({ name: account, inventory, streams }) => {
     if (!isKnown(inventory)) return [];
     const known = new Set(streams.map(({ name }) => streamKey(account, name)));
     const named = words.restore.filter((key) => key.startsWith(`${account}/`));
     const unknown = named.filter((key) => !known.has(key) && !view.memory.has(key));
-    return unknown.map((key): Loss => {
+    return unknown.map((key): LostStream => {
       const name = key.slice(account.length + 1);
       const why = `you asked to restore ${key}, which neither the cluster nor the ledger knows`;
       return { account, name, key, health: null, why, blockers: [], stub: false };
@@ -160,19 +161,13 @@ function isKeptOut({ servers }: View, name: string): boolean {
   return server !== undefined && server.removedAt !== null && !server.member;
 }
 
-/**
- * How long to wait after a restore that was cut off, in ms. The server gives it up some seconds later, and up to 2.14
- * it then deletes whatever has the name, even a newer restore. Seen on 2.10, 5 s after the last byte; this is three
- * times as long.
- */
-const abandonedRestoreMs = 15_000;
-
 /** The loss of a stream whose restore by Relight was cut off, as the ledger says; null: no restore was. */
-function cutOffLoss(view: View, known: LedgerStream, health: StreamHealth | null): Loss | null {
+function cutOffLoss(view: View, known: LedgerStream, health: StreamHealth | null): LostStream | null {
   const { account, name, restoringAt } = known;
   if (restoringAt == null) return null;
   const key = streamKey(account, name);
-  const until = new Date(Date.parse(restoringAt) + abandonedRestoreMs).toISOString();
+  // Up to 2.14, a server that gives the restore up deletes whatever has the name, even a newer restore.
+  const until = new Date(Date.parse(restoringAt) + timings.abandonedRestore.withinMs).toISOString();
   const why = `a restore of ${key} was cut off on ${restoringAt}`;
   const wait = waitStep({
     id: `restore:${key}`,

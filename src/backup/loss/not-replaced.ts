@@ -2,7 +2,7 @@ import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
 import { type Rollup, rollupsOf } from "../../repository/snapshots/segment-outline.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
-import { countBetween, type StreamChange, strictest } from "./find-loss-change.ts";
+import { countBetween, type StreamChange, strictest } from "./stream-change.ts";
 
 /** A lower bound for what was lost, and how many of those there were: messages, subjects or objects. */
 export interface Shortfall {

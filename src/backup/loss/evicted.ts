@@ -1,6 +1,6 @@
 import { limitOf } from "../../jetstream/limit-of.ts";
 import { slicesOf } from "../../repository/snapshots/segment-outline.ts";
-import { countBetween, type StreamChange, strictest } from "./find-loss-change.ts";
+import { countBetween, type StreamChange, strictest } from "./stream-change.ts";
 
 /** The servers' default limit for one message. */
 const messageBytes = 1024 * 1024;

@@ -1,0 +1,48 @@
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { oldest } from "../../source/apply-limits.ts";
+import { evicted, type RunClock } from "./evicted.ts";
+import { notReplaced, type Shortfall } from "./not-replaced.ts";
+import { type CurrentStream, changeOf } from "./stream-change.ts";
+
+/** The messages that a stream has now, and how to judge those that are gone. */
+export interface LaterMessages {
+  readonly stream: CurrentStream;
+  readonly times: RunClock;
+  /** A few messages count too, although programs delete some every day. */
+  readonly evenSmall?: boolean | undefined;
+  /**
+   * Whether the consumers of a queue explain the messages that are gone. `unseen`: how many came and went meanwhile.
+   * Without it, a queue lacks nothing.
+   */
+  readonly wereConsumed?: ((gone: SequenceRanges, unseen: number) => boolean) | undefined;
+}
+
+/** A loss that is not small is at least this share of the messages, or this many. */
+const lossShare = 0.1;
+const lossMessages = 1_000;
+
+/** Whether more messages of a backup are gone than the stream's limits and consumers explain. Pure. */
+export function lacksMessages(known: StreamRecord, { stream, times, evenSmall, wereConsumed }: LaterMessages): boolean {
+  const { config } = stream.info;
+  const byConsumers = isQueue(config) ? wereConsumed : undefined;
+  if (!byConsumers && [config, known.config].some(leavesNoTrace)) return false;
+  const change = changeOf(known, stream);
+  const { gone, live, unseen } = change;
+  const byLimits = evicted(change, times);
+  if (byLimits === gone.count) return false;
+  if (byConsumers) return !byConsumers(gone.difference(oldest(gone, byLimits)), unseen);
+  const mayDelete = !(config.deny_delete && config.deny_purge);
+  // Only certain losses are counted, which may be a small part of a purge.
+  const isHalved = live.count < known.live.count / 2 && live.countUpTo(known.through) === 0;
+  const isLoss = ({ lost, of }: Shortfall): boolean =>
+    lost > 0 && (evenSmall || !mayDelete || isHalved || lost >= Math.min(lossMessages, lossShare * of));
+  return notReplaced(change, byLimits).some(isLoss);
+}
+
+const isQueue = ({ retention = "limits" }: StreamConfig): boolean => retention !== "limits";
+
+/** Acknowledgements and lifetimes of single messages leave no trace among the messages. */
+const leavesNoTrace = (config: StreamConfig): boolean =>
+  isQueue(config) || Boolean(config.allow_msg_ttl || config.allow_msg_schedules);

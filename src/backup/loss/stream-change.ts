@@ -1,0 +1,36 @@
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+
+/** A stream now. A dry run has no segments, because it reads no messages. */
+export interface CurrentStream extends Partial<Pick<StreamRecord, "segments" | "exactThrough">> {
+  readonly info: StreamInfo;
+  readonly live: SequenceRanges;
+}
+
+/** What has happened to a stream since its last backup. */
+export interface StreamChange extends CurrentStream {
+  readonly known: StreamRecord;
+  /** Messages of the last backup that the stream no longer has. */
+  readonly gone: SequenceRanges;
+  /** How many messages came since, and how many of those left before any backup saw them. */
+  readonly added: number;
+  readonly unseen: number;
+}
+
+export function changeOf(known: StreamRecord, current: CurrentStream): StreamChange {
+  const { info, live } = current;
+  const added = Math.max(info.state.last_seq, live.last, known.through) - known.through;
+  const unseen = added - (live.count - live.countUpTo(known.through));
+  return { ...current, known, gone: known.live.difference(live), added, unseen };
+}
+
+/** The lower of a limit's old and new value, because either may have removed messages. */
+export const strictest = (
+  { known, info }: StreamChange,
+  limit: "max_age" | "max_bytes" | "max_msgs" | "max_msgs_per_subject",
+): number => Math.min(limitOf(known.config[limit]), limitOf(info.config[limit]));
+
+export const countBetween = (sequences: SequenceRanges, first: number, last: number): number =>
+  sequences.countUpTo(last) - sequences.countUpTo(first - 1);
