@@ -4,6 +4,7 @@ import { serverTime } from "../../jetstream/server-times.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readAccountNames } from "../../repository/sites/site-records.ts";
+import type { Context } from "../../system/context.ts";
 import type { BackupSelection } from "./account-streams.ts";
 import { type AccountsOfRun, type FailedAccount, nameAccounts } from "./named-accounts.ts";
 import { SiteAccounts, type SiteSource } from "./site-accounts.ts";
@@ -11,9 +12,8 @@ import { SiteAccounts, type SiteSource } from "./site-accounts.ts";
 /** What a backup reads: the accounts of these sessions, or all accounts of a site. */
 export type AccountSource = Session | readonly Session[] | SiteSource;
 
-interface Options extends BackupSelection {
+interface Options extends Context, BackupSelection {
   readonly unreachable?: readonly FailedAccount[] | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /**

@@ -9,6 +9,7 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { damagedPacks } from "../../repository/verify/verify-repository.ts";
 import { isNamed } from "../../source/select-streams.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import { countText } from "../../text/text.ts";
 import { type AccountStreams, type BackupSelection, type FailedStream, selectedLosses } from "./account-streams.ts";
 import { type AccountSource, accountsOfRun } from "./accounts-of-run.ts";
@@ -24,7 +25,7 @@ import { newTurns, type StreamInRun, storeAccount } from "./store-account.ts";
 export type { FailedAccount } from "./named-accounts.ts";
 export type { StreamInRun } from "./store-account.ts";
 
-export interface RepositoryBackupOptions extends BackupSelection, ProgressOptions {
+export interface RepositoryBackupOptions extends Context, BackupSelection, ProgressOptions {
   /** Marks the snapshot as the safety backup of a replacement. */
   readonly beforeReplacing?: true | undefined;
   /** Accounts that could not be connected to. The snapshot says so, and keeps the entries of their streams. */
@@ -36,7 +37,6 @@ export interface RepositoryBackupOptions extends BackupSelection, ProgressOption
   readonly compareWithinMs?: number | undefined;
   /** Directory for snapshots of large streams. Default: the system's temporary directory. */
   readonly scratch?: string | undefined;
-  readonly signal?: AbortSignal | undefined;
   readonly onResult?: ((result: StreamInRun) => void) | undefined;
 }
 
@@ -77,10 +77,11 @@ export async function backupToRepository(
 ): Promise<RepositoryBackup> {
   const [ofRun, options] = await accountsOfRun(repository, source, given);
   const { signal, onResult, tool } = options;
+  const clock = clockOf(options);
   await using run = await Run.begin(repository, () => ofRun.serverTime(), options.shard);
   const siteRecord = await ofRun.record(repository, run.started);
-  const began = Date.now();
-  const now = (): string => new Date(run.started.getTime() + Date.now() - began).toISOString();
+  const began = clock.now();
+  const now = (): string => new Date(run.started.getTime() + clock.now() - began).toISOString();
   const { connection } = ofRun;
   const site = connection && siteOf({ connection });
   const restores = new RestoreWatch(repository, {
@@ -107,6 +108,7 @@ export async function backupToRepository(
       ...one,
       repository,
       signal,
+      clock,
       started: run.started.toISOString(),
       now,
       restores,

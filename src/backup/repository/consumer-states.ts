@@ -8,6 +8,7 @@ import type { Session } from "../../jetstream/session.ts";
 import { snapshotStream } from "../../jetstream/snapshot.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
+import type { Context } from "../../system/context.ts";
 import { needsCapture } from "../stream/capture-archive.ts";
 import type { StoreContext } from "./store-context.ts";
 
@@ -29,7 +30,7 @@ export async function readConsumerStates(
   const mostBytes = waiting.some(hasAcksAboveFloor) ? mediumBytes : smallBytes;
   if (waiting.length === 0 || info.state.bytes > mostBytes || !snapshotHasStates(session, info)) return undefined;
   try {
-    return withExactStates(consumers, await archivedConsumers(session, info.config.name, signal));
+    return withExactStates(consumers, await archivedConsumers({ signal }, session, info.config.name));
   } catch (error) {
     // Best effort: a missing permission or a busy server must not stop the backup of the messages.
     if (signal?.aborted || !isRelightError(error)) throw error;
@@ -45,9 +46,9 @@ const snapshotHasStates = (session: Session, info: StreamInfo): boolean =>
   !needsCapture(session, info) && !(info.cluster?.name && versionRules(session.api.serverVersion).writes === "v2");
 
 async function archivedConsumers(
+  { signal }: Context,
   session: Session,
   stream: string,
-  signal: AbortSignal | undefined,
 ): Promise<readonly ArchivedConsumer[]> {
   const found: ArchivedConsumer[] = [];
   const consumer = (one: ArchivedConsumer): void => void found.push(one);

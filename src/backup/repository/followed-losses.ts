@@ -70,7 +70,7 @@ async function orElse(last: StreamEntry, work: () => Promise<StreamEntry>): Prom
 
 async function hasLost(context: StoreContext, { config }: StreamInfo, known: StreamRecord): Promise<boolean> {
   const { session, now } = context;
-  const seen = await seeStream(session, config.name, now);
+  const seen = await seeStream(session, config.name, now, context);
   const { created, state } = seen.info;
   const later = { isOther: created !== known.created, lastSeq: state.last_seq };
   if (compareStates({ lastSeq: known.state.last_seq }, later)) return true;

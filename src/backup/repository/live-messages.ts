@@ -1,19 +1,19 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
+import { timings } from "../../jetstream/timings.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { Context } from "../../system/context.ts";
+import { until } from "../../system/until.ts";
 import { type MessageSink, readFromSequence } from "./read-messages.ts";
 
 /** The maximum number of passes if messages vanish before they are read. Each pass is shorter than the last. */
 const mostReadings = 8;
-/** How long a stream may be without a leader. */
-const electionMs = 15_000;
 
-export interface ExactReading {
+export interface ExactReading extends Context {
   /** The first sequence to read. */
   readonly from: number;
   /** The last backup of the stream. */
@@ -23,7 +23,6 @@ export interface ExactReading {
   readonly stored: () => SequenceRanges;
   /** The time now, by the store's clock; RFC 3339. */
   readonly now: () => string;
-  readonly signal?: AbortSignal | undefined;
 }
 
 export interface SeenStream {
@@ -47,13 +46,13 @@ export interface ExactState extends SeenStream {
 export async function readExactly(
   session: Session,
   first: SeenStream,
-  { from, known, sink, stored, now, signal }: ExactReading,
+  { from, known, sink, stored, now, signal, clock }: ExactReading,
 ): Promise<ExactState | undefined> {
   let seen = first;
   let next = from;
   let earliest: ExactState | undefined;
   for (let reading = 0; reading < mostReadings; reading++) {
-    if (reading > 0) seen = await seeStream(session, first.info.config.name, now);
+    if (reading > 0) seen = await seeStream(session, first.info.config.name, now, { signal, clock });
     const exact = await exactState(session, seen, { known, now });
     if (exact === undefined) return undefined;
     await readFromSequence(session, exact.info, next, { sink, signal });
@@ -94,13 +93,19 @@ export async function listedState(
 }
 
 /** The stream as its leader has it now. Throws STREAM_OFFLINE if it gets no leader, and what the API throws. */
-export async function seeStream({ api }: Session, name: string, now: () => string): Promise<SeenStream> {
-  for (const until = Date.now() + electionMs; ; await sleep(250)) {
+export async function seeStream(
+  { api }: Session,
+  name: string,
+  now: () => string,
+  context: Context = {},
+): Promise<SeenStream> {
+  const see = async (): Promise<SeenStream> => {
     const takenAt = now();
-    const info = await api.streamInfo(name);
-    if (isLed(info)) return { info, takenAt };
-    if (Date.now() > until) throw silentStream(name, "it has no leader");
-  }
+    return { info: await api.streamInfo(name), takenAt };
+  };
+  const seen = await until(context, timings.twoElections, see, ({ info }) => isLed(info));
+  if (!isLed(seen.info)) throw silentStream(name, "it has no leader");
+  return seen;
 }
 
 /** The messages up to a sequence that the leader still has, and that did not arrive. Undefined if it cannot tell. */

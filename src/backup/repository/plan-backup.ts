@@ -7,7 +7,9 @@ import type { UnreleasedLoss } from "../../repository/retention/unreleased-losse
 import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { damagedPacks } from "../../repository/verify/verify-repository.ts";
+import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
+import { timestamp } from "../../system/timestamp.ts";
 import {
   type AccountStreams,
   accountStreams,
@@ -26,9 +28,8 @@ import { type FailedAccount, missingStreams, type NamedSession, vanishedSince } 
 import { RestoreWatch } from "./restore-watch.ts";
 import type { StoreContext } from "./store-context.ts";
 
-export interface PlanOptions extends BackupSelection {
+export interface PlanOptions extends Context, BackupSelection {
   readonly unreachable?: readonly FailedAccount[] | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 export interface PlannedStream {
@@ -66,7 +67,7 @@ export async function planBackup(
   const [ofRun, options] = await accountsOfRun(repository, source, given);
   const { connection } = ofRun;
   const known = await latestEntries(repository, undefined, options.shard);
-  const now = (): string => new Date().toISOString();
+  const now = (): string => timestamp(options);
   const restores = new RestoreWatch(repository, { known, now, site: connection && siteOf({ connection }) });
   const [damaged] = await Promise.all([damagedPacks(repository), restores.refresh()]);
   const context = { repository, damaged, restores, now, expectPurges: options.expectPurges ?? [] };

@@ -2,6 +2,8 @@ import type { Run } from "../../repository/runs/run.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { Clock } from "../../system/clock.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 
 /** A checkpoint is written after this many bytes, or after this share of all bytes. */
 const leastStep = 2 * 1024 * 1024;
@@ -14,7 +16,7 @@ const stepsAhead = 2;
 /** Reports the bytes read from all streams, and the estimated total. */
 export type ReadListener = (done: number, total: number) => void;
 
-export interface ProgressOptions {
+export interface ProgressOptions extends Context {
   readonly onRead?: ReadListener | undefined;
   /** The minimum time between checkpoints, in milliseconds. Default: 2,000. */
   readonly noteEveryMs?: number | undefined;
@@ -34,9 +36,12 @@ export class ProgressNotes {
   readonly #giveWay: ProgressOptions["giveWay"];
   #writing: Promise<void> | undefined;
   readonly #everyMs: number;
-  #written = Date.now();
+  readonly #clock: Clock;
+  #written: number;
 
-  constructor(run: Run, { onRead, giveWay, noteEveryMs = leastMs }: ProgressOptions) {
+  constructor(run: Run, { onRead, giveWay, noteEveryMs = leastMs, clock }: ProgressOptions) {
+    this.#clock = clockOf({ clock });
+    this.#written = this.#clock.monotonic();
     this.#run = run;
     this.#onRead = onRead;
     this.#giveWay = giveWay;
@@ -71,7 +76,8 @@ export class ProgressNotes {
 
   stored(bytes: number): void {
     this.#bytes += bytes;
-    if (this.#bytes < this.#stepBytes || this.#writing || Date.now() - this.#written < this.#everyMs) return;
+    if (this.#bytes < this.#stepBytes || this.#writing || this.#clock.monotonic() - this.#written < this.#everyMs)
+      return;
     this.#bytes = 0;
     const parts = [...this.#parts.values()].flatMap((part) => part() ?? []);
     this.#writing = this.#run
@@ -80,7 +86,7 @@ export class ProgressNotes {
       .catch(() => {})
       .finally(() => {
         this.#writing = undefined;
-        this.#written = Date.now();
+        this.#written = this.#clock.monotonic();
       });
   }
 

@@ -8,16 +8,16 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import type { Context } from "../../system/context.ts";
 import { scratchDirectory } from "../../system/files/scratch-directory.ts";
 import { takeProvenArchive } from "../stream/take-proven-archive.ts";
 import { type ArchiveFile, ArchiveReading, readerOf } from "./archive-reading.ts";
 import { hasGaps, messagesThere } from "./live-messages.ts";
 import type { MessageSink } from "./read-messages.ts";
 
-export interface SnapshotReading<Sink> {
+export interface SnapshotReading<Sink> extends Context {
   /** Opens a sink for each attempt: it gets the whole stream. */
   readonly openSink: () => Sink;
-  readonly signal?: AbortSignal | undefined;
   /** Directory for the snapshot. */
   readonly scratch: string;
 }

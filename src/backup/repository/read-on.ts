@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { EntryBatcher } from "../../formats/archive/entry-batcher.ts";
@@ -7,6 +6,8 @@ import { readBySubject } from "../../jetstream/capture/read-by-subject.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { clockOf } from "../../system/context.ts";
+import { pause } from "../../system/until.ts";
 import { shortNameList } from "../../text/text.ts";
 import { type ExactState, seeStream } from "./live-messages.ts";
 import { type MessageSink, readFromSequence } from "./read-messages.ts";
@@ -64,16 +65,18 @@ type PassEnd = "whole" | "caught-up" | "behind";
 
 /** Reads what came since the last pass, and what comes meanwhile. `until` ends the pass early. */
 async function readPass(
-  { session, signal, now }: StoreContext,
+  context: StoreContext,
   { sink, through, info: { config } }: ReadStream,
   until?: MessageSink & { readonly isDone: boolean },
 ): Promise<PassEnd> {
-  const { info } = await seeStream(session, config.name, now);
+  const { session, signal, now } = context;
+  const clock = clockOf(context);
+  const { info } = await seeStream(session, config.name, now, context);
   const last = Math.max(through, sink.taken.last);
   let deadline: number | undefined;
   const isEnough = (sequence: number): boolean => {
-    if (sequence >= info.state.last_seq) deadline ??= performance.now() + overtimeMs;
-    return until?.isDone || performance.now() > (deadline ?? Number.POSITIVE_INFINITY);
+    if (sequence >= info.state.last_seq) deadline ??= clock.monotonic() + overtimeMs;
+    return until?.isDone || clock.monotonic() > (deadline ?? Number.POSITIVE_INFINITY);
   };
   const further = overwritesMessages(config) ? 2 ** 32 : 0;
   const isAll = await readFromSequence(session, info, last + 1, { sink: until ?? sink, signal, further, isEnough });
@@ -135,7 +138,7 @@ async function finishBatch(context: StoreContext, read: ReadStream): Promise<str
     if (sink.writes.last.sequence > last) continue;
     // The stream itself ends here, for example because its last message was deleted.
     if (++idle === 5) return undefined;
-    await sleep(100);
+    await pause(context, 100);
   }
   return sink.writes.last.isOpen ? "it ends inside an atomic batch, because the publishers never pause" : undefined;
 }

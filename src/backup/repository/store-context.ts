@@ -2,13 +2,14 @@ import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Run } from "../../repository/runs/run.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { Context } from "../../system/context.ts";
 import type { MergeBudget } from "./merge-levels.ts";
 import type { PackUsage } from "./pack-usage.ts";
 import type { ProgressNotes } from "./progress-notes.ts";
 import type { RestoreWatch } from "./restore-watch.ts";
 
 /** Shared by all streams of a run. */
-export interface StoreContext {
+export interface StoreContext extends Context {
   readonly session: Session;
   readonly repository: Repository;
   readonly run: Run;
@@ -32,5 +33,4 @@ export interface StoreContext {
   readonly now: () => string;
   /** Directory for snapshots of large streams. */
   readonly scratch: string;
-  readonly signal?: AbortSignal | undefined;
 }

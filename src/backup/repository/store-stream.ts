@@ -66,7 +66,7 @@ export async function storeStream(
   const exactConsumers = await readConsumerStates(context, seen.info, consumers);
   // Consumers may have moved on since the stream was asked, and a comparison takes time. So it is asked again.
   const isStale = exactConsumers !== undefined || (early !== undefined && early.kind !== "unread");
-  const first = isStale ? await seeStream(session, name, context.now) : seen;
+  const first = isStale ? await seeStream(session, name, context.now, context) : seen;
   const { stored, how, checked } =
     last && early
       ? await storeChanges(context, first, { last, checked: early, isInDoubt })
@@ -154,7 +154,7 @@ async function storeChanges(
   first: SeenStream,
   { last, checked, isInDoubt }: CheckedBase,
 ): Promise<StoredChanges> {
-  const see = (): Promise<SeenStream> => seeStream(context.session, first.info.config.name, context.now);
+  const see = (): Promise<SeenStream> => seeStream(context.session, first.info.config.name, context.now, context);
   const storeAll = async (seen: SeenStream, verdict: CheckedBackup): Promise<StoredChanges> => ({
     stored: await storeAllMessages(context, seen, last.record),
     how: "whole",

@@ -39,7 +39,7 @@ export interface ApplyOptions extends RecoveryOptions {
  */
 export async function applyRecovery(request: ApplyRequest, options: ApplyOptions): Promise<RecoveryOutcome> {
   const { connect, backups, ...rest } = request;
-  const { signal, onEvent, onStart } = options;
+  const { signal, clock, onEvent, onStart } = options;
   await checkLedger(request.ledger);
   const found = await findBackups(backups, request.repository);
   await using session = await connect();
@@ -56,7 +56,7 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
       hint: "If you still want to recover something here, name a ledger with --ledger.",
     });
   }
-  const probe = await observeCluster({ ...observersOf(session), signal });
+  const probe = await observeCluster({ ...observersOf(session), signal, clock });
   checkNames(words, { probe, ledger: before, inBackups: savedStreams(found) });
   const onReading = (count: number, bytes: number): void => onEvent?.({ kind: "reading-backups", count, bytes });
   const { refused } = await usableBackups(found, probe, { signal, onReading });
@@ -65,6 +65,6 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
   // `await` keeps the connections open until the recovery has ended.
   return await recoverCluster(
     { ...rest, words, accept, backups, system, account, others, unopened, jwts, ledger, earlier: probe },
-    { signal, onEvent },
+    { signal, clock, onEvent },
   );
 }

@@ -9,9 +9,9 @@ describe("the audit log", () => {
   it("only grows, and each line has its time and run", () =>
     inTemporaryDirectory(async (directory) => {
       const path = join(directory, "state", "prod.audit.jsonl");
-      const first = await AuditLog.open(path, "run-1");
+      const first = await AuditLog.open({}, path, "run-1");
       await first.write({ event: "begun" });
-      await (await AuditLog.open(path, "run-2")).write({ event: "ended", outcome: "whole" });
+      await (await AuditLog.open({}, path, "run-2")).write({ event: "ended", outcome: "whole" });
       const lines = (await readFile(path, "utf8"))
         .trimEnd()
         .split("\n")
@@ -29,9 +29,9 @@ describe("the audit log", () => {
   it("CA-06: stays readable after a kill cut off a line", () =>
     inTemporaryDirectory(async (directory) => {
       const path = join(directory, "prod.audit.jsonl");
-      await (await AuditLog.open(path, "run-1")).write({ event: "begun" });
+      await (await AuditLog.open({}, path, "run-1")).write({ event: "begun" });
       await appendFile(path, '{"time":"2026-');
-      await (await AuditLog.open(path, "run-2")).write({ event: "begun" });
+      await (await AuditLog.open({}, path, "run-2")).write({ event: "begun" });
       const lines = (await readFile(path, "utf8")).trimEnd().split("\n");
       assert.equal(lines.length, 3);
       assert.equal(JSON.parse(lines[2] ?? "").run, "run-2");

@@ -1,7 +1,9 @@
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
+import type { Context } from "../../system/context.ts";
 import { fileSystemError } from "../../system/files/file-system-error.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
+import { timestamp } from "../../system/timestamp.ts";
 import { visibleJson } from "../../text/visible-text.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 
@@ -31,15 +33,17 @@ export interface AuditEntry {
 export class AuditLog {
   readonly path: string;
   readonly #run: string;
+  readonly #context: Context;
 
-  private constructor(path: string, run: string) {
+  private constructor(context: Context, path: string, run: string) {
+    this.#context = context;
     this.path = path;
     this.#run = run;
   }
 
   /** Throws FILE_SYSTEM. Nothing may be done that cannot be recorded. */
-  static async open(path: string, run: string): Promise<AuditLog> {
-    const log = new AuditLog(path, run);
+  static async open(context: Context, path: string, run: string): Promise<AuditLog> {
+    const log = new AuditLog(context, path, run);
     try {
       await makeDirectory(dirname(path));
       await using file = await open(path, "a+", 0o600);
@@ -57,7 +61,7 @@ export class AuditLog {
   async write(entry: AuditEntry): Promise<void> {
     const { event, step, ...rest } = entry;
     const line = visibleJson({
-      time: new Date().toISOString(),
+      time: timestamp(this.#context),
       run: this.#run,
       event,
       ...particulars(step),

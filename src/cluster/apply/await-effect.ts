@@ -1,5 +1,6 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { RelightError } from "../../errors.ts";
+import { type Context, clockOf } from "../../system/context.ts";
+import { pause } from "../../system/until.ts";
 import { shortTextList } from "../../text/text.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import type { PlanRequest } from "../plan/plan-request.ts";
@@ -14,7 +15,6 @@ export interface AwaitedEffect {
   readonly before: View;
   readonly request: PlanRequest;
   readonly observer: ClusterObserver;
-  readonly signal: AbortSignal | undefined;
   /** Called when the missing effects change. */
   readonly onLack: (text: string) => void;
 }
@@ -34,40 +34,37 @@ const shown = 3;
  * the time that the step allows, or for a shorter time if the cluster lost something. Returns what was seen. Throws
  * STEP_UNVERIFIED.
  */
-export async function awaitEffect({
-  step,
-  before,
-  request,
-  observer,
-  signal,
-  onLack,
-}: AwaitedEffect): Promise<readonly string[]> {
+export async function awaitEffect(
+  context: Context,
+  { step, before, request, observer, onLack }: AwaitedEffect,
+): Promise<readonly string[]> {
   const { pollMs, giveUpMs, text } = step.verify;
-  const began = Date.now();
+  const clock = clockOf(context);
+  const began = clock.monotonic();
   let earlier = observer.last ?? (await observer.probe());
   let lackedAt = began;
   let lacked = "";
   for (let row = 0; ; ) {
-    await sleep(Math.min(pollMs, 500), undefined, { signal });
+    await pause(context, Math.min(pollMs, 500));
     const later = await observer.probe();
     const clusterState = { ...request.clusterState, earlier, later };
     const view = viewOf({ ...request, clusterState, now: later.takenAt });
     const { lacks, probes: needed, copying } = judgeStep(step, before, view);
     earlier = later;
     row = lacks.length === 0 ? row + 1 : 0;
-    if (row >= needed) return [`${text}: seen after ${((Date.now() - began) / 1000).toFixed(1)} s`];
+    if (row >= needed) return [`${text}: seen after ${((clock.monotonic() - began) / 1000).toFixed(1)} s`];
     const now = lacks.length === 0 ? "" : shortTextList(lacks, shown);
     if (now !== lacked) {
       lacked = now;
-      lackedAt = Date.now();
+      lackedAt = clock.monotonic();
       if (now !== "") onLack(now);
     }
-    const stuckMs = Date.now() - lackedAt;
+    const stuckMs = clock.monotonic() - lackedAt;
     const struck = whatChanged(before.request.clusterState.later, later).length > 0;
     const isMemberAgain = isBack(step, later) && view.servers.get(step.target.server ?? "")?.member;
     const timeoutMs = Math.min(giveUpMs, isMemberAgain ? backMs : struck ? struckMs : giveUpMs);
     // Effects that come and go for this long are not progress. Copying a large stream may take hours, though.
-    const tooLong = !copying && Date.now() - began > 10 * giveUpMs;
+    const tooLong = !copying && clock.monotonic() - began > 10 * giveUpMs;
     if (lacks.length > 0 && (stuckMs > timeoutMs || tooLong)) {
       throw new RelightError(
         "STEP_UNVERIFIED",

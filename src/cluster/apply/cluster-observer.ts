@@ -1,5 +1,6 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
+import { clockOf } from "../../system/context.ts";
+import { pause } from "../../system/until.ts";
 import { defaultGapMs, type ObserveOptions, observeCluster } from "../observe/observe-cluster.ts";
 import { ProbeHistory } from "../observe/probe-history.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
@@ -22,8 +23,7 @@ const uncommitted: ReadonlySet<PlanStep["kind"]> = new Set(["back-up-first", "sa
 /** The gap that the two probes of the next plan need after this step. */
 export const gapAfter = ({ kind }: PlanStep): number => (uncommitted.has(kind) ? defaultGapMs : committedGapMs);
 
-export interface ClusterObserverOptions
-  extends Pick<RecoveryRequest, "account" | "others" | "unopened" | "jwts" | "earlier"> {
+export interface Observers extends Pick<RecoveryRequest, "account" | "others" | "unopened" | "jwts" | "earlier"> {
   /** Undefined: only the account's own streams are visible. */
   readonly system: NatsConnection | undefined;
 }
@@ -39,7 +39,7 @@ export class ClusterObserver {
   #running: Promise<Probe> | undefined;
   #next: Promise<Probe> | undefined;
 
-  constructor({ account, others, unopened, jwts, system, earlier }: ClusterObserverOptions, options: RecoveryOptions) {
+  constructor({ account, others, unopened, jwts, system, earlier }: Observers, options: RecoveryOptions) {
     this.#sight = { account: account?.api, others: others?.map(({ api }) => api), unopened, jwts, system };
     this.#options = options;
     if (earlier) this.#history.add(earlier);
@@ -73,9 +73,9 @@ export class ClusterObserver {
   }
 
   async #once(): Promise<Probe> {
-    const { signal } = this.#options;
+    const { signal, clock } = this.#options;
     const earlier = this.last;
-    const probe = await observeCluster({ ...this.#sight, earlier, brief: earlier !== undefined, signal });
+    const probe = await observeCluster({ ...this.#sight, earlier, brief: earlier !== undefined, signal, clock });
     this.#history.add(probe);
     return probe;
   }
@@ -86,10 +86,10 @@ export class ClusterObserver {
    */
   async clusterState(gapMs = defaultGapMs): Promise<ClusterState> {
     const first = this.#history.first ?? (await this.probe());
-    const wait = Date.parse(first.takenAt) + gapMs - Date.now();
+    const wait = Date.parse(first.takenAt) + gapMs - clockOf(this.#options).now();
     if (wait > 0) {
       this.#options.onEvent?.({ kind: "looking", waitMs: wait });
-      await sleep(wait, undefined, { signal: this.#options.signal });
+      await pause(this.#options, wait);
     }
     return this.#history.clusterState(await this.probe(), gapMs);
   }

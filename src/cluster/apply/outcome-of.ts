@@ -8,6 +8,7 @@ import type { Tally } from "./tally.ts";
 /** The state of a run when it ends. */
 export interface EndedRun {
   readonly begun: Date;
+  readonly seconds: number;
   readonly steps: readonly StepRecord[];
   readonly tally: Tally;
   /** By subject: leftovers that a person has to check although the last plan does not mention them. */
@@ -29,14 +30,13 @@ export interface EndedRun {
  * The outcome of a run. `status` says how the run ended. Failed steps and leftovers can make the final status worse.
  */
 export function outcomeOf(status: RecoveryOutcome["status"], run: EndedRun): RecoveryOutcome {
-  const { begun, steps, tally, asked, found, plan, ledger, audit } = run;
+  const { begun, seconds, steps, tally, asked, found, plan, ledger, audit } = run;
   const deviations = tally.deviations.map(({ step, error }) => ({ step, text: error.message, cure: error.hint }));
   const all = [...deviations, ...found].map((one) => [one.step ?? one.text, one] as const);
   const known = [...new Map([...asked, ...all]).values()];
   const left = [...known, ...stillMissing(run, known)];
   const failed = failedIds(status, steps, tally);
   const settled = settledStatus({ status, failed, left, steps });
-  const seconds = (Date.now() - begun.getTime()) / 1000;
   return {
     format: "relight-cluster-recovery",
     formatVersion: 1,

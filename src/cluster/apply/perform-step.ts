@@ -2,6 +2,9 @@ import { asRelightError, type ErrorCode, isRelightError, RelightError } from "..
 import type { Session } from "../../jetstream/session.ts";
 import { observeTarget } from "../../restore/plan/observe-target.ts";
 import type { RestoreTarget } from "../../restore/plan/restore-plan.ts";
+import { type Context, clockOf } from "../../system/context.ts";
+import { stopwatch } from "../../system/stopwatch.ts";
+import { timestamp } from "../../system/timestamp.ts";
 import { changeLedgerFile } from "../ledger/ledger-file.ts";
 import type { SharedRecovery } from "../ledger/shared-recovery.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
@@ -65,13 +68,13 @@ const untouched: ReadonlySet<ErrorCode> = new Set([
  */
 export async function performStep(step: PlanStep, execution: StepExecution): Promise<StepResult> {
   const { request, options, planned, observer, log, newBackups, restored, target, shared, sourcesAt } = execution;
-  const began = new Date();
-  const seconds = (): number => (Date.now() - began.getTime()) / 1000;
+  const began = new Date(clockOf(options).now());
+  const seconds = stopwatch(options);
   const evidence = [...step.evidence];
   const say = (text: string): void => options.onEvent?.({ kind: "progress", step, text, seconds: seconds() });
   await log.write({ event: "step-begun", step });
   options.onEvent?.({ kind: "step-begun", step });
-  const undoNote = await noteBefore(request.ledger, step);
+  const undoNote = await noteBefore(options, request.ledger, step);
   let backups: readonly UsableBackup[] = [];
   let error: RelightError | null = null;
   let begun = false;
@@ -99,14 +102,16 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
       sessionOf: execution.sessionOf,
       note: (change) => changeLedgerFile(request.ledger, change).then(share),
       signal: options.signal,
+      clock: options.clock,
       say,
     });
     sent = true;
     backups = done.backups ?? [];
     evidence.push(...done.evidence);
-    const effect = { step, before: view, request: planned, observer, signal: options.signal, onLack: say };
-    if (step.verify.done !== "backup-proven") evidence.push(...(await withoutEffect(step, awaitEffect(effect))));
-    await changeLedgerFile(request.ledger, (ledger) => noteDone(ledger, step, new Date().toISOString()));
+    const effect = { step, before: view, request: planned, observer, onLack: say };
+    if (step.verify.done !== "backup-proven")
+      evidence.push(...(await withoutEffect(step, awaitEffect(options, effect))));
+    await changeLedgerFile(request.ledger, (ledger) => noteDone(ledger, step, timestamp(options)));
   } catch (thrown) {
     error = options.signal?.aborted
       ? new RelightError("CANCELLED", `${step.id} was cancelled`, { cause: thrown })
@@ -153,12 +158,12 @@ async function withoutEffect(step: PlanStep, effect: Promise<readonly string[]>)
 }
 
 /** Records a step in the ledger before it is sent. Returns the function that removes the record again. */
-async function noteBefore(path: string, step: PlanStep): Promise<(ledger: Ledger) => Ledger> {
+async function noteBefore(context: Context, path: string, step: PlanStep): Promise<(ledger: Ledger) => Ledger> {
   const { server } = step.target;
   let before: Ledger = emptyLedger;
   await changeLedgerFile(path, (ledger) => {
     before = ledger;
-    return noteBegun(ledger, { ...step, givesUp: step.givesUp.map(withAbsolutePath) }, new Date().toISOString());
+    return noteBegun(ledger, { ...step, givesUp: step.givesUp.map(withAbsolutePath) }, timestamp(context));
   });
   const noted = new Set([step.target, ...step.givesUp].map(({ account, stream }) => `${account}/${stream}`));
   const isNoted = ({ account, name }: LedgerStream): boolean => noted.has(streamKey(account, name));

@@ -1,5 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { Context } from "../../system/context.ts";
+import { timestamp } from "../../system/timestamp.ts";
 import { recoveryPlaces } from "../ledger/find-ledger-path.ts";
 import { mergeLedgerFile } from "../ledger/ledger-file.ts";
 import { checkLedger, type LedgerChoice, type OpenedLedger, openLedger } from "../ledger/open-ledger.ts";
@@ -21,7 +23,7 @@ import { findBackups, savedStreams, withEarlierBackups } from "./find-backups.ts
 import { usableBackups } from "./usable-backups.ts";
 
 /** The operator's request for a plan. */
-export interface PlanningRequest {
+export interface PlanningRequest extends Context {
   readonly connect: () => Promise<ClusterSession>;
   readonly ledger: LedgerChoice;
   readonly backups: readonly string[];
@@ -30,7 +32,6 @@ export interface PlanningRequest {
   readonly words: OperatorWords;
   /** Streams ("ACCOUNT/STREAM") whose present state is correct. */
   readonly accept: readonly string[];
-  readonly signal: AbortSignal;
   /** Called before the wait for the second probe. */
   readonly onWait: (ms: number) => void;
   /** Called before unproven archives are read, which can take long. */
@@ -50,7 +51,7 @@ export interface PlannedRecovery {
  * a wrong request, and what connecting and reading backups throw.
  */
 export async function planRecovery(request: PlanningRequest): Promise<PlannedRecovery> {
-  const { signal, onWait, onReading } = request;
+  const { signal, clock, onWait, onReading } = request;
   await checkLedger(request.ledger);
   const given = await findBackups(request.backups, request.repository);
   await using session = await request.connect();
@@ -74,6 +75,7 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
     },
     onWait,
     signal,
+    clock,
   });
   const file = session.system ? known : { ...known, path: null };
   const ledger =
@@ -82,7 +84,7 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
       : await mergeLedgerFile(file.path, clusterState, accept, inBackups, (key) => isNamed(words, key));
   const needed = unsettledStreams(known.before, words.restore);
   const { backups, refused } = await usableBackups(found, clusterState.later, { needed, signal, onReading });
-  const now = new Date().toISOString();
+  const now = timestamp(request);
   const plan = planWithDoubts({ clusterState, ledger, backups, words, thresholds: defaultThresholds, now });
   return { plan: withNotes(plan, known.path !== null, refused), clusterState, ledger, file };
 }

@@ -2,16 +2,16 @@ import { openArchive } from "../../archive/open-archive.ts";
 import { proveArchive } from "../../archive/prove-archive.ts";
 import { reusesSequences } from "../../backup/loss/history-trace.ts";
 import { asRelightError } from "../../errors.ts";
+import type { Context } from "../../system/context.ts";
 import type { Probe } from "../state/cluster-state.ts";
 import { knownOr } from "../state/known.ts";
 import { type DirectoryBackup, type FoundBackups, provenBy } from "./find-backups.ts";
 
-export interface ProveBackupsOptions {
+export interface ProveBackupsOptions extends Context {
   /** Prove every backup, including those of healthy streams. */
   readonly all?: boolean;
   /** Names of streams whose backups are needed although they look healthy, see `unsettledStreams`. */
   readonly needed?: ReadonlySet<string>;
-  readonly signal?: AbortSignal | undefined;
   /** Called before unproven archives are read, which can take long. */
   readonly onReading?: ((backups: number, bytes: number) => void) | undefined;
 }
@@ -50,7 +50,7 @@ export async function proveBackups(
       settled.push(one);
       continue;
     }
-    const proof = proofs.get(keyOf(one)) ?? (await prove(one, signal));
+    const proof = proofs.get(keyOf(one)) ?? (await prove({ signal }, one));
     proofs.set(keyOf(one), proof);
     if (proof.kind === "invalid") bad.push(`${one.backup.path} (${one.backup.stream}): ${proof.reason}`);
     else settled.push(proof.found);
@@ -72,7 +72,7 @@ function mayBeNeeded({ backup, stored }: DirectoryBackup, { accounts }: Probe): 
   return streams.length === 0 || well.length < streams.length;
 }
 
-async function prove(found: DirectoryBackup, signal: AbortSignal | undefined): Promise<Proof> {
+async function prove({ signal }: Context, found: DirectoryBackup): Promise<Proof> {
   try {
     await using archive = await openArchive(found.stored);
     const { facts } = await proveArchive(archive.stored, { signal });

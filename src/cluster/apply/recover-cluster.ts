@@ -29,7 +29,7 @@ export async function recoverCluster(
   const { audit = usual.audit, newBackups = usual.newBackups } = request;
   const places = { audit, newBackups, lock: usual.lock };
   await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "this cluster's recovery" });
-  const log = await AuditLog.open(places.audit, randomUUID());
+  const log = await AuditLog.open(options, places.audit, randomUUID());
   const shared = await openSharedRecovery(request, newBackups, options);
   const known = await readLedgerFile(request.ledger);
   const given = await findBackups(request.backups ?? [], request.repository);

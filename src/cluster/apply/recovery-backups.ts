@@ -9,6 +9,7 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import { directorySources } from "../../source/directory-source.ts";
 import { drain, readEdited } from "../../source/read-edited.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
+import type { Context } from "../../system/context.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { coverageOf } from "../plan/coverage.ts";
 import { lessThanBackups } from "../plan/less-than-backup.ts";
@@ -77,7 +78,7 @@ export class RecoveryBackups {
       unread.delete(backup);
       options.onEvent?.({ kind: "progress", step, text: `reading ${backup.path}`, seconds: 0 });
       try {
-        await verifyInRepository(one, planned.clusterState.later, options.signal);
+        await verifyInRepository(options, one, planned.clusterState.later);
         this.#read.add(backup);
       } catch (error) {
         options.signal?.throwIfAborted();
@@ -86,7 +87,7 @@ export class RecoveryBackups {
     }
     // A restore proves its own archive.
     const local = needsConfirmation(step) ? [...unread] : [];
-    damaged.push(...(await damagedBackups(local, options.signal)));
+    damaged.push(...(await damagedBackups(options, local)));
     for (const backup of local) this.#read.add(backup);
     for (const { backup } of damaged) this.#dropped.add(backup);
     return {
@@ -143,9 +144,9 @@ export class RecoveryBackups {
 
 /** Reads all messages, and keeps none. Throws the repository's read errors, and RESTORE_REFUSED. */
 async function verifyInRepository(
+  { signal }: Context,
   { repository, entry, backup }: RepositoryBackup,
   probe: Probe,
-  signal: AbortSignal | undefined,
 ): Promise<void> {
   const source = new RepositorySource(repository, { entry });
   const { config, facts } = await source.describe();
@@ -189,8 +190,8 @@ interface DamagedBackup {
  * unreadable, and a removal may give up the disk with the only other copy. Throws CANCELLED.
  */
 async function damagedBackups(
+  { signal }: Context,
   backups: readonly UsableBackup[],
-  signal: AbortSignal | undefined,
 ): Promise<readonly DamagedBackup[]> {
   const damaged: DamagedBackup[] = [];
   for (const backup of backups) {

@@ -1,6 +1,7 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { EventContext } from "../../system/context.ts";
 import type { AccountJwts } from "../observe/find-foreign-origins.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { OperatorWords, PlanRequest, Thresholds } from "../plan/plan-request.ts";
@@ -53,11 +54,8 @@ export interface RecoveryRequest {
   readonly tool: string;
 }
 
-export interface RecoveryOptions {
-  /** Stops the recovery between two steps. A step in progress is abandoned only if that is safe. */
-  readonly signal?: AbortSignal | undefined;
-  readonly onEvent?: ((event: RecoveryEvent) => void) | undefined;
-}
+/** The signal stops the recovery between two steps. A step in progress is abandoned only if that is safe. */
+export type RecoveryOptions = EventContext<RecoveryEvent>;
 
 export type RecoveryEvent =
   /** The recovery waits before it takes the second probe. */

@@ -1,10 +1,13 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { MergeSafety } from "../../restore/merge/merge-safety.ts";
 import { SnapshotSafety } from "../../restore/merge/snapshot-safety.ts";
 import { RestoreLog } from "../../restore/restore-log.ts";
+import { clockOf } from "../../system/context.ts";
+import { stopwatch } from "../../system/stopwatch.ts";
+import { timestamp } from "../../system/timestamp.ts";
+import { pause } from "../../system/until.ts";
 import { mergeLedgerFile } from "../ledger/ledger-file.ts";
 import type { SharedRecovery } from "../ledger/shared-recovery.ts";
 import { defaultGapMs } from "../observe/observe-cluster.ts";
@@ -45,7 +48,8 @@ export class Recovery {
   readonly #places: RecoveryParts["places"];
   readonly #log: AuditLog;
   readonly #observer: ClusterObserver;
-  readonly #began = new Date();
+  readonly #began: Date;
+  readonly #seconds: () => number;
   readonly #steps: StepRecord[] = [];
   readonly #tally = new Tally();
   readonly #timer = new SettleTimer();
@@ -70,6 +74,8 @@ export class Recovery {
   constructor(request: RecoveryRequest, options: RecoveryOptions, { places, log, backups, shared }: RecoveryParts) {
     this.#request = request;
     this.#options = options;
+    this.#began = new Date(clockOf(options).now());
+    this.#seconds = stopwatch(options);
     this.#places = places;
     this.#log = log;
     this.#backups = backups;
@@ -95,14 +101,15 @@ export class Recovery {
   }
 
   async #go(): Promise<RecoveryOutcome> {
-    let waitUntil = Date.now() + (this.#request.maxWaitMs ?? defaultMaxWaitMs);
+    const clock = clockOf(this.#options);
+    let waitUntil = clock.monotonic() + (this.#request.maxWaitMs ?? defaultMaxWaitMs);
     let waited = "";
     for (;;) {
       this.#options.signal?.throwIfAborted();
       const { plan, planned } = await this.#replan();
       const { step, together, isOverdue, wait, waits, left } = nextStep(plan, this.#allowances(planned));
-      const verdict = this.#timer.judge(plan, planned.clusterState.later);
-      if (verdict === "over" || (verdict === "wait" && Date.now() >= waitUntil)) {
+      const verdict = this.#timer.judge(plan, planned.clusterState.later, clock.monotonic());
+      if (verdict === "over" || (verdict === "wait" && clock.monotonic() >= waitUntil)) {
         return this.#outcome("left", [
           ...this.#timer.left(planned.clusterState.later, this.#steps.at(-1)?.id),
           ...left,
@@ -112,7 +119,7 @@ export class Recovery {
         this.#gapMs = defaultGapMs;
         const hold = plan.outlook === "hold" ? plan.steps[0] : undefined;
         const what = hold ?? this.#timer.changes(planned.clusterState.later);
-        waited = await this.#wait(what, waited, Math.min(settleTimeoutMs, waitUntil - Date.now()));
+        waited = await this.#wait(what, waited, Math.min(settleTimeoutMs, waitUntil - clock.monotonic()));
         continue;
       }
       // The step that holds a restore back may work at the second attempt.
@@ -126,14 +133,14 @@ export class Recovery {
           this.#gapMs = defaultGapMs;
           continue;
         }
-        const began = Date.now();
+        const began = clock.monotonic();
         // Steps that need a confirmation each are carried out one by one.
         const isAsked = (one: PlanStep): boolean => this.#consent.isNeeded(one, planned);
         const batch = isAsked(step) ? [step] : [step, ...together.filter((one) => !isAsked(one))];
         const before = this.#steps.length;
         const failures = await performTogether(batch, (one, targetOf) => this.#perform(one, plan, planned, targetOf));
         this.#steps.push(...inOrderOf(batch, this.#steps.splice(before)));
-        waitUntil += Date.now() - began;
+        waitUntil += clock.monotonic() - began;
         if (failures.some(({ error }) => error.code === "CANCELLED")) return this.#outcome("cancelled", left);
         // Another host has taken over. What this run would do next is out of date.
         for (const { error } of failures) if (error.code === "LOCKED") throw error;
@@ -143,7 +150,7 @@ export class Recovery {
         }
         continue;
       }
-      const giveUpMs = waitUntil - Date.now();
+      const giveUpMs = waitUntil - clock.monotonic();
       const idle = wait === null || giveUpMs <= 0 || this.#forbids(wait);
       // Retry failed steps once nothing else can be done. A short wait comes first, a wait for a server does not.
       if ((idle || isForServer(wait)) && this.#tally.again()) continue;
@@ -165,14 +172,14 @@ export class Recovery {
 
   /** Waits a moment for a step, or for changes in the cluster to pass. Reports a new wait, and returns its id. */
   async #wait(what: PlanStep | readonly string[], waited: string, giveUpMs: number): Promise<string> {
-    const { signal, onEvent } = this.#options;
+    const { onEvent } = this.#options;
     const step = "id" in what ? what : null;
     const id = step?.id ?? String(what);
     if (waited !== id) {
       await this.#log.write(step ? { event: "waiting", step } : { event: "waiting", outcome: id });
       onEvent?.(step ? { kind: "waiting", step, giveUpMs } : { kind: "changed", changes: what as readonly string[] });
     }
-    await sleep(Math.min(1_000, step?.verify.pollMs ?? 1_000), undefined, { signal });
+    await pause(this.#options, Math.min(1_000, step?.verify.pollMs ?? 1_000));
     return id;
   }
 
@@ -227,7 +234,7 @@ export class Recovery {
       backups,
       words: this.#request.words,
       thresholds: this.#request.thresholds ?? defaultThresholds,
-      now: new Date().toISOString(),
+      now: timestamp(this.#options),
     };
     const plan = planCluster(planned);
     const changed = signature(plan) !== (this.#plan === null ? "" : signature(this.#plan));
@@ -308,6 +315,7 @@ export class Recovery {
       missing: this.#missing(),
       released: [...this.#released].sort(),
       begun: this.#began,
+      seconds: this.#seconds(),
       fewer: this.#fewer,
       steps: this.#steps,
       tally: this.#tally,

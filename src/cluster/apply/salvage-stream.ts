@@ -7,15 +7,15 @@ import { archiveName, backupJsonName, formatBackupJson } from "../../formats/dir
 import { formatManifest, type Manifest, manifestName } from "../../formats/directory/manifest.ts";
 import { isAtLeast } from "../../jetstream/server-version.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import { StagedDirectory, writeDurably } from "../../system/files/staged-directory.ts";
 
-export interface SalvageOptions {
+export interface SalvageOptions extends Context {
   readonly stream: string;
   readonly directory: string;
   /** The highest last sequence seen on a living replica. Null if none reported one. */
   readonly lastSeq: number | null;
   readonly tool: string;
-  readonly signal?: AbortSignal | undefined;
   readonly onMessages?: (messages: number) => void;
 }
 
@@ -28,7 +28,7 @@ export interface SalvageOptions {
  */
 export async function salvageStream(session: Session, options: SalvageOptions): Promise<Manifest> {
   const { stream, lastSeq, signal } = options;
-  const started = new Date();
+  const started = new Date(clockOf(options).now());
   const before = await session.api.streamInfo(stream);
   if (lastSeq !== null && before.state.last_seq < lastSeq) {
     throw new RelightError(

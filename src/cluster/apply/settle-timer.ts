@@ -20,7 +20,7 @@ export class SettleTimer {
    * Judges a plan and the probe that it was made from. `settled`: continue. `wait`: do nothing and look again. `over`:
    * the cluster did not settle in time.
    */
-  judge(plan: ClusterPlan, probe: Probe, nowMs = Date.now()): "settled" | "wait" | "over" {
+  judge(plan: ClusterPlan, probe: Probe, nowMs: number): "settled" | "wait" | "over" {
     // If the servers have never answered, the credential is wrong or missing. Waiting does not help.
     if (this.#calm === null && !isKnown(probe.sight.system)) return "over";
     const leaderless = isKnown(probe.meta) && probe.meta.leader === null;

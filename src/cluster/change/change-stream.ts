@@ -1,5 +1,7 @@
 import { randomUUID } from "node:crypto";
+import type { Context } from "../../system/context.ts";
 import { FileLock } from "../../system/files/file-lock.ts";
+import { timestamp } from "../../system/timestamp.ts";
 import { nameList } from "../../text/text.ts";
 import { AuditLog } from "../apply/audit-log.ts";
 import { ClusterObserver } from "../apply/cluster-observer.ts";
@@ -50,7 +52,7 @@ export async function changeStream(
   const places = recoveryPlaces(request.ledger);
   await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "this cluster's recovery" });
   const observer = new ClusterObserver({ account, system }, options);
-  const planned = await plan(request, observer);
+  const planned = await plan(options, request, observer);
   const changePlan = planChange(planned, change, versionOf(account));
   const { step, blockers } = changePlan;
   const forced = force && blockers.length > 0;
@@ -74,7 +76,7 @@ export async function changeStream(
   if (request.dryRun) return outcome("planned", `It can be done: ${step.why}.`);
   if (request.confirm && !(await request.confirm(changePlan)))
     return outcome("declined", "You declined, so nothing was changed.");
-  const log = await AuditLog.open(request.audit ?? places.audit, randomUUID());
+  const log = await AuditLog.open(options, request.audit ?? places.audit, randomUUID());
   for (let attempt = 1; ; attempt++) {
     const { record, error } = await performStep(step, {
       // A step-down only needs the stream's account. Without the system account, all other changes were refused above.
@@ -103,6 +105,7 @@ export async function changeStream(
 const versionOf = ({ api }: ChangeStreamRequest["account"]): string | undefined => api.connection.info?.version;
 
 async function plan(
+  context: Context,
   { change, ledger, system, gapMs }: ChangeStreamRequest,
   observer: ClusterObserver,
 ): Promise<PlanRequest> {
@@ -113,7 +116,7 @@ async function plan(
   const clusterState = await observer.clusterState(gapMs ?? (change.verb === "step-down" ? lightGapMs : defaultGapMs));
   // Without the system account, the cluster state is incomplete and must not be added to the ledger.
   const known = system ? await mergeLedgerFile(ledger, clusterState) : ((await readLedgerFile(ledger)) ?? emptyLedger);
-  return { ...asked, clusterState, ledger: known, now: new Date().toISOString() };
+  return { ...asked, clusterState, ledger: known, now: timestamp(context) };
 }
 
 /** The step's stream in a probe. */

@@ -1,7 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import type { Context } from "../../system/context.ts";
 import { FileLock } from "../../system/files/file-lock.ts";
+import { timestamp } from "../../system/timestamp.ts";
 import { shortNameList } from "../../text/text.ts";
 import { AuditLog } from "../apply/audit-log.ts";
 import { ClusterObserver } from "../apply/cluster-observer.ts";
@@ -58,7 +60,7 @@ export async function removeServer(
   const { server: word, force } = request;
   const words: OperatorWords = { ...request.words, gone: [word] };
   const observer = new ClusterObserver(request, options);
-  const { planned, plan } = await judge(request, words, observer);
+  const { planned, plan } = await judge(options, request, words, observer);
   const removal = judgeServerRemoval(word, planned, plan);
   const { server, step, blockers, absolute, fates } = removal;
   const forced = force && blockers.length > 0 && !absolute;
@@ -113,6 +115,7 @@ export async function removeServer(
   const afterwards = gone
     ? (
         await judge(
+          options,
           { ...request, gapMs: afterwardsGapMs },
           words,
           new ClusterObserver({ ...request, earlier: undefined }, options),
@@ -153,6 +156,7 @@ function leftOf(
 }
 
 async function judge(
+  context: Context,
   request: RemoveServerRequest,
   words: OperatorWords,
   observer: ClusterObserver,
@@ -177,7 +181,7 @@ async function judge(
     clusterState = await observer.clusterState(gapMs);
   const ledger = await mergeLedgerFile(path, clusterState);
   const { backups } = await usableBackups(found, clusterState.later);
-  const planned: PlanRequest = { ...asked, clusterState, ledger, backups, now: new Date().toISOString() };
+  const planned: PlanRequest = { ...asked, clusterState, ledger, backups, now: timestamp(context) };
   return { planned, plan: planCluster(planned) };
 }
 
@@ -201,7 +205,7 @@ async function forceRemoval(
 ): Promise<StepResult> {
   const places = recoveryPlaces(request.ledger);
   await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "this cluster's recovery" });
-  const log = await AuditLog.open(request.audit ?? places.audit, randomUUID());
+  const log = await AuditLog.open(options, request.audit ?? places.audit, randomUUID());
   await log.write({ event: "begun", evidence: [`the operator insists on ${step.id}`] });
   const shared = await openSharedRecovery(request, places.newBackups, { onEvent: options.onEvent });
   // `await` keeps the lock until the step has ended.

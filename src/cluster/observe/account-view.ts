@@ -4,6 +4,7 @@ import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { askEach } from "../../jetstream/read-list.ts";
+import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { type Known, knownOr, type Unknown } from "../state/known.ts";
 import type { StreamAnswer } from "../state/observed-stream.ts";
@@ -40,7 +41,7 @@ export async function listAccount(
   return { account, ...listed };
 }
 
-export interface AskStreamsOptions {
+export interface AskStreamsOptions extends Context {
   /** How long to wait for the answer of one stream, in ms. Dead ones never answer. */
   readonly streamMs: number;
   /** The same for the streams in `silent`. */
@@ -48,7 +49,6 @@ export interface AskStreamsOptions {
   readonly silent: ReadonlySet<string>;
   /** Streams to ask for besides those that the account lists. */
   readonly also: readonly string[];
-  readonly signal?: AbortSignal | undefined;
 }
 
 /**

@@ -1,14 +1,14 @@
 import { type NatsConnection, RequestError } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import type { Known, Unknown } from "../state/known.ts";
 import type { StatszAnswer } from "./server-answers.ts";
 
-export interface PingOptions {
+export interface PingOptions extends Context {
   /** How long to collect answers at most, and always if a server is missing. */
   readonly longestMs: number;
   /** When all of these have answered, others get only a moment more. */
   readonly expected?: ReadonlySet<string> | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /**
@@ -18,11 +18,13 @@ export interface PingOptions {
  */
 export async function pingServers(
   system: NatsConnection,
-  { longestMs, expected, signal }: PingOptions,
+  { longestMs, expected, ...context }: PingOptions,
 ): Promise<Known<readonly StatszAnswer[]>> {
   const answers = new Map<string, StatszAnswer>();
-  const asked = Date.now();
-  let moment: NodeJS.Timeout | undefined;
+  const { signal } = context;
+  const clock = clockOf(context);
+  const asked = clock.monotonic();
+  let stopTimer: (() => void) | undefined;
   try {
     const replies = await system.requestMany("$SYS.REQ.SERVER.PING", "", { strategy: "timer", maxWait: longestMs });
     for await (const reply of replies) {
@@ -31,17 +33,17 @@ export async function pingServers(
       answers.set(answer.server.id, answer);
       if (knownServers(answers) <= answers.size) break;
       const names = new Set([...answers.values()].map(({ server }) => server.name));
-      if (moment === undefined && expected && expected.size > 0 && [...expected].every((name) => names.has(name))) {
+      if (stopTimer === undefined && expected && expected.size > 0 && [...expected].every((name) => names.has(name))) {
         // The others get as much time again as the slowest expected server took.
-        const more = Math.max(shortestMomentMs, 2 * (Date.now() - asked));
-        moment = setTimeout(() => (replies as { stop?(): void }).stop?.(), more);
+        const more = Math.max(shortestMomentMs, 2 * (clock.monotonic() - asked));
+        stopTimer = clock.after(more, () => (replies as { stop?(): void }).stop?.());
       }
     }
   } catch (error) {
     if (signal?.aborted) throw new RelightError("CANCELLED", "looking at the cluster was cancelled", { cause: error });
     if (answers.size === 0) return whyUnknown(error);
   } finally {
-    clearTimeout(moment);
+    stopTimer?.();
   }
   if (answers.size === 0) return { unseen: "no-answer", detail: "no server answers on the system account" };
   return [...answers.values()].sort((a, b) => a.server.name.localeCompare(b.server.name));

@@ -1,7 +1,9 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { type Context, clockOf } from "../../system/context.ts";
+import { stopwatch } from "../../system/stopwatch.ts";
+import { pause } from "../../system/until.ts";
 import {
   type ClusterState,
   clusterStateOf,
@@ -20,7 +22,7 @@ import { type AccountJwts, withForeignOrigins } from "./find-foreign-origins.ts"
 import { type ConnectedServer, isAlone } from "./servers-here.ts";
 import { probeAsSystem, type SystemView } from "./system-view.ts";
 
-export interface ObserveOptions {
+export interface ObserveOptions extends Context {
   /** The account's API. Without it only streams on living servers are seen. */
   readonly account?: JetStreamApi | undefined;
   /** The same of further accounts. */
@@ -43,7 +45,6 @@ export interface ObserveOptions {
    * for it.
    */
   readonly brief?: boolean | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /** In a brief probe: how long to wait for a stream that did not answer in the probe before, in ms. */
@@ -55,11 +56,12 @@ const briefSilentMs = 500;
  */
 export async function observeCluster(options: ObserveOptions): Promise<Probe> {
   const { account, others = [], unopened, system, pingMs, streamMs = 2_000, earlier, brief, signal } = options;
+  const clock = clockOf(options);
   const expected = brief && earlier ? namesOfAnswering(earlier) : undefined;
-  const start = Date.now();
+  const start = clock.now();
   const noSystem: Unknown = { unseen: "no-system-credential" };
   const probing: Promise<Known<SystemView>> = system
-    ? probeAsSystem(system, { pingMs, expected, askDomain: () => domainOf(account ?? others[0]), signal })
+    ? probeAsSystem(system, { pingMs, expected, askDomain: () => domainOf(account ?? others[0]), signal, clock })
     : Promise.resolve(noSystem);
   const apis = account ? [account, ...others] : others;
   const [view, ...lists] = await Promise.all([probing, ...apis.map((api) => listAccount(api, system))]);
@@ -82,7 +84,7 @@ export async function observeCluster(options: ObserveOptions): Promise<Probe> {
     others: account ? names.slice(1) : names,
     ...(unopened ? { unopened: unopened.filter((one) => !names.includes(one.account)) } : {}),
   };
-  return { takenAt: new Date(start).toISOString(), tookMs: Date.now() - start, sight, servers, meta, accounts };
+  return { takenAt: new Date(start).toISOString(), tookMs: clock.now() - start, sight, servers, meta, accounts };
 }
 
 /**
@@ -205,15 +207,13 @@ export async function readClusterState({
   onWait,
   ...options
 }: ReadClusterStateOptions): Promise<ClusterState> {
-  const start = Date.now();
+  const seconds = stopwatch(options);
   const first = await observeCluster(options);
   if (gapMs === 0 || enough?.(first)) return clusterStateOf(first);
-  const wait = Math.max(0, gapMs - (Date.now() - start));
+  const wait = Math.max(0, Math.ceil(gapMs - seconds() * 1_000));
   onWait?.(wait);
-  try {
-    await sleep(wait, undefined, { signal: options.signal });
-  } catch (error) {
+  await pause(options, wait).catch((error: unknown) => {
     throw new RelightError("CANCELLED", "looking at the cluster was cancelled", { cause: error });
-  }
+  });
   return clusterStateOf(await observeCluster({ ...options, earlier: first }), first);
 }

@@ -1,4 +1,5 @@
 import type { NatsConnection } from "@nats-io/nats-core";
+import { type Context, clockOf } from "../../system/context.ts";
 import { isUnknown, type Known } from "../state/known.ts";
 import { askServer, pingServers } from "./ask-servers.ts";
 import type { AccountDetail, HealthzAnswer, JszAnswer, StatszAnswer } from "./server-answers.ts";
@@ -20,7 +21,7 @@ export interface ServerView {
   readonly health: Known<HealthzAnswer>;
 }
 
-export interface SystemViewOptions {
+export interface SystemViewOptions extends Context {
   /** How long to wait for PING answers, in ms. Default 2000. */
   readonly pingMs?: number | undefined;
   /** Servers to wait for; others get only a moment more. Default: all that the servers know of. */
@@ -29,7 +30,6 @@ export interface SystemViewOptions {
   readonly timeoutMs?: number | undefined;
   /** The domain of the JetStream that answers the account; undefined: it has none, or does not tell. Default: none. */
   readonly askDomain?: (() => Promise<string | undefined>) | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /** Accounts of one page of JSZ; the server's own limit is 1024. */
@@ -38,12 +38,18 @@ const accountsPerPage = 200;
 /** Asks every server for its identity, then for its replicas and its health. */
 export async function probeAsSystem(
   system: NatsConnection,
-  { pingMs = 2_000, timeoutMs = 10_000, expected, askDomain = async () => undefined, signal }: SystemViewOptions = {},
+  {
+    pingMs = 2_000,
+    timeoutMs = 10_000,
+    expected,
+    askDomain = async () => undefined,
+    ...context
+  }: SystemViewOptions = {},
 ): Promise<Known<SystemView>> {
-  const askedAt = Date.now();
-  const pings = await pingServers(system, { longestMs: pingMs, expected, signal });
+  const askedAt = clockOf(context).now();
+  const pings = await pingServers(system, { longestMs: pingMs, expected, ...context });
   if (isUnknown(pings)) return pings;
-  const answeredAt = Date.now();
+  const answeredAt = clockOf(context).now();
   const { here, alone } = await serversHere(pings, (system.info ?? {}) as ConnectedServer, askDomain);
   const servers = here.map(async (ping): Promise<ServerView> => {
     const { id } = ping.server;

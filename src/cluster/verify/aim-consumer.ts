@@ -3,6 +3,7 @@ import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import { readerConfig, verifyConsumerDescription } from "../../jetstream/capture/own-consumers.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import type { Context } from "../../system/context.ts";
 
 /** The server removes a consumer that was unused for this long. So none is left behind if this process dies. */
 const inactiveNs = 30_000_000_000;
@@ -14,7 +15,7 @@ const triesPerReplica = 12;
 
 const timeoutsBorne = 3;
 
-export interface AimOptions {
+export interface AimOptions extends Context {
   readonly api: JetStreamApi;
   readonly stream: string;
   /** The stream's limits for its consumers. */
@@ -25,7 +26,6 @@ export interface AimOptions {
   readonly replicas: number;
   /** The first sequence to read. */
   readonly from: number;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /** Why a consumer could not be placed on a server. */

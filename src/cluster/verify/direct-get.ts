@@ -1,6 +1,7 @@
 import { createInbox, headers, type Msg } from "@nats-io/nats-core";
 import { rawMessage } from "../../jetstream/capture/raw-message.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { clockOf } from "../../system/context.ts";
 import { Listening, type ListeningOptions, messageDigest } from "./fetch-batch.ts";
 import { batchBytes, type Fetched } from "./replica-access.ts";
 
@@ -67,12 +68,13 @@ export async function directGet(options: DirectGetOptions): Promise<DirectAnswer
   asking.set("Nats-Trace-Dest", `${inbox}.trace`);
   connection.publish(asked, request, { reply: `${inbox}.message`, headers: asking });
   const end = await listening.ended;
-  const until = Date.now() + traceMs;
-  while (!foreign && end !== "silent" && answeringServer(traces) === undefined && Date.now() < until) {
+  const clock = clockOf(options);
+  const deadline = clock.monotonic() + traceMs;
+  while (!foreign && end !== "silent" && answeringServer(traces) === undefined && clock.monotonic() < deadline) {
     traced = Promise.withResolvers();
-    const timer = setTimeout(traced.resolve, until - Date.now());
+    const stopTimer = clock.after(deadline - clock.monotonic(), traced.resolve);
     await traced.promise;
-    clearTimeout(timer);
+    stopTimer();
   }
   const server = foreign ? null : (answeringServer(traces) ?? null);
   return { server, fetched: { sequences, digests, end, bytes } };

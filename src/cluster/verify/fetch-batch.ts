@@ -4,6 +4,7 @@ import { type Delivery, parseDelivery, type RawMessage, rawMessage } from "../..
 import { permissionDenied } from "../../jetstream/permission-denied.ts";
 import { Silence } from "../../jetstream/silence.ts";
 import { onRefusedPublish } from "../../jetstream/wire/wire.ts";
+import type { Context } from "../../system/context.ts";
 import type { AimedConsumer } from "./aim-consumer.ts";
 import type { Fetched } from "./replica-access.ts";
 
@@ -80,10 +81,9 @@ export function messageDigest(
   return createHash("sha1").update(head).update(subject).update(headers).update(payload).digest().readUIntBE(0, 6);
 }
 
-export interface ListeningOptions {
+export interface ListeningOptions extends Context {
   /** The silence after which the request ends, in ms. */
   readonly silenceMs: number;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /**
@@ -102,7 +102,7 @@ export class Listening implements Disposable {
     connection: NatsConnection,
     { subject, asked }: { readonly subject: string; readonly asked: string },
     receive: (message: Msg) => void,
-    { silenceMs, signal }: ListeningOptions,
+    { silenceMs, signal, clock }: ListeningOptions,
   ) {
     const { promise, resolve, reject } = Promise.withResolvers<Fetched["end"]>();
     this.ended = promise;
@@ -118,10 +118,14 @@ export class Listening implements Disposable {
         else receive(message);
       },
     });
-    this.#silence = new Silence(silenceMs, (tooLong) => {
-      if (signal?.aborted || connection.isClosed()) resolve("gone");
-      else if (tooLong) resolve("silent");
-    });
+    this.#silence = new Silence(
+      silenceMs,
+      (tooLong) => {
+        if (signal?.aborted || connection.isClosed()) resolve("gone");
+        else if (tooLong) resolve("silent");
+      },
+      { clock },
+    );
   }
 
   [Symbol.dispose](): void {

@@ -1,22 +1,22 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { AccountInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
 import { answerOverhead, largestPossible, linkLimit } from "../../jetstream/link-limit.ts";
 import { isAtLeast } from "../../jetstream/server-version.ts";
+import type { Context } from "../../system/context.ts";
+import { pause } from "../../system/until.ts";
 import { clusterRules } from "../state/version-hazards.ts";
 import { AimedConsumer, type AimOptions, aimConsumer } from "./aim-consumer.ts";
 import { directGet } from "./direct-get.ts";
 import { fetchBatch } from "./fetch-batch.ts";
 import { batchBytes, type Fetched, type OpenReplica, type ReplicaAccess, UnreadableReplica } from "./replica-access.ts";
 
-export interface OpenReplicaOptions {
+export interface OpenReplicaOptions extends Context {
   readonly api: JetStreamApi;
   readonly info: StreamInfo;
   /** The number of the stream's replicas. */
   readonly replicas: number;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /** Why a stream's replicas cannot be read one by one. Continues the sentence "its content was not read: ". */
@@ -35,12 +35,12 @@ const withoutConsumer = {
  * streams keep, and others have too few slots for them. These are read by direct gets.
  */
 export async function replicasOf(options: OpenReplicaOptions): Promise<OpenReplica | NotReadable> {
-  const { api, info, replicas, signal } = options;
+  const { api, info, replicas, signal, clock } = options;
   const { config } = info;
   const { name: stream, retention = "limits", consumer_limits: limits } = config;
   const maxPayload = linkLimit(api, info);
   if (retention === "limits" && (await roomForConsumers(api, info)) >= replicas) {
-    return (server) => new ConsumerAccess({ api, stream, limits, server, replicas, maxPayload, signal });
+    return (server) => new ConsumerAccess({ api, stream, limits, server, replicas, maxPayload, signal, clock });
   }
   const why = withoutConsumer[retention];
   if (!clusterRules([api.serverVersion.text]).batchDirectGet) {
@@ -52,7 +52,7 @@ export async function replicasOf(options: OpenReplicaOptions): Promise<OpenRepli
   if (largestPossible(info) + answerOverhead > maxPayload) {
     return { reason: `${why}, and the answer to a direct get may be too large for a leaf connection` };
   }
-  const reads = new DirectReads({ api, stream, replicas, signal });
+  const reads = new DirectReads({ api, stream, replicas, signal, clock });
   return (server) => reads.open(server);
 }
 
@@ -129,17 +129,17 @@ class ConsumerAccess implements ReplicaAccess {
 
   /** Requests messages. Retries, because a new consumer may not be known to all servers yet. */
   async #ask(consumer: AimedConsumer, batch: number): Promise<Fetched> {
-    const { silenceMs = 5_000, signal, stream, maxPayload } = this.#options;
+    const { silenceMs = 5_000, signal, clock, stream, maxPayload } = this.#options;
     // Without a limit, a single message may be larger than a batch.
     const maxBytes = Math.min(batch > 1 ? batchBytes : Number.POSITIVE_INFINITY, maxPayload);
     for (let attempt = 1; ; attempt++) {
-      const fetched = await fetchBatch(consumer, { batch, maxBytes, silenceMs, signal });
+      const fetched = await fetchBatch(consumer, { batch, maxBytes, silenceMs, signal, clock });
       if (signal?.aborted) throw new RelightError("CANCELLED", `reading "${stream}" was cancelled`);
       if (fetched.end === "large" && batch === 1) {
         throw new UnreadableReplica("refused", "it has a message that is too large for a leaf connection");
       }
       if (fetched.end !== "gone" || fetched.sequences.length > 0 || attempt === asks) return fetched;
-      await sleep(50);
+      await pause(this.#options, 50);
     }
   }
 
@@ -150,14 +150,13 @@ class ConsumerAccess implements ReplicaAccess {
   }
 }
 
-interface DirectReadsOptions {
+interface DirectReadsOptions extends Context {
   readonly api: JetStreamApi;
   readonly stream: string;
   /** The number of the stream's replicas. */
   readonly replicas: number;
   /** A request ends after this much silence, in ms. Default: 5000. */
   readonly silenceMs?: number | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /** The most requests until the wanted server answers, for each replica. The chance of a failure is 1 in 100,000. */
@@ -192,7 +191,7 @@ class DirectReads {
   }
 
   async #draw(wanted: string, from: number, batch: number): Promise<Fetched> {
-    const { api, stream, replicas, signal, silenceMs = 5_000 } = this.#options;
+    const { api, stream, replicas, signal, clock, silenceMs = 5_000 } = this.#options;
     const question = `${from} ${batch}`;
     const others = new Set<string>();
     let silences = 0;
@@ -200,7 +199,7 @@ class DirectReads {
       const kept = this.#kept.get(wanted);
       this.#kept.delete(wanted);
       if (kept?.question === question) return kept.fetched;
-      const { server, fetched } = await directGet({ api, stream, from, batch, silenceMs, signal });
+      const { server, fetched } = await directGet({ api, stream, from, batch, silenceMs, signal, clock });
       if (signal?.aborted) throw new RelightError("CANCELLED", `reading "${stream}" was cancelled`);
       if (server === wanted) return fetched;
       // It is not known which server was silent.

@@ -1,11 +1,11 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { type CopyFindings, StreamComparer } from "../../formats/stream-comparer.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import { type OpenReplica, UnreadableReplica } from "./replica-access.ts";
 import { ReplicaReader } from "./replica-reader.ts";
 import type { SequenceRun } from "./verified-stream.ts";
 
-export interface ReadRangesOptions {
+export interface ReadRangesOptions extends Context {
   readonly open: OpenReplica;
   /** The servers whose replicas are read in parallel. */
   readonly servers: readonly string[];
@@ -14,7 +14,6 @@ export interface ReadRangesOptions {
   readonly averageBytes: number;
   readonly pace: Pace;
   readonly onBytes?: ((bytes: number) => void) | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 export interface RangesRead {
@@ -70,7 +69,7 @@ async function readTogether(options: ReadRangesOptions, servers: readonly string
         comparison.add(server, sequences, digests, upTo);
         if (hole) holes.set(server, (holes.get(server) ?? new SequenceRanges()).union(SequenceRanges.from([hole])));
         options.onBytes?.(bytes);
-        await options.pace.spend(bytes, options.signal);
+        await options.pace.spend(options, bytes);
       }
     }
   }
@@ -113,19 +112,19 @@ export function sampleRanges(
 /** Limits the total read rate, so that a verification leaves enough of the disks and the network to the clients. */
 export class Pace {
   readonly #bytesPerMs: number;
-  #free = Date.now();
+  #free = Number.NEGATIVE_INFINITY;
 
   /** `bytesPerSecond`: 0 means no limit. */
   constructor(bytesPerSecond: number) {
     this.#bytesPerMs = bytesPerSecond / 1_000;
   }
 
-  /** Resolves when this many bytes fit in the rate. */
-  async spend(bytes: number, signal?: AbortSignal): Promise<void> {
+  /** Resolves when this many bytes fit in the rate, or the call is cancelled. */
+  async spend(context: Context, bytes: number): Promise<void> {
     if (this.#bytesPerMs <= 0) return;
-    const now = Date.now();
+    const clock = clockOf(context);
+    const now = clock.monotonic();
     this.#free = Math.max(this.#free, now) + bytes / this.#bytesPerMs;
-    // Short sleeps, so that an abort is noticed within a second.
-    for (let left = this.#free - now; left > 0 && !signal?.aborted; left -= 1_000) await sleep(Math.min(left, 1_000));
+    if (this.#free > now) await clock.sleep(this.#free - now, context.signal);
   }
 }

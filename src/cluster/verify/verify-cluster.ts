@@ -1,6 +1,7 @@
 import { isRelightError, RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import type { EventContext } from "../../system/context.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
 import { allStreams, byAccount, type ClusterState, type ObservedStream, type Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
@@ -9,7 +10,7 @@ import { Pace } from "./read-ranges.ts";
 import { type Verdict, type VerifiedStream, worstOf } from "./verified-stream.ts";
 import { verifyStream } from "./verify-stream.ts";
 
-export interface VerifyClusterOptions {
+export interface VerifyClusterOptions extends EventContext<VerifyEvent> {
   /** Two probes. One is enough if the content is read. */
   readonly clusterState: ClusterState;
   /** The streams to verify: "ORDERS", or "APP/ORDERS" if several accounts have one. Empty: all. */
@@ -24,8 +25,6 @@ export interface VerifyClusterOptions {
   readonly sample?: number | undefined;
   /** The total read rate in bytes per second. 0 means no limit. */
   readonly bytesPerSecond?: number | undefined;
-  readonly onEvent?: ((event: VerifyEvent) => void) | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 export type VerifyEvent =
@@ -87,7 +86,7 @@ async function readContent(
   pace: Pace,
   options: VerifyClusterOptions,
 ): Promise<VerifiedStream> {
-  const { clusterState, signal, sample, onEvent } = options;
+  const { clusterState, signal, clock, sample, onEvent } = options;
   const api = byAccount(clusterState.later, options).get(stream.account);
   const unread = (reason: string): VerifiedStream => {
     const verdict = worstOf([counted.verdict, "unproven"]);
@@ -115,6 +114,7 @@ async function readContent(
       sample,
       pace,
       signal,
+      clock,
       onBytes: (more) => {
         bytes += more;
         onEvent?.({ type: "progress", stream: stream.name, bytes, total });

@@ -1,8 +1,10 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { keepsUp } from "../../jetstream/keeps-up.ts";
+import type { Context } from "../../system/context.ts";
+import { stopwatch } from "../../system/stopwatch.ts";
+import { type Patience, pause, until } from "../../system/until.ts";
 import { replicasOf } from "./open-replica.ts";
 import { type Pace, type RangesRead, type ReadRangesOptions, readRanges, sampleRanges } from "./read-ranges.ts";
 import {
@@ -15,7 +17,7 @@ import {
   worstOf,
 } from "./verified-stream.ts";
 
-export interface VerifyStreamOptions {
+export interface VerifyStreamOptions extends Context {
   readonly api: JetStreamApi;
   /** The result of comparing the counters. */
   readonly counted: VerifiedStream;
@@ -23,13 +25,12 @@ export interface VerifyStreamOptions {
   readonly sample?: number | undefined;
   readonly pace: Pace;
   readonly onBytes?: ((bytes: number) => void) | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /** How often differences are read again before they count, because replicas of an active stream differ for moments. */
 const confirmations = 2;
 const confirmAfterMs = 1_000;
-const settleMs = 10_000;
+const settling: Patience = { withinMs: 9_000, everyMs: confirmAfterMs };
 /** The most ranges that are read again one by one. If there are more, they are read as one. */
 const rangesAgain = 24;
 
@@ -41,7 +42,7 @@ const rangesAgain = 24;
  */
 export async function verifyStream(options: VerifyStreamOptions): Promise<VerifiedStream> {
   const { api, counted, sample } = options;
-  const started = Date.now();
+  const seconds = stopwatch(options);
   const before = await api.streamInfo(counted.stream);
   const { first_seq: first, last_seq: last, messages, bytes } = before.state;
   const servers = counted.replicas.map(({ server }) => server);
@@ -49,12 +50,12 @@ export async function verifyStream(options: VerifyStreamOptions): Promise<Verifi
     return {
       ...counted,
       reason: counted.verdict === "proven" ? "it is empty on all replicas" : counted.reason,
-      content: { firstSeq: first, lastSeq: last, messages: 0, sampled: false, tookMs: Date.now() - started },
+      content: { firstSeq: first, lastSeq: last, messages: 0, sampled: false, tookMs: Math.round(seconds() * 1_000) },
       replicas: counted.replicas.map((replica) => ({ ...replica, read: 0 })),
     };
   }
   const size = Math.max(servers.length, before.config.num_replicas ?? 1);
-  const open = await replicasOf({ api, info: before, replicas: size, signal: options.signal });
+  const open = await replicasOf({ api, info: before, replicas: size, signal: options.signal, clock: options.clock });
   if ("reason" in open) return withoutContent(counted, open.reason);
 
   const whole: SequenceRun = [Math.max(1, first), last];
@@ -86,7 +87,13 @@ export async function verifyStream(options: VerifyStreamOptions): Promise<Verifi
   const replicas = counted.replicas.map((replica) =>
     judgeReplica(replica, read, suspects, { messages: still && !sampled ? messages : null, firstSeq, sampled }),
   );
-  const content = { firstSeq: whole[0], lastSeq: last, messages: read.messages, sampled, tookMs: Date.now() - started };
+  const content = {
+    firstSeq: whole[0],
+    lastSeq: last,
+    messages: read.messages,
+    sampled,
+    tookMs: Math.round(seconds() * 1_000),
+  };
   const verdict = worstOf([
     ...replicas.map((replica) => replica.verdict),
     ...(replicas.length === 0 ? ["unproven" as const] : []),
@@ -99,16 +106,16 @@ export async function verifyStream(options: VerifyStreamOptions): Promise<Verifi
  * Waits until no replica is far behind, at least one second and at most ten. A replica that is behind still has
  * messages that the others removed.
  */
-async function settle({ api, signal }: VerifyStreamOptions, stream: string): Promise<void> {
-  for (const until = Date.now() + settleMs; ; ) {
-    await sleep(confirmAfterMs, undefined, { signal });
-    const { cluster } = await api.streamInfo(stream);
-    const behind = (cluster?.replicas ?? []).some(({ current, offline = false, active, lag = 0 }) => {
-      return !offline && !keepsUp({ current, offline, activeMs: active / 1e6, lag });
-    });
-    if (!behind || Date.now() > until) return;
-  }
+async function settle(options: VerifyStreamOptions, stream: string): Promise<void> {
+  await pause(options, confirmAfterMs);
+  await until(options, settling, () => options.api.streamInfo(stream), allKeepUp);
 }
+
+const allKeepUp = ({ cluster }: StreamInfo): boolean =>
+  (cluster?.replicas ?? []).every(
+    ({ current, offline = false, active, lag = 0 }) =>
+      offline || keepsUp({ current, offline, activeMs: active / 1e6, lag }),
+  );
 
 /** True if nothing was published, removed or elected between two probes. Then the differences are real. */
 function isUnchanged(before: StreamInfo, after: StreamInfo): boolean {

@@ -1,5 +1,7 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { asRelightError, type ErrorCode } from "../../errors.ts";
+import { clockOf } from "../../system/context.ts";
+import { timestamp } from "../../system/timestamp.ts";
 import type { ClusterSession } from "../apply/cluster-session.ts";
 import { recoverCluster } from "../apply/recover-cluster.ts";
 import type { LeftOver, RecoveryOutcome } from "../apply/recovery-request.ts";
@@ -10,7 +12,7 @@ import { ServerAddresses } from "./server-addresses.ts";
 import type { Contacts } from "./server-contacts.ts";
 import { signOfLife } from "./sign-of-life.ts";
 import { mayActUnattended, type Unattended } from "./unattended.ts";
-import type { Proposal, WatchEvent, WatchOptions, WatchRequest } from "./watch-request.ts";
+import type { Proposal, WatchContext, WatchEvent, WatchRequest } from "./watch-request.ts";
 
 /** The pause after an attempt that did not end well, in ms. */
 const pauseMs = 30_000;
@@ -28,22 +30,22 @@ const passing: ReadonlySet<ErrorCode> = new Set([
 /** Carries out the automatic replacements of a watch, one after the other. Stops for good after one that failed. */
 export class Replacements {
   readonly #request: WatchRequest;
-  readonly #options: WatchOptions;
+  readonly #options: WatchContext;
   /** Steps of the replacement that was begun and has not ended. */
   #begun: ReadonlySet<string> = new Set();
   readonly #addresses = new ServerAddresses();
-  #notBefore = 0;
+  #notBefore = Number.NEGATIVE_INFINITY;
   #stoodDown = false;
   readonly outcomes: RecoveryOutcome[] = [];
 
-  constructor(request: WatchRequest, options: WatchOptions) {
+  constructor(request: WatchRequest, options: WatchContext) {
     this.#request = request;
     this.#options = options;
   }
 
   /** Called at every probe, because a server's addresses must be known before it dies. */
   async learn(system: NatsConnection | undefined): Promise<void> {
-    if (this.#request.auto && system) await this.#addresses.learn(system);
+    if (this.#request.auto && system) await this.#addresses.learn(this.#options, system);
   }
 
   async judge(plan: ClusterPlan, planned: PlanRequest, contacts: Contacts): Promise<Unattended> {
@@ -57,7 +59,7 @@ export class Replacements {
     const signs = new Map<string, string>();
     for (const { kind, target } of plan.steps) {
       if (kind !== "peer-remove" || target.server === null) continue;
-      const sign = await signOfLife(target.server, this.#addresses.of(target.server));
+      const sign = await signOfLife(this.#options, target.server, this.#addresses.of(target.server));
       if (sign !== null) signs.set(target.server, sign);
     }
     return signs;
@@ -72,9 +74,9 @@ export class Replacements {
   ): Promise<RecoveryOutcome | null> {
     const { auto, ledger, goneAfterMs, audit, tool } = this.#request;
     if (!auto || this.#stoodDown || ledger === null || !system || clusterState.earlier === null) return null;
-    if (!proposal.unasked.may || Date.now() < this.#notBefore) return null;
+    if (!proposal.unasked.may || clockOf(this.#options).monotonic() < this.#notBefore) return null;
     const { plan } = proposal;
-    this.#say({ kind: "acting", at: now(), proposal });
+    this.#say({ kind: "acting", at: timestamp(this.#options), proposal });
     this.#begun = new Set([...this.#begun, ...plan.steps.map(({ id }) => id)]);
     this.#notBefore = Number.POSITIVE_INFINITY;
     try {
@@ -99,17 +101,17 @@ export class Replacements {
           audit,
         },
         {
-          signal: this.#options.signal,
-          onEvent: (event) => this.#say({ kind: "recovery", at: now(), event }),
+          ...this.#options,
+          onEvent: (event) => this.#say({ kind: "recovery", at: timestamp(this.#options), event }),
         },
       );
       this.#ended(outcome);
       return outcome;
     } catch (error) {
-      if (this.#options.signal.aborted) throw error;
+      if (this.#options.signal?.aborted) throw error;
       const { code, message, hint } = asRelightError(error);
-      this.#notBefore = Date.now() + pauseMs;
-      if (passing.has(code)) this.#say({ kind: "trouble", at: now(), text: message, hint });
+      this.#notBefore = clockOf(this.#options).monotonic() + pauseMs;
+      if (passing.has(code)) this.#say({ kind: "trouble", at: timestamp(this.#options), text: message, hint });
       else this.#standDown(message);
       return null;
     }
@@ -125,8 +127,8 @@ export class Replacements {
 
   #ended(outcome: RecoveryOutcome): void {
     this.outcomes.push(outcome);
-    this.#say({ kind: "acted", at: now(), outcome });
-    this.#notBefore = Date.now() + pauseMs;
+    this.#say({ kind: "acted", at: timestamp(this.#options), outcome });
+    this.#notBefore = clockOf(this.#options).monotonic() + pauseMs;
     const { status, steps } = outcome;
     if (status === "recovered" || status === "whole" || steps.length === 0) this.#begun = new Set();
     const failed = outcome.failed.flatMap((id) => steps.findLast((step) => step.id === id) ?? []);
@@ -137,12 +139,10 @@ export class Replacements {
 
   #standDown(reason: string): void {
     this.#stoodDown = true;
-    this.#say({ kind: "stood-down", at: now(), reason });
+    this.#say({ kind: "stood-down", at: timestamp(this.#options), reason });
   }
 
   #say(event: WatchEvent): void {
-    this.#options.onEvent(event);
+    this.#options.onEvent?.(event);
   }
 }
-
-const now = (): string => new Date().toISOString();

@@ -1,4 +1,5 @@
 import type { NatsConnection } from "@nats-io/nats-core";
+import { type Context, clockOf } from "../../system/context.ts";
 import type { ListeningAddress } from "./sign-of-life.ts";
 
 interface ServerAnswer<Data> {
@@ -25,12 +26,12 @@ const silenceMs = 700;
 export class ServerAddresses {
   readonly #ports = new Map<string, Varz>();
   readonly #hosts = new Map<string, ReadonlySet<string>>();
-  #askedAt = 0;
+  #askedAt = Number.NEGATIVE_INFINITY;
 
   /** Queries all servers, at most once a minute. Servers that do not answer keep their known addresses. */
-  async learn(system: NatsConnection): Promise<void> {
-    if (Date.now() - this.#askedAt < everyMs) return;
-    this.#askedAt = Date.now();
+  async learn(context: Context, system: NatsConnection): Promise<void> {
+    if (clockOf(context).monotonic() - this.#askedAt < everyMs) return;
+    this.#askedAt = clockOf(context).monotonic();
     const [ports, routes] = await Promise.all([askAll<Varz>(system, "VARZ"), askAll<Routez>(system, "ROUTEZ")]);
     for (const { server, data } of ports) if (data) this.#ports.set(server.name, data);
     const hosts = new Map<string, Set<string>>();

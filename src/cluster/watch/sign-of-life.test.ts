@@ -21,7 +21,7 @@ async function asked(kind: "client" | "monitor", answer: (socket: Socket) => voi
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
   try {
-    return await signOfLife("n3", [{ host: "127.0.0.1", port, kind }]);
+    return await signOfLife({}, "n3", [{ host: "127.0.0.1", port, kind }]);
   } finally {
     for (const socket of sockets) socket.destroy();
     server.close();
@@ -50,8 +50,8 @@ describe("a sign of life of a server that the cluster does not hear", () => {
   it("is not another server's name, a closed connection, or a closed port", async () => {
     assert.equal(await asked("client", (socket) => socket.write(info("n4"))), null);
     assert.equal(await asked("client", (socket) => socket.end()), null);
-    assert.equal(await signOfLife("n3", [{ host: "127.0.0.1", port: 1, kind: "client" }]), null);
-    assert.equal(await signOfLife("n3", []), null);
+    assert.equal(await signOfLife({}, "n3", [{ host: "127.0.0.1", port: 1, kind: "client" }]), null);
+    assert.equal(await signOfLife({}, "n3", []), null);
   });
 });
 
@@ -59,7 +59,7 @@ describe("a sign of life of a server that the cluster does not hear", () => {
 async function learnt(cluster: LocalCluster, system: NatsConnection): Promise<ServerAddresses> {
   for (let tries = 0; ; tries++) {
     const addresses = new ServerAddresses();
-    await addresses.learn(system);
+    await addresses.learn({}, system);
     if (tries === 10 || cluster.servers.every(({ name }) => addresses.of(name).length > 0)) return addresses;
   }
 }
@@ -77,11 +77,11 @@ describe("the addresses of servers", () => {
         assert.deepEqual(addresses.of("n9"), []);
         const node = cluster.node("n3");
         await pauseServer(node);
-        assert.match((await signOfLife("n3", addresses.of("n3"))) ?? "", /accepts connections but sends nothing$/);
+        assert.match((await signOfLife({}, "n3", addresses.of("n3"))) ?? "", /accepts connections but sends nothing$/);
         resumeServer(node);
-        assert.match((await signOfLife("n3", addresses.of("n3"))) ?? "", /^it answers at/);
+        assert.match((await signOfLife({}, "n3", addresses.of("n3"))) ?? "", /^it answers at/);
         await node.kill();
-        assert.equal(await signOfLife("n3", addresses.of("n3")), null);
+        assert.equal(await signOfLife({}, "n3", addresses.of("n3")), null);
       } finally {
         await system.close();
       }

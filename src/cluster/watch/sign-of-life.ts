@@ -1,4 +1,5 @@
 import { connect, type Socket } from "node:net";
+import { type Context, clockOf } from "../../system/context.ts";
 
 /** An address where a server listened when it last answered. */
 export interface ListeningAddress {
@@ -20,16 +21,24 @@ const enough = 16_384;
  * suspended, or be cut off from the others. Returns the evidence for a person, or null. Null proves nothing. Another
  * server's name, or a closed connection, is no evidence.
  */
-export async function signOfLife(server: string, addresses: readonly ListeningAddress[]): Promise<string | null> {
-  const signs = await Promise.all(addresses.map((address) => probe(server, address)));
+export async function signOfLife(
+  context: Context,
+  server: string,
+  addresses: readonly ListeningAddress[],
+): Promise<string | null> {
+  const signs = await Promise.all(addresses.map((address) => probe(context, server, address)));
   return signs.find((sign) => sign !== null) ?? null;
 }
 
-async function probe(server: string, { host, port, kind }: ListeningAddress): Promise<string | null> {
+async function probe(context: Context, server: string, { host, port, kind }: ListeningAddress): Promise<string | null> {
   const socket = connect({ host, port });
   const where = `${host.includes(":") ? `[${host}]` : host}:${port}`;
   try {
-    const said = await firstData(socket, kind === "monitor" ? `GET /varz HTTP/1.0\r\nHost: ${where}\r\n\r\n` : null);
+    const said = await firstData(
+      context,
+      socket,
+      kind === "monitor" ? `GET /varz HTTP/1.0\r\nHost: ${where}\r\n\r\n` : null,
+    );
     if (said === null) return null;
     if (said === "") return `${where} accepts connections but sends nothing`;
     return /"server_name":\s*"((?:[^"\\]|\\.)*)"/.exec(said)?.[1] === server ? `it answers at ${where}` : null;
@@ -42,13 +51,13 @@ async function probe(server: string, { host, port, kind }: ListeningAddress): Pr
  * Returns what the port sent. Empty: connected, but nothing arrived. Null: no connection, or it was closed without
  * data.
  */
-function firstData(socket: Socket, question: string | null): Promise<string | null> {
+function firstData(context: Context, socket: Socket, question: string | null): Promise<string | null> {
   return new Promise((resolve) => {
     let connected = false;
     let text = "";
-    const timer = setTimeout(() => resolve(connected ? text : null), timeoutMs);
+    const stopTimer = clockOf(context).after(timeoutMs, () => resolve(connected ? text : null));
     const end = (): void => {
-      clearTimeout(timer);
+      stopTimer();
       resolve(text === "" ? null : text);
     };
     socket.on("connect", () => {

@@ -1,6 +1,10 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { asRelightError } from "../../errors.ts";
 import { announcedServers } from "../../jetstream/connection/announced-servers.ts";
+import type { Clock } from "../../system/clock.ts";
+import { clockOf, throwIfCancelled } from "../../system/context.ts";
+import { stopwatch } from "../../system/stopwatch.ts";
+import { timestamp } from "../../system/timestamp.ts";
+import { pause } from "../../system/until.ts";
 import { type ClusterSession, observersOf } from "../apply/cluster-session.ts";
 import { clusterStatus, vanishedStreams } from "../diagnose/cluster-status.ts";
 import { mergeLedgerFile } from "../ledger/ledger-file.ts";
@@ -17,8 +21,8 @@ import { noContacts, noteContacts } from "./server-contacts.ts";
 import {
   type Proposal,
   proposalSignature,
+  type WatchContext,
   type WatchEvent,
-  type WatchOptions,
   type WatchRequest,
   type WatchSummary,
 } from "./watch-request.ts";
@@ -38,7 +42,7 @@ const findAccountsMs = 30_000;
  * Throws for errors at the start: USAGE (the ledger belongs to another cluster), FILE_SYSTEM, BACKUP_NOT_FOUND,
  * BACKUP_INVALID, ARCHIVE_DAMAGED. Later errors are events.
  */
-export async function watchCluster(request: WatchRequest, options: WatchOptions): Promise<WatchSummary> {
+export async function watchCluster(request: WatchRequest, options: WatchContext): Promise<WatchSummary> {
   const watch = new Watch(request, options);
   await using _ = watch;
   return await watch.run();
@@ -46,10 +50,10 @@ export async function watchCluster(request: WatchRequest, options: WatchOptions)
 
 class Watch implements AsyncDisposable {
   readonly #request: WatchRequest;
-  readonly #options: WatchOptions;
+  readonly #options: WatchContext;
   readonly #backups: WatchedBackups;
   readonly #replacements: Replacements;
-  readonly #began = Date.now();
+  readonly #clock: Clock;
   #connections: ClusterSession | null;
   readonly #history = new ProbeHistory();
   #contacts = noContacts;
@@ -59,38 +63,45 @@ class Watch implements AsyncDisposable {
   #told: readonly string[] = [];
   #lostAt: number | null = null;
   #probes = 0;
-  #accountsFoundAt = Date.now();
+  #accountsFoundAt: number;
   readonly #troubles = new Set<string>();
   /** Why the ledger could not be written. Empty if it could. */
   #unwritten = "";
   /** Used if there is no ledger file. */
   #ledger: Ledger = emptyLedger;
 
-  constructor(request: WatchRequest, options: WatchOptions) {
+  constructor(request: WatchRequest, options: WatchContext) {
     this.#request = request;
     this.#options = options;
+    this.#clock = clockOf(options);
+    this.#accountsFoundAt = this.#clock.monotonic();
     this.#connections = request.first;
-    this.#backups = new WatchedBackups(request.backups, (text, hint) => this.#trouble(text, hint), request.repository);
+    this.#backups = new WatchedBackups(
+      options,
+      request.backups,
+      (text, hint) => this.#trouble(text, hint),
+      request.repository,
+    );
     this.#replacements = new Replacements(request, options);
   }
 
   async run(): Promise<WatchSummary> {
     const { signal } = this.#options;
+    const seconds = stopwatch(this.#options);
     await this.#backups.open();
     let cutOff = false;
-    while (!signal.aborted) {
-      const began = Date.now();
+    while (!signal?.aborted) {
+      const began = this.#clock.monotonic();
       try {
         const connections = await this.#open();
         if (connections !== null) cutOff = await this.#probe(connections);
         const next = connections === null ? retryMs : this.#request.intervalMs;
-        await sleep(Math.max(0, began + next - Date.now()), undefined, { signal });
+        await pause(this.#options, Math.max(0, began + next - this.#clock.monotonic()));
       } catch (error) {
-        if (!signal.aborted) throw error;
+        if (!signal?.aborted) throw error;
       }
     }
-    const seconds = (Date.now() - this.#began) / 1000;
-    return { probes: this.#probes, seconds, recoveries: this.#replacements.outcomes, cutOff };
+    return { probes: this.#probes, seconds: seconds(), recoveries: this.#replacements.outcomes, cutOff };
   }
 
   /** Returns the connections, and replaces them if they were closed for good. Null if no connection is possible now. */
@@ -107,7 +118,7 @@ class Watch implements AsyncDisposable {
     try {
       this.#connections = await this.#request.open(this.#told);
     } catch (error) {
-      if (this.#options.signal.aborted) throw error;
+      if (this.#options.signal?.aborted) throw error;
       this.#lost(asRelightError(error).message);
     }
     return this.#connections;
@@ -155,13 +166,13 @@ class Watch implements AsyncDisposable {
 
   /** Looks for new accounts now and then, and at once if a connection is closed or a probe shows streams of one. */
   async #observe(connections: ClusterSession): Promise<Probe> {
-    const { signal } = this.#options;
+    const { signal, clock } = this.#options;
     const earlier = this.#history.last;
     const observe = (): Promise<Probe> =>
-      observeCluster({ ...observersOf(connections), earlier, brief: earlier !== undefined, signal });
+      observeCluster({ ...observersOf(connections), earlier, brief: earlier !== undefined, signal, clock });
     const { findAccounts, others } = connections;
     if (!findAccounts) return await observe();
-    const isDue = Date.now() >= this.#accountsFoundAt + findAccountsMs;
+    const isDue = this.#clock.monotonic() >= this.#accountsFoundAt + findAccountsMs;
     if (isDue || others.some(({ api }) => api.connection.isClosed())) await this.#findAccounts(findAccounts);
     const probe = await observe();
     const tried = new Set([
@@ -175,9 +186,9 @@ class Watch implements AsyncDisposable {
   }
 
   async #findAccounts(findAccounts: () => Promise<void>): Promise<void> {
-    this.#accountsFoundAt = Date.now();
+    this.#accountsFoundAt = this.#clock.monotonic();
     await findAccounts().catch((error: unknown) => {
-      this.#options.signal.throwIfAborted();
+      throwIfCancelled(this.#options);
       const { message, hint } = asRelightError(error);
       this.#trouble(`cannot look for new accounts: ${message}`, hint);
     });
@@ -199,7 +210,7 @@ class Watch implements AsyncDisposable {
       if (this.#probes === 1) throw error;
       const { message, hint } = asRelightError(error);
       if (message !== this.#unwritten)
-        this.#say({ kind: "trouble", at: new Date().toISOString(), text: message, hint });
+        this.#say({ kind: "trouble", at: timestamp(this.#options), text: message, hint });
       this.#unwritten = message;
       return null;
     }
@@ -214,7 +225,7 @@ class Watch implements AsyncDisposable {
       backups: await this.#backups.backups(clusterState.later),
       words: noWords,
       thresholds: { ...defaultThresholds, goneAfterMs: this.#request.goneAfterMs },
-      now: new Date().toISOString(),
+      now: timestamp(this.#options),
     };
   }
 
@@ -227,26 +238,26 @@ class Watch implements AsyncDisposable {
 
   #lost(reason: string): void {
     if (this.#lostAt !== null) return;
-    this.#lostAt = Date.now();
-    this.#say({ kind: "lost", at: new Date().toISOString(), reason });
+    this.#lostAt = this.#clock.monotonic();
+    this.#say({ kind: "lost", at: timestamp(this.#options), reason });
   }
 
   #found(): void {
     if (this.#lostAt === null) return;
-    const seconds = (Date.now() - this.#lostAt) / 1000;
+    const seconds = (this.#clock.monotonic() - this.#lostAt) / 1000;
     this.#lostAt = null;
-    this.#say({ kind: "back", at: new Date().toISOString(), seconds });
+    this.#say({ kind: "back", at: timestamp(this.#options), seconds });
   }
 
   /** Reports each problem once, since the backups are read repeatedly. */
   #trouble(text: string, hint: string): void {
     if (this.#troubles.has(text)) return;
     this.#troubles.add(text);
-    this.#say({ kind: "trouble", at: new Date().toISOString(), text, hint });
+    this.#say({ kind: "trouble", at: timestamp(this.#options), text, hint });
   }
 
   #say(event: WatchEvent): void {
-    this.#options.onEvent(event);
+    this.#options.onEvent?.(event);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

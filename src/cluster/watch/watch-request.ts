@@ -1,4 +1,5 @@
 import type { Repository } from "../../repository/repository.ts";
+import type { EventContext } from "../../system/context.ts";
 import type { ClusterSession } from "../apply/cluster-session.ts";
 import type { RecoveryEvent, RecoveryOutcome } from "../apply/recovery-request.ts";
 import type { ClusterStatus } from "../diagnose/cluster-status.ts";
@@ -29,11 +30,8 @@ export interface WatchRequest {
   readonly tool: string;
 }
 
-export interface WatchOptions {
-  /** Ends the watch. */
-  readonly signal: AbortSignal;
-  readonly onEvent: (event: WatchEvent) => void;
-}
+/** The signal ends the watch. */
+export type WatchContext = EventContext<WatchEvent>;
 
 /** A plan, and whether the watch may carry it out by itself. */
 export interface Proposal {

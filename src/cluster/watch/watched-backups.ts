@@ -1,5 +1,7 @@
 import { asRelightError } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { Clock } from "../../system/clock.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import { type FoundBackups, findBackups } from "../apply/find-backups.ts";
 import { usableBackups } from "../apply/usable-backups.ts";
 import type { UsableBackup } from "../plan/plan-request.ts";
@@ -16,29 +18,36 @@ export class WatchedBackups {
   wanted = false;
   readonly #onTrouble: (text: string, hint: string) => void;
   #found: FoundBackups = { backups: [], refused: [] };
-  #readAt = 0;
+  readonly #clock: Clock;
+  #readAt = Number.NEGATIVE_INFINITY;
 
   /** `onTrouble` gets every unreadable or unusable backup at every reading. */
-  constructor(paths: readonly string[], onTrouble: (text: string, hint: string) => void, repository?: Repository) {
+  constructor(
+    context: Context,
+    paths: readonly string[],
+    onTrouble: (text: string, hint: string) => void,
+    repository?: Repository,
+  ) {
     this.#repository = repository;
     this.paths = paths;
+    this.#clock = clockOf(context);
     this.#onTrouble = onTrouble;
   }
 
   /** Reads the backups. Throws BACKUP_NOT_FOUND, BACKUP_INVALID, ARCHIVE_DAMAGED, FILE_SYSTEM. */
   async open(): Promise<void> {
     this.#found = await findBackups(this.paths, this.#repository);
-    this.#readAt = Date.now();
+    this.#readAt = this.#clock.monotonic();
   }
 
   /** The usable backups of this cluster. If reading them fails, there are none for now. */
   async backups(probe: Probe): Promise<readonly UsableBackup[]> {
-    if (this.wanted && Date.now() - this.#readAt > youngMs) {
+    if (this.wanted && this.#clock.monotonic() - this.#readAt > youngMs) {
       try {
         await this.open();
       } catch (error) {
         this.#found = { backups: [], refused: [] };
-        this.#readAt = Date.now();
+        this.#readAt = this.#clock.monotonic();
         const { message, hint } = asRelightError(error);
         this.#onTrouble(message, hint);
       }

@@ -184,7 +184,7 @@ const noticing: Patience = { withinMs: 60_000, everyMs: 500 };
  * and CANCELLED.
  */
 async function probeUntilMissed({ signal, clock }: Context, options: ObserveOptions, server: string): Promise<Probe> {
-  const observe = (): Promise<Probe> => observeCluster({ ...options, signal });
+  const observe = (): Promise<Probe> => observeCluster({ ...options, signal, clock });
   const probe = await until({ signal, clock }, noticing, observe, (one) => misses(one, server));
   if (misses(probe, server)) return probe;
   const seconds = noticing.withinMs / 1000;

@@ -7,11 +7,11 @@ import { markOf } from "../../repository/snapshots/keyed-hash.ts";
 import { isDamage } from "../../repository/snapshots/latest-entries.ts";
 import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import type { MessageMark } from "../../repository/snapshots/stream-record.ts";
+import type { Context } from "../../system/context.ts";
 
-export interface CopyLogOptions {
+export interface CopyLogOptions extends Context {
   /** Objects from before this time are left out, in ms. */
   readonly since: number;
-  readonly signal?: AbortSignal | undefined;
   readonly onDamaged: (name: string, error: RelightError) => void;
 }
 

@@ -11,11 +11,12 @@ import { findSnapshots } from "../../repository/snapshots/find-snapshot.ts";
 import { isDamage, lastRuns, mergeEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { newestCover, overlaps } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import { CopiedPieces } from "./copied-pieces.ts";
 import { copyLog } from "./copy-log.ts";
 import { copyPieces, planSnapshotCopy, type SnapshotCopyPlan } from "./snapshot-copy.ts";
 
-export interface CopyOptions {
+export interface CopyOptions extends Context {
   /** Ids or unique parts of them, or "latest". Default: all. */
   readonly snapshots?: readonly string[] | undefined;
   /** Skip the snapshots that this policy would delete at once. */
@@ -24,7 +25,6 @@ export interface CopyOptions {
   readonly dryRun?: boolean | undefined;
   /** Write a checkpoint after this many bytes, so that a killed copy can resume. */
   readonly noteAfterBytes?: number | undefined;
-  readonly signal?: AbortSignal | undefined;
   readonly onBytes?:
     | ((progress: { readonly id: string; readonly done: number; readonly total: number }) => void)
     | undefined;
@@ -106,7 +106,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   await keepLatest(run, target, { streams, tool: options.tool });
   await copied.finish();
   if (options.snapshots?.includes("latest") ?? true) {
-    const since = options.policy ? Date.now() - (options.policy.momentsMs ?? defaultMomentsMs) : 0;
+    const since = options.policy ? clockOf(options).now() - (options.policy.momentsMs ?? defaultMomentsMs) : 0;
     await copyLog(source, target, { since, signal, onDamaged: (id, error) => settle({ id, status: "failed", error }) });
   }
   return { results, there: there.length };
@@ -150,13 +150,13 @@ interface ChosenSnapshots {
 async function chooseSnapshots(
   source: Repository,
   target: Repository,
-  { snapshots: wanted, policy }: CopyOptions,
+  { snapshots: wanted, policy, clock }: CopyOptions,
 ): Promise<ChosenSnapshots> {
   const all = await source.snapshots();
   const copies = new Set((await target.snapshots()).map(({ id }) => id));
   const named =
     wanted && new Set((await Promise.all(wanted.map((one) => findSnapshots(source, one)))).flat().map(({ id }) => id));
-  const kept = policy && (await keptBy(policy, source));
+  const kept = policy && (await keptBy({ clock }, policy, source));
   const chosen = all.filter(({ id }) => (named?.has(id) ?? true) && (kept?.has(id) ?? true));
   const missing = chosen.filter(({ id }) => !copies.has(id));
   const there = chosen.filter(({ id }) => copies.has(id));
@@ -177,7 +177,7 @@ async function chooseSnapshots(
  * Returns the snapshots that the policy keeps, plus the last run and all runs that overlapped it. Each of those may
  * hold the last backup of a stream.
  */
-async function keptBy(policy: ForgetPolicy, source: Repository): Promise<ReadonlySet<string>> {
+async function keptBy(context: Context, policy: ForgetPolicy, source: Repository): Promise<ReadonlySet<string>> {
   const all = await source.snapshots();
   const decisions = planForget(all, policy, { now: await earlierClock(source), held: new Set() });
   const kept = decisions.filter(({ reasons }) => reasons.length > 0).map(({ snapshot }) => snapshot.id);
@@ -185,7 +185,7 @@ async function keptBy(policy: ForgetPolicy, source: Repository): Promise<Readonl
   const newest = newestCover(last).items;
   const counts = ({ shard, finished }: Snapshot): boolean =>
     newest.some((one) => overlaps(one.shard, shard) && finished >= one.started);
-  const before = Date.now() - (policy.momentsMs ?? defaultMomentsMs);
+  const before = clockOf(context).now() - (policy.momentsMs ?? defaultMomentsMs);
   const { needed } = await planExpiry(source, { before, snapshots: all, last: new Map() });
   return new Set([...kept, ...needed, ...last.filter(counts).map(({ id }) => id)]);
 }

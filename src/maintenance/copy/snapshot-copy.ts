@@ -8,6 +8,7 @@ import { storeRecord } from "../../repository/snapshots/record-index.ts";
 import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { MessageMark, Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import type { CopiedPieces, CopiedRecord } from "./copied-pieces.ts";
 
@@ -60,14 +61,13 @@ export async function planSnapshotCopy(
   return { snapshot, records, segments, bytes: segments.reduce((sum, { segment }) => sum + segment.length, 0) };
 }
 
-export interface SnapshotCopyContext {
+export interface SnapshotCopyContext extends Context {
   readonly source: Repository;
   readonly target: Repository;
   readonly run: Run;
   readonly copied: CopiedPieces;
   /** Write a checkpoint after this many bytes, so that a killed copy can resume. */
   readonly noteAfterBytes: number;
-  readonly signal?: AbortSignal | undefined;
   readonly onBytes?: ((done: number) => void) | undefined;
 }
 

@@ -14,6 +14,7 @@ import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { damagedSegment } from "../../source/stream-reader.ts";
+import type { Context } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
 
@@ -25,11 +26,10 @@ export interface FoundMessage {
   readonly snapshots: { readonly count: number; readonly first: string; readonly last: string };
 }
 
-export interface FindOptions {
+export interface FindOptions extends Context {
   /** Names such as "ORDERS" or "APP/ORDERS". Empty: all streams. */
   readonly streams: readonly string[];
   readonly select?: MessageSelection | undefined;
-  readonly signal?: AbortSignal | undefined;
   /** Called with the id of each damaged snapshot, or the name of an object of the log, which is then skipped. Without it, the search throws. */
   readonly onDamaged?: ((id: string) => void) | undefined;
   /** Stored bytes of a stream that were read. */

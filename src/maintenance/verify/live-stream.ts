@@ -13,6 +13,7 @@ import { compareSettings, type SettingsChanges } from "../../jetstream/compare-s
 import { linkLimit, unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { Context } from "../../system/context.ts";
 import { groupDigits } from "../../text/text.ts";
 
 /** How a running stream differs from its last backup. Consumers are listed only if they moved back. */
@@ -29,15 +30,14 @@ export interface StreamFindings extends SettingsChanges {
   readonly removed: SequenceRanges;
 }
 
-export interface LiveStreamOptions {
+export interface LiveStreamOptions extends Context {
   /** The share of segments whose messages are compared too. They are chosen at random. */
   readonly share: number;
-  readonly signal?: AbortSignal | undefined;
   /** Reports how many of the messages to compare have been read. */
   readonly onMessages?: ((done: number, total: number) => void) | undefined;
 }
 
-type Context = LiveStreamOptions & Parameters<typeof compareEnd>[0] & { readonly record: StreamRecord };
+type Comparing = LiveStreamOptions & Parameters<typeof compareEnd>[0] & { readonly record: StreamRecord };
 
 type Messages =
   /** `live`: the messages that the stream has. */
@@ -50,7 +50,7 @@ type Messages =
   | { readonly kind: "diverged" | "unproven"; readonly reason: string };
 
 /** Compares a running stream with its last backup. Throws what reading the stream and reading the repository throw. */
-export async function compareLiveStream(context: Context, listed: StreamInfo): Promise<StreamFindings> {
+export async function compareLiveStream(context: Comparing, listed: StreamInfo): Promise<StreamFindings> {
   const { session, record } = context;
   const found =
     (await unlessTooLarge(compareBySequence(context, listed))) ??
@@ -83,7 +83,7 @@ export function noFindings(): Omit<StreamFindings, "verdict"> {
 const isDurable = ({ config }: ConsumerInfo): boolean => Boolean(config.durable_name);
 
 /** Returns undefined if the list of deleted messages is too large for the link. */
-async function compareBySequence(context: Context, listed: StreamInfo): Promise<Messages | undefined> {
+async function compareBySequence(context: Comparing, listed: StreamInfo): Promise<Messages | undefined> {
   const { session, record } = context;
   const info = await streamWithDeleted(session.api, listed);
   if (info === undefined && Number.isFinite(linkLimit(session.api, listed))) return undefined;
@@ -98,7 +98,7 @@ async function compareBySequence(context: Context, listed: StreamInfo): Promise<
 }
 
 /** Reads the messages that `both` sides have from the stream, and compares them with the backup. */
-async function compareShared(context: Context, info: StreamInfo, both: SequenceRanges): Promise<readonly string[]> {
+async function compareShared(context: Comparing, info: StreamInfo, both: SequenceRanges): Promise<readonly string[]> {
   const { session, record, share, onMessages } = context;
   const segments = share === 1 ? [{ first: 0, last: record.through }] : record.segments;
   const parts = segments
@@ -127,7 +127,7 @@ async function compareShared(context: Context, info: StreamInfo, both: SequenceR
 }
 
 /** The chunks of a snapshot fit through every link. */
-async function compareBySnapshot(context: Context, info: StreamInfo): Promise<Messages> {
+async function compareBySnapshot(context: Comparing, info: StreamInfo): Promise<Messages> {
   const { session, repository, record, signal } = context;
   const other = otherStream(record, info);
   if (other !== undefined) return { kind: "diverged", reason: other };

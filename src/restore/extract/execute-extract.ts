@@ -10,6 +10,7 @@ import { serverJson } from "../../formats/json/server-json.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { encodeArchive } from "../../source/encode-archive.ts";
+import type { Context } from "../../system/context.ts";
 import { fileSystemError } from "../../system/files/staged-directory.ts";
 import { type ExtractPlan, extractRefusal } from "./extract-plan.ts";
 import { settleConsumer } from "./extracted-config.ts";
@@ -18,11 +19,10 @@ import { StagedStream } from "./staged-stream.ts";
 import { inUseRefusals } from "./store-refusals.ts";
 import { unpackStoreFiles } from "./unpack-store-files.ts";
 
-export interface ExecuteExtract {
+export interface ExecuteExtract extends Context {
   /** It must be verified. */
   readonly source: BackupSource;
   readonly version?: ServerVersion | undefined;
-  readonly signal?: AbortSignal | undefined;
   /** Called with the number of bytes of the archive that are done. */
   readonly onProgress?: ((bytes: number) => void) | undefined;
 }

@@ -2,6 +2,7 @@ import { openArchive } from "../../archive/open-archive.ts";
 import { noConfiguration, proveArchive, withUnarchived } from "../../archive/prove-archive.ts";
 import type { StoredStream } from "../../archive/read-backup.ts";
 import { DirectorySource } from "../../source/directory-source.ts";
+import { clockOf, type EventContext } from "../../system/context.ts";
 import { executeExtract } from "./execute-extract.ts";
 import { accountFault, globalAccount } from "./extract-checks.ts";
 import { type ExtractPlan, type ExtractPlanOptions, type ExtractSource, extractRefusal } from "./extract-plan.ts";
@@ -17,14 +18,12 @@ export interface ExtractEvent {
   readonly totalBytes: number;
 }
 
-export interface ExtractOptions extends ExtractPlanOptions {
+export interface ExtractOptions extends EventContext<ExtractEvent>, ExtractPlanOptions {
   /** `store_dir` of a standalone nats-server that is stopped. */
   readonly storeDirectory: string;
   readonly dryRun?: boolean | undefined;
   /** Notes about the source, for the report. */
   readonly notes?: readonly string[] | undefined;
-  readonly signal?: AbortSignal | undefined;
-  readonly onEvent?: ((event: ExtractEvent) => void) | undefined;
 }
 
 /** The result of an extraction. */
@@ -67,7 +66,7 @@ export async function extractArchive(given: StoredStream, options: ExtractOption
   const { facts, expired, config } = await proven(stored, options);
   const created = facts.inside?.created ?? stored.manifest?.created ?? stored.created;
   const self = process.getuid ? { uid: process.getuid() } : undefined;
-  const plan = planExtract({ config, facts, created, expired, now: Date.now() }, store, options, self);
+  const plan = planExtract({ config, facts, created, expired, now: clockOf(options).now() }, store, options, self);
   if (plan.action === "refuse") throw extractRefusal(plan);
   if (options.dryRun) return report(plan, told, undefined);
   const bytes = await executeExtract(plan, {
@@ -83,10 +82,10 @@ export async function extractArchive(given: StoredStream, options: ExtractOption
 type Proven = Pick<ExtractSource, "facts" | "expired" | "config">;
 
 /** Verifies the archive, and counts expired messages. More may expire until the server starts. */
-async function proven(stored: StoredStream, { liftMaxAge, signal, onEvent }: ExtractOptions): Promise<Proven> {
+async function proven(stored: StoredStream, { liftMaxAge, signal, clock, onEvent }: ExtractOptions): Promise<Proven> {
   const maxAge = liftMaxAge ? 0 : Number(stored.config?.max_age ?? 0);
   const found = await proveArchive(stored, {
-    expiredBefore: maxAge > 0 ? BigInt(Date.now()) * 1_000_000n - BigInt(maxAge) : undefined,
+    expiredBefore: maxAge > 0 ? BigInt(clockOf({ clock }).now()) * 1_000_000n - BigInt(maxAge) : undefined,
     signal,
     onEvent: (event) => {
       if (event.kind === "checking") onEvent?.(event);

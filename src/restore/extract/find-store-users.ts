@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, readlinkSync, type Stats } from "node:fs";
 import { readdir, readFile, readlink, stat } from "node:fs/promises";
 import { basename, dirname, isAbsolute, join, sep } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { pause } from "../../system/until.ts";
 import { readCommandLine, readConfigText } from "./server-stores.ts";
 import { jetStreamDirectory } from "./store-layout.ts";
 
@@ -50,7 +50,7 @@ export async function findStoreUsers(directory: string, proc = "/proc"): Promise
     let stores = await processStores(at, args);
     if (stores === undefined) {
       // The process may just be ending: check again a moment later.
-      await sleep(endingMs);
+      await pause({}, endingMs);
       if (!(await isAlive(at))) continue;
       stores = await processStores(at, args);
     }

@@ -9,6 +9,7 @@ import { SubjectMap } from "../../formats/subjects/subject-map.ts";
 import { withFields } from "../../jetstream/adapt-consumer.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
+import { clockOf } from "../../system/context.ts";
 import { limitsFor } from "./account-limits.ts";
 import { unpackedBytes } from "./choose-route.ts";
 import { consumersAhead, withoutConsumersAhead } from "./consumers-ahead.ts";
@@ -78,7 +79,7 @@ export function expiredBefore({
   readonly options: RestoreOptions;
 }): bigint | undefined {
   const maxAge = options.liftMaxAge ? 0 : Number((options.config ?? backup.config).max_age ?? 0);
-  return maxAge > 0 ? BigInt(Date.now()) * 1_000_000n + ageMarginNs - BigInt(maxAge) : undefined;
+  return maxAge > 0 ? BigInt(clockOf(options).now()) * 1_000_000n + ageMarginNs - BigInt(maxAge) : undefined;
 }
 
 /** Plans a restore from the description of its backup. Throws USAGE. */
@@ -105,7 +106,7 @@ export function withContent(basis: RestoreBasis, content: Content): PreparedRest
       isStreamed: backup.archive === undefined || edit !== undefined,
       unarchived: edit ? [] : backup.archive?.unarchived,
       serverVersion: backup.serverVersion,
-      now: Date.now(),
+      now: clockOf(options).now(),
     },
     target,
     options,

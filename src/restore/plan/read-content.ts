@@ -10,6 +10,7 @@ import { V2Evidence } from "../../formats/archive/v2-evidence.ts";
 import { consumerFacts, factsOfSequences, isoTime } from "../../formats/directory/archive-facts.ts";
 import { type EditedStream, stateOf } from "../../formats/edit/stream-editor.ts";
 import { drain, type ReadEditedOptions, readEdited } from "../../source/read-edited.ts";
+import type { Context } from "../../system/context.ts";
 import { type Content, expiredBefore, type PreparedRestore, withContent } from "./prepare-restore.ts";
 import type { Refusal } from "./restore-plan.ts";
 
@@ -29,7 +30,7 @@ export async function verifyRestore(given: PreparedRestore, options: VerifyOptio
     prepared = withContent({ ...given, backup }, { ...proven, basis: "verified" });
     if (!given.edit && !needsMessages(prepared)) return prepared;
   }
-  prepared = await inWholeBatches(prepared, options.signal);
+  prepared = await inWholeBatches(options, prepared);
   const content = await readContent(prepared, options);
   if (!archive || given.edit) return withContent(prepared, content);
   const { acknowledged, unpublishable } = content;
@@ -44,7 +45,7 @@ function needsMessages({ plan }: PreparedRestore): boolean {
   return expected.messages > 0 && (hasAcknowledged || route === "by-message" || route === "through-mirror");
 }
 
-async function inWholeBatches(prepared: PreparedRestore, signal: AbortSignal | undefined): Promise<PreparedRestore> {
+async function inWholeBatches({ signal }: Context, prepared: PreparedRestore): Promise<PreparedRestore> {
   const { source, backup, edit } = prepared;
   if (!edit) return prepared;
   const stream = { config: backup.config, read: source.read.bind(source) };

@@ -8,13 +8,14 @@ import type { Alignment } from "../../source/merge/align.ts";
 import type { MergedConsumer } from "../../source/merge/merge-consumers.ts";
 import type { RemovedAgain } from "../../source/merge/within-limits.ts";
 import type { Cut } from "../../source/read-edited.ts";
+import type { Context } from "../../system/context.ts";
 
 import type { KeysPlan } from "./keys-plan.ts";
 
 export type IfExists = "fail" | "skip" | "replace" | "merge" | "side-by-side";
 
 /** Options of the user. */
-export interface RestoreOptions {
+export interface RestoreOptions extends Pick<Context, "clock"> {
   /** Use this configuration instead of the backup's. */
   readonly config?: StreamConfig | undefined;
   readonly replicas?: number | undefined;

@@ -81,7 +81,7 @@ async function countOutlived(
 ): Promise<{ readonly messages: number; readonly whole: boolean }> {
   const { signal } = context;
   const enough = new AbortController();
-  const now = BigInt(Math.floor(clockOf(context).now())) * 1_000_000n;
+  const now = BigInt(clockOf(context).now()) * 1_000_000n;
   let messages = 0;
   let bytes = 0;
   const sink = {

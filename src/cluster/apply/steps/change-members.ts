@@ -1,6 +1,6 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError, RelightError } from "../../../errors.ts";
 import { ApiErrorCode } from "../../../jetstream/api-error-codes.ts";
+import { type Patience, retry } from "../../../system/until.ts";
 import { pingServers } from "../../observe/ask-servers.ts";
 import { isUnknown } from "../../state/known.ts";
 import {
@@ -13,8 +13,8 @@ import {
   systemApi,
 } from "./step-context.ts";
 
-/** Retries of a removal while the meta group is busy with another change, and the pause between them. */
-const again = { times: 5, ms: 1_000 };
+/** The meta group may be busy with another change of its members. */
+const whileBusy: Patience = { withinMs: 5_000, everyMs: 1_000 };
 /** How long the servers may take to answer a ping, in ms. */
 const pingMs = 700;
 
@@ -31,17 +31,15 @@ export async function removeServer(context: StepContext): Promise<CarriedOut> {
   if (answers.some((answer) => answer.server.name === server))
     throw planOutdated(`${server} answers, so it is not gone`);
   const body = context.view.rules.removesByPeerId ? { peer: "", peer_id: peer } : { peer: server };
-  for (let tries = 1; ; tries++) {
-    try {
-      const answer = await ask(systemApi(context), "SERVER.REMOVE", body);
-      return { evidence: [`${answers.length} servers answered a ping, but not ${server}`, answer] };
-    } catch (error) {
-      const code = isRelightError(error, "API_ERROR") ? error.context.errCode : undefined;
-      // An earlier request took effect although it was not answered.
-      if (code === ApiErrorCode.notAMember) return { evidence: [`${server} is no longer a member`] };
-      if (code !== ApiErrorCode.memberChangeInProgress || tries > again.times) throw error;
-      await sleep(again.ms);
-    }
+  const codeOf = (error: unknown): unknown => (isRelightError(error, "API_ERROR") ? error.context.errCode : undefined);
+  const isBusy = (error: unknown): boolean => codeOf(error) === ApiErrorCode.memberChangeInProgress;
+  try {
+    const answer = await retry(context, whileBusy, () => ask(systemApi(context), "SERVER.REMOVE", body), isBusy);
+    return { evidence: [`${answers.length} servers answered a ping, but not ${server}`, answer] };
+  } catch (error) {
+    // An earlier request took effect although it was not answered.
+    if (codeOf(error) === ApiErrorCode.notAMember) return { evidence: [`${server} is no longer a member`] };
+    throw error;
   }
 }
 

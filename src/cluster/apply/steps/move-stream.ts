@@ -1,8 +1,9 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import type { ClusterInfo, ConsumerInfo, StreamInfo } from "../../../jetstream/api-types.ts";
 import { isLed } from "../../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
+import { clockOf } from "../../../system/context.ts";
+import { pause } from "../../../system/until.ts";
 import { accountOf, ask, type CarriedOut, type StepContext, streamOf, systemApi } from "./step-context.ts";
 
 const pauseMs = 500;
@@ -43,8 +44,8 @@ async function moveByReplica(context: StepContext, { config, state }: StreamInfo
     await ask(api, update, { ...config, num_replicas: 2 }),
   ];
   try {
-    await until(context, () => whatSecondLacks(api, config.name));
-    await until(context, async () => {
+    await untilNothingLacks(context, () => whatSecondLacks(api, config.name));
+    await untilNothingLacks(context, async () => {
       const leader = (await api.streamInfo(config.name)).cluster?.leader;
       if (leader === server) await ask(api, `STREAM.LEADER.STEPDOWN.${config.name}`);
       return leader && leader !== server
@@ -57,7 +58,7 @@ async function moveByReplica(context: StepContext, { config, state }: StreamInfo
     await awaitWholeLeader({ ...context, signal: undefined }, state.last_seq);
     evidence.push(await ask(api, update, { ...config, num_replicas: 1 }));
   }
-  await until(context, async () => {
+  await untilNothingLacks(context, async () => {
     const { num_replicas } = (await api.streamInfo(config.name)).config;
     return num_replicas === 1 ? "" : `${config.name} still has num_replicas ${num_replicas}`;
   });
@@ -72,7 +73,7 @@ async function awaitWholeLeader(context: StepContext, lastSequence: number): Pro
   const { api } = accountOf(context);
   const stream = streamOf(context);
   let lack = "";
-  await until(context, async () => {
+  await untilNothingLacks(context, async () => {
     const info = await api.streamInfo(stream).catch(ignoring());
     if (!info || !isLed(info)) return lack;
     lack = info.state.last_seq < lastSequence ? `the leader of ${stream} lacks messages, so it keeps two replicas` : "";
@@ -110,11 +111,13 @@ function behind(what: string, cluster: ClusterInfo | null | undefined): string {
  * Waits until two probes in a row show that nothing is missing. Throws STEP_UNVERIFIED if there is no progress for too
  * long.
  */
-async function until({ step, signal, say }: StepContext, lacking: () => Promise<string>): Promise<void> {
+async function untilNothingLacks(context: StepContext, lacking: () => Promise<string>): Promise<void> {
+  const { step, say } = context;
+  const clock = clockOf(context);
   let last = "";
-  let since = Date.now();
+  let since = clock.monotonic();
   for (let row = 0; row < 2; ) {
-    await sleep(pauseMs, undefined, { signal });
+    await pause(context, pauseMs);
     const lack = await lacking().catch((error: unknown) => {
       // A group does not answer during an election.
       if (isRelightError(error, "TIMEOUT", "JETSTREAM_UNAVAILABLE")) return error.message;
@@ -122,7 +125,7 @@ async function until({ step, signal, say }: StepContext, lacking: () => Promise<
     });
     row = lack === "" ? row + 1 : 0;
     if (lack === last) {
-      if (lack !== "" && Date.now() - since > stuckMs) {
+      if (lack !== "" && clock.monotonic() - since > stuckMs) {
         throw new RelightError(
           "STEP_UNVERIFIED",
           `${step.id} could not be verified: no progress for ${Math.round(stuckMs / 1000)} s (${lack})`,
@@ -130,7 +133,7 @@ async function until({ step, signal, say }: StepContext, lacking: () => Promise<
       }
     } else {
       last = lack;
-      since = Date.now();
+      since = clock.monotonic();
       if (lack !== "") say(lack);
     }
   }

@@ -8,13 +8,15 @@ import type { MergeSafety } from "../../../restore/merge/merge-safety.ts";
 import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
 import type { RestoreLog } from "../../../restore/restore-log.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
+import type { Context } from "../../../system/context.ts";
+import { timestamp } from "../../../system/timestamp.ts";
 import type { PlanStep } from "../../plan/cluster-plan.ts";
 import type { UsableBackup } from "../../plan/plan-request.ts";
 import type { View } from "../../plan/view.ts";
 import type { Ledger, PendingRestore } from "../../state/ledger.ts";
 
 /** What a step needs to be carried out. */
-export interface StepContext {
+export interface StepContext extends Context {
   readonly step: PlanStep;
   /** The view that the plan was made from. */
   readonly view: View;
@@ -40,7 +42,6 @@ export interface StepContext {
   readonly target?: (() => Promise<RestoreTarget>) | undefined;
   /** Records facts in the ledger before a step makes them invisible to the next run. */
   readonly note: (change: (ledger: Ledger) => Ledger) => Promise<unknown>;
-  readonly signal: AbortSignal | undefined;
   /** Reports progress to a person. */
   readonly say: (text: string) => void;
 }
@@ -88,7 +89,7 @@ export function streamOf({ step }: StepContext): string {
 
 /** The directory for a new backup. Each has its own, because an older backup may be the better copy. */
 export function placeOf(context: StepContext, what: string = context.step.kind): string {
-  const time = new Date().toISOString().replace(/[-:]|\.\d+/g, "");
+  const time = timestamp(context).replace(/[-:]|\.\d+/g, "");
   const path = join(context.newBackups, `${streamOf(context)}.${what}-${time}`);
   let free = path;
   for (let count = 2; existsSync(free); count++) free = `${path}-${count}`;
