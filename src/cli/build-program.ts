@@ -31,7 +31,8 @@ import {
   registerRepositoryList,
 } from "./commands/repository-messages.ts";
 import { registerExportDirectory, registerRepositoryRestore } from "./commands/repository-restore.ts";
-import { registerForget, registerPrune, registerShow, registerSnapshots } from "./commands/repository-snapshots.ts";
+import { registerForget, registerPrune } from "./commands/repository-retention.ts";
+import { registerShow, registerSnapshots } from "./commands/repository-snapshots.ts";
 import { registerRepositoryStats } from "./commands/repository-stats.ts";
 import { registerThaw } from "./commands/repository-thaw.ts";
 import { registerRepositoryVerify } from "./commands/repository-verify.ts";

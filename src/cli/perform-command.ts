@@ -39,6 +39,8 @@ export async function performCommand<Result, Event = never>(
     let progress: ProgressLine | undefined;
     const screen: Screen = { showProgress: (options) => (progress ??= opened.use(showProgress(flags, options))) };
     const onEvent = (event: Event): unknown => {
+      const state = json ? undefined : renderer.progressOf?.(event);
+      if (state) return screen.showProgress().update(state);
       progress?.clear();
       return json ? renderer.eventJson?.(event) : renderer.eventText?.(event, screen);
     };

@@ -122,9 +122,12 @@ export interface DryRunFlags {
   readonly json?: boolean;
 }
 
-/** The progress on stderr. With --json it is never a bar. `concurrent`: several streams share the line. */
-export const showProgress = ({ progress, json }: ProgressFlags, { concurrent = false } = {}): ProgressLine =>
-  new ProgressLine(process.stderr, { progress: progress && !json, concurrent });
+/** Whether progress may be redrawn on a terminal. With --json it never is. */
+export const redraws = ({ progress, json }: ProgressFlags): boolean => progress && !json;
+
+/** The progress on stderr. `concurrent`: several streams share the line. */
+export const showProgress = (flags: ProgressFlags, { concurrent = false } = {}): ProgressLine =>
+  new ProgressLine(process.stderr, { progress: redraws(flags), concurrent });
 
 /** Connects as those flags say. The NATS client is loaded only now: it is half of the program. */
 export async function connectCluster(

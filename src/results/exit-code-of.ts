@@ -27,10 +27,14 @@ interface BackupRun {
 
 /** The same for a backup into a repository, and 16 if all succeeded and a stream is not what it was. */
 export function exitCodeOfRun({ results, failedAccounts, unexpected, hasLoss, isSite }: BackupRun): ExitCode {
-  const failed = results.flatMap((result) => (result.status === "failed" ? [result.error] : []));
-  const errors = [...failedAccounts.map(({ error }) => error), ...failed];
+  const errors = [...failedAccounts.map(({ error }) => error), ...errorsOf(results)];
   const code = exitCodeOf(errors, results.length + failedAccounts.length + (isSite ? 1 : 0));
   if (code !== ExitCode.ok) return code;
   if (hasLoss || unexpected.some((one) => one.code !== "failed" && one.code !== "incomplete")) return ExitCode.diverged;
   return unexpected.some((one) => one.code === "incomplete") ? ExitCode.incomplete : code;
 }
+
+/** The errors of the parts that failed. */
+export const errorsOf = (
+  results: readonly { readonly status: string; readonly error?: RelightError }[],
+): readonly RelightError[] => results.flatMap(({ status, error }) => (status === "failed" && error ? [error] : []));

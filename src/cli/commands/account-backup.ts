@@ -1,15 +1,14 @@
 import { type Command, Option } from "commander";
-import type { StreamBackupEvent } from "../../backup/stream/backup-events.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { type BackupResultJson, backupResultJson, configurationBackupJson } from "../../results/backup-result-json.ts";
-import { countText, formatBytes } from "../../text/text.ts";
-import { formatSeconds } from "../../time/duration.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
+import { jsonLinesOption, progressOption } from "../options/shared-options.ts";
 import { parsePositive, parseSize } from "../options/values.ts";
-import { backupReporter } from "../output/backup-report.ts";
-import { printJson, printMessage, printSummary, printText } from "../output/print-text.ts";
-import { runWithSession, showProgress } from "../run-command.ts";
+import type { AccountBackupEvent, BackedUpAccount } from "../output/account-backup-report.ts";
+import { accountBackupRenderer } from "../output/account-backup-report.ts";
+import type { CommandContext } from "../perform-command.ts";
+import { performCommand } from "../perform-command.ts";
+import { withSession } from "../run-command.ts";
 import { tool } from "../version.ts";
 import { type BackupFlags, prepareCheck } from "./stream-backup.ts";
 
@@ -39,8 +38,8 @@ export function registerAccountBackup(parent: Command): void {
     .option("--chunk-size <size>", "size of one message from the server, e.g. 128K", parseSize)
     .option("--window-size <size>", "how much the server may send ahead, e.g. 4M", parseSize)
     .option("--parallel <n>", "streams at a time (default 3, and 16 small ones)", parsePositive)
-    .option("--no-progress", "log lines instead of a progress bar")
-    .option("--json", "JSON lines on stdout, the last one a summary")
+    .addOption(progressOption())
+    .addOption(jsonLinesOption())
     .option("-f, --force", "replace existing backups in the directory, each once its new one is proven")
     .option("--allow-empty", "succeed when the account has no streams, which is an error otherwise")
     .addHelpText(
@@ -51,26 +50,23 @@ export function registerAccountBackup(parent: Command): void {
         "  relight account backup ./config --layout config --data\n" +
         "\nExit codes: 0 all backed up and proven, 3 some failed or are incomplete, 1 all failed, 14 server unreachable, 130 cancelled.\n",
     );
-  addConnectionOptions(command).action(async (directory: string, flags: Flags) => {
+  addConnectionOptions(command).action((directory: string, flags: Flags) => {
     // The other layout finds out itself whether a stream is large enough for it.
     if (flags.layout === "config" && flags.data) prepareCheck();
-    await runWithSession(command, { validate: () => validate(flags) }, async ({ session, signal, pending }) => {
-      const backup = flags.layout === "config" ? backupConfigurations : backupDirectories;
-      const { streams, total, failed, halfMade, vanished } = await backup(session, directory, flags, signal);
-      if (vanished.length > 0) {
-        printMessage(`Kept older backups of streams that the account no longer has: ${vanished.join(", ")}\n`);
-      }
-      const allFailed = failed > 0 && failed === total;
-      // A stream that a killed restore has deleted is missing in the backup too.
-      const incomplete = failed > 0 || halfMade || pending.found.length > 0;
-      const exitCode = allFailed ? ExitCode.failed : incomplete ? ExitCode.incomplete : ExitCode.ok;
-      if (flags.json) printSummary("account backup", exitCode, { directory, streams, vanished });
-      else if (total === 0) printMessage("The account has no streams.\n");
-      else {
-        const done = countText(total - failed, "stream");
-        printText(`${done} backed up into ${directory}${failed > 0 ? `, ${failed} FAILED` : ""}\n`);
-      }
-      return exitCode;
+    const backUp = flags.layout === "config" ? backupConfigurations : backupDirectories;
+    return performCommand(command, {
+      validate: () => validate(flags),
+      call: (context) =>
+        withSession(context, {}, async ({ session, pending }) => {
+          const backup = await backUp(context, session, directory, flags);
+          // A stream that a killed restore has deleted is missing in the backup too.
+          return { ...backup, halfMade: backup.halfMade || pending.found.length > 0 };
+        }),
+      exitCode: ({ total, failed, halfMade }) => {
+        if (failed > 0 && failed === total) return ExitCode.failed;
+        return failed > 0 || halfMade ? ExitCode.incomplete : ExitCode.ok;
+      },
+      renderer: accountBackupRenderer(directory),
     });
   });
 }
@@ -82,36 +78,21 @@ function validate(flags: Flags): void {
   });
 }
 
-interface AccountResult {
-  /** With --json: a document for each stream. */
-  readonly streams: readonly BackupResultJson[];
-  readonly total: number;
-  readonly failed: number;
-  /** Whether a killed restore has left one of the streams incomplete. */
-  readonly halfMade: boolean;
-  /** Streams that have an older backup in the directory, and that the account no longer has. */
-  readonly vanished: readonly string[];
-}
-
 async function backupDirectories(
+  { signal, onEvent, showProgress }: CommandContext<AccountBackupEvent>,
   session: Session,
   directory: string,
-  flags: Flags,
-  signal: AbortSignal,
-): Promise<AccountResult> {
+  { consumers, check, chunkSize, windowSize, parallel, force, allowEmpty }: Flags,
+): Promise<BackedUpAccount> {
   const { backupEachStream } = await import("../../backup/account/backup-account.ts");
-  const { json = false, consumers, check, chunkSize, windowSize, parallel, force, allowEmpty } = flags;
-  using progress = showProgress(flags, { concurrent: true });
-  const report = backupReporter(progress, json);
-  const streams: BackupResultJson[] = [];
+  const progress = showProgress({ concurrent: true });
   const count = { total: 0, failed: 0, halfMade: false };
   const options = {
     directory,
     consumers,
     tool,
     signal,
-    // Streams run side by side, so only the end of each is printed.
-    onEvent: (event: StreamBackupEvent) => (event.kind === "started" && !json ? undefined : report(event)),
+    onEvent,
     check,
     chunkSize,
     windowSize,
@@ -121,61 +102,34 @@ async function backupDirectories(
   };
   const vanished = await backupEachStream(session, options, (result) => {
     progress.finish(result.stream);
-    progress.clear();
     count.total++;
     if (result.status === "failed") count.failed++;
     else count.halfMade ||= result.result.halfMade;
-    if (json) {
-      const document = backupResultJson(result);
-      streams.push(document);
-      printJson({ type: "result", ...document });
-    } else if (result.status === "failed") printFailure(result.stream, result.error);
-    else {
-      const { manifest, halfMade } = result.result;
-      const { stream, content, archive, times, moved, notes } = manifest;
-      printText(
-        `${halfMade ? "HALF  " : "ok    "}  ${stream}: ${countText(content.messages, "message")}, ${formatBytes(archive.bytes)}, ` +
-          `${formatSeconds(times.seconds)}\n`,
-      );
-      for (const text of [...moved, ...notes]) printText(`          ${text}\n`);
-    }
+    onEvent({ kind: "directory", result });
   });
-  progress.clear();
-  return { streams, ...count, vanished };
+  return { ...count, vanished };
 }
 
 async function backupConfigurations(
+  { signal, onEvent }: CommandContext<AccountBackupEvent>,
   session: Session,
   directory: string,
-  flags: Flags,
-  signal: AbortSignal,
-): Promise<AccountResult> {
+  { data = false, check, force, allowEmpty }: Flags,
+): Promise<BackedUpAccount> {
   const { backupConfiguration } = await import("../../backup/account/backup-configuration.ts");
-  const { json, data = false, check, force, allowEmpty } = flags;
   let vanished: readonly string[] = [];
   const results = await backupConfiguration(session, {
-    onVanished: (streams) => {
-      vanished = streams;
-    },
     directory,
     data,
-    signal,
-    onResult: (result) => {
-      if (json) printJson({ type: "result", ...configurationBackupJson(result) });
-      else if (result.status === "failed") printFailure(result.stream, result.error);
-      else {
-        printText(`ok      ${result.stream}: ${result.files.join(", ")}\n`);
-        for (const note of result.notes) printText(`          ${note}\n`);
-      }
-    },
     check,
     force,
     allowEmpty,
+    signal,
+    onResult: (result) => onEvent({ kind: "configuration", result }),
+    onVanished: (streams) => {
+      vanished = streams;
+    },
   });
   const failed = results.filter(({ status }) => status === "failed").length;
-  return { streams: results.map(configurationBackupJson), total: results.length, failed, halfMade: false, vanished };
-}
-
-function printFailure(stream: string, error: RelightError): void {
-  printText(`FAILED  ${stream}: ${error.message}\n          hint: ${error.hint}\n`);
+  return { configurations: results, total: results.length, failed, halfMade: false, vanished };
 }

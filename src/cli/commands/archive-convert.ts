@@ -1,11 +1,14 @@
 import { type Command, Option } from "commander";
+import type { ConvertedStream } from "../../archive/edit/convert-account.ts";
 import type { EditOptions } from "../../archive/edit/edit-archive.ts";
 import type { AccountDirectory } from "../../archive/edit/read-account-directory.ts";
 import type { StoredStream } from "../../archive/read-backup.ts";
-import { type ExitCode, RelightError } from "../../errors.ts";
+import { ExitCode, RelightError } from "../../errors.ts";
 import type { SalvageReport } from "../../formats/salvage/salvage-report.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
-import { openOneBackup } from "../open-one-backup.ts";
+import { errorsOf, exitCodeOf } from "../../results/exit-code-of.ts";
+import { isIncomplete } from "../../results/salvage-json.ts";
+import { openOneBackup, salvageExitCode } from "../open-one-backup.ts";
 import {
   addCutOptions,
   type CutFlags,
@@ -14,12 +17,15 @@ import {
   salvageHelp,
   subjectRule,
 } from "../options/edit-options.ts";
+import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
 import { parsePositive } from "../options/values.ts";
-import { printConverted, printConvertedSummary, printEdit, readingProgress } from "../output/edit-report.ts";
+import type { Converted } from "../output/edit-report.ts";
+import { convertRenderer, readingProgress } from "../output/edit-report.ts";
 import { printMessage } from "../output/print-text.ts";
-import type { ProgressLine } from "../output/progress-line.ts";
 import { salvageNotes } from "../output/salvage-lines.ts";
-import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
+import type { CommandContext } from "../perform-command.ts";
+import { performCommand } from "../perform-command.ts";
+import type { DryRunFlags, ProgressFlags } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 interface Flags extends CutFlags, ProgressFlags, DryRunFlags {
@@ -55,10 +61,10 @@ export function registerArchiveConvert(parent: Command): void {
     .option("--no-consumers", "leave out the consumers")
     .addOption(new Option("--storage <kind>", "file or memory").choices(["file", "memory"]))
     .option("--salvage", salvageHelp)
-    .option("--dry-run", "say what would be converted and left out; write nothing")
+    .addOption(dryRunOption("say what would be converted and left out; write nothing"))
     .option("-f, --force", "replace an existing backup in the directory")
-    .option("--no-progress", "no progress bar")
-    .option("--json", "one JSON document on stdout")
+    .addOption(progressOption("no progress bar"))
+    .addOption(jsonOption())
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -69,28 +75,14 @@ export function registerArchiveConvert(parent: Command): void {
         "  relight archive convert ./all ./new --to dir-for-server 2.12 --dry-run\n" +
         "\nExit codes: 0 converted, 1 failed, 3 some streams failed, or a part could not be read with --salvage, 13 damaged.\n",
     )
-    .action(async (input: string, target: string, version: string | undefined, flags: Flags) => {
-      const { json = false } = flags;
-      await runCommand(command, { validate: () => validate(flags, version) }, async ({ signal }) => {
-        // The worker starts while the rest is loaded.
-        const { prepareEdit } = await import("../../archive/edit/edit-in-worker.ts");
-        prepareEdit();
-        const { editArchive } = await import("../../archive/edit/edit-archive.ts");
-        const { editToTgz } = await import("../../archive/edit/edit-to-tgz.ts");
-        const { readAccountDirectory } = await import("../../archive/edit/read-account-directory.ts");
-        const account = await readAccountDirectory(input, { damaged: flags.salvage ?? false });
-        if (account) return convertAccountBackup(account, { input, target, version, flags, signal });
-        await using opened = await openOneBackup(input, flags.salvage ?? false, signal);
-        const { stored, salvage } = opened;
-        using progress = showProgress(flags);
-        const options = editOptions(stored, salvage, { version, flags, signal, progress });
-        const result = flags.dryRun
-          ? await editArchive(stored, options)
-          : await (flags.to === "tgz" ? editToTgz : editArchive)(stored, { ...options, target });
-        progress.clear();
-        return printEdit(result, { command: "archive convert", source: stored.stream, salvage, json });
-      });
-    });
+    .action((input: string, target: string, version: string | undefined, flags: Flags) =>
+      performCommand(command, {
+        validate: () => validate(flags, version),
+        call: (context) => convert(context, { input, target, version, flags }),
+        exitCode: convertExitCode,
+        renderer: convertRenderer(flags.dryRun ?? false),
+      }),
+    );
 }
 
 function validate(flags: Flags, version: string | undefined): void {
@@ -99,16 +91,43 @@ function validate(flags: Flags, version: string | undefined): void {
 }
 
 interface Conversion {
+  readonly input: string;
+  readonly target: string;
   readonly version: string | undefined;
   readonly flags: Flags;
-  readonly signal: AbortSignal;
+}
+
+async function convert(context: CommandContext<ConvertedStream>, conversion: Conversion): Promise<Converted> {
+  const { input, target, flags } = conversion;
+  // The worker starts while the rest is loaded.
+  const { prepareEdit } = await import("../../archive/edit/edit-in-worker.ts");
+  prepareEdit();
+  const { editArchive } = await import("../../archive/edit/edit-archive.ts");
+  const { editToTgz } = await import("../../archive/edit/edit-to-tgz.ts");
+  const { readAccountDirectory } = await import("../../archive/edit/read-account-directory.ts");
+  const account = await readAccountDirectory(input, { damaged: flags.salvage ?? false });
+  if (account) return await convertAccountBackup(context, account, conversion);
+  const { stored, salvage } = context.use(await openOneBackup(context, input, flags.salvage ?? false));
+  const options = editOptions(context, stored, salvage, conversion);
+  const result = flags.dryRun
+    ? await editArchive(stored, options)
+    : await (flags.to === "tgz" ? editToTgz : editArchive)(stored, { ...options, target });
+  return { result, source: stored.stream, salvage };
+}
+
+function convertExitCode(converted: Converted): ExitCode {
+  if (!("streams" in converted)) return salvageExitCode(converted);
+  const { streams } = converted;
+  const isSalvaged = streams.some((one) => one.status === "converted" && one.salvage && isIncomplete(one.salvage));
+  return exitCodeOf(errorsOf(streams), streams.length) || (isSalvaged ? ExitCode.incomplete : ExitCode.ok);
 }
 
 /** The options for one stream. */
 function editOptions(
+  { signal, showProgress }: CommandContext<ConvertedStream>,
   stored: StoredStream,
   salvage: SalvageReport | undefined,
-  { version, flags, signal, progress }: Conversion & { readonly progress: ProgressLine },
+  { version, flags }: Conversion,
 ): Omit<EditOptions, "target"> {
   const { format, serverVersion } = targetFormat(flags, version);
   const { rename, storage, force } = flags;
@@ -122,39 +141,36 @@ function editOptions(
     storage,
     force,
     notes: salvage && salvageNotes(salvage),
-    onRead: readingProgress(progress, stored),
+    onRead: readingProgress(showProgress(), stored),
   };
 }
 
 /** Converts every stream of an account's backup. */
 async function convertAccountBackup(
+  context: CommandContext<ConvertedStream>,
   account: AccountDirectory,
-  { input, target, ...conversion }: Conversion & { readonly input: string; readonly target: string },
-): Promise<ExitCode> {
-  const { flags, signal } = conversion;
+  conversion: Conversion,
+): Promise<Converted> {
+  const { input, target, flags } = conversion;
   if (flags.rename !== undefined) {
     throw new RelightError("USAGE", `${input} holds the backups of several streams, which --rename cannot name`, {
       hint: "Give the directory of one of them.",
     });
   }
   const { convertAccount } = await import("../../archive/edit/convert-account.ts");
-  const json = flags.json ?? false;
-  using progress = showProgress(flags);
+
   for (const note of account.notes) printMessage(`${note}\n`);
-  const results = await convertAccount(account, {
+  const streams = await convertAccount(account, {
     target,
     tgz: flags.to === "tgz",
     dryRun: flags.dryRun ?? false,
     salvage: flags.salvage ?? false,
-    edit: (stored, salvage) => editOptions(stored, salvage, { ...conversion, progress }),
+    edit: (stored, salvage) => editOptions(context, stored, salvage, conversion),
     force: flags.force,
-    signal,
-    onResult: (result) => {
-      progress.clear();
-      printConverted(result, json);
-    },
+    signal: context.signal,
+    onResult: context.onEvent,
   });
-  return printConvertedSummary(results, account.notes, { json, dryRun: flags.dryRun ?? false });
+  return { streams, notes: account.notes };
 }
 
 interface TargetFormat {

@@ -3,7 +3,7 @@ import { RelightError } from "../../errors.ts";
 import type { EditSpec } from "../../formats/edit/run-edit.ts";
 import type { SubjectRule } from "../../formats/subjects/subject-map.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import { openOneBackup } from "../open-one-backup.ts";
+import { openOneBackup, salvageExitCode } from "../open-one-backup.ts";
 import {
   addSelectOptions,
   refuseEmptyRange,
@@ -12,10 +12,14 @@ import {
   selectionOf,
   subjectRule,
 } from "../options/edit-options.ts";
+import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
 import { parsePositive } from "../options/values.ts";
-import { printEdit, readingProgress } from "../output/edit-report.ts";
+import type { EditedBackup } from "../output/edit-report.ts";
+import { editRenderer, readingProgress } from "../output/edit-report.ts";
 import { salvageNotes } from "../output/salvage-lines.ts";
-import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
+import type { CommandContext } from "../perform-command.ts";
+import { performCommand } from "../perform-command.ts";
+import type { DryRunFlags, ProgressFlags } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 interface Flags extends SelectFlags, ProgressFlags, DryRunFlags {
@@ -50,10 +54,10 @@ export function registerArchiveEdit(parent: Command): void {
     )
     .option("--obfuscation-key <file>", "use the keys of an earlier key file")
     .option("--salvage", salvageHelp)
-    .option("--dry-run", "say what would be kept, write nothing")
+    .addOption(dryRunOption("say what would be kept, write nothing"))
     .option("-f, --force", "replace an existing backup in the directory")
-    .option("--no-progress", "no progress bar")
-    .option("--json", "one JSON document on stdout")
+    .addOption(progressOption("no progress bar"))
+    .addOption(jsonOption())
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -63,33 +67,41 @@ export function registerArchiveEdit(parent: Command): void {
         "  relight archive edit ./damaged ./readable --salvage --after 24h\n" +
         "\nExit codes: 0 edited, 1 failed, 3 a part could not be read with --salvage, 13 damaged.\n",
     )
-    .action(async (input: string, target: string | undefined, flags: Flags) => {
-      const { json = false } = flags;
-      await runCommand(command, { validate: () => validate(target, flags) }, async ({ signal }) => {
-        // The worker starts while the rest is loaded.
-        const { prepareEdit } = await import("../../archive/edit/edit-in-worker.ts");
-        prepareEdit();
-        const { editArchive } = await import("../../archive/edit/edit-archive.ts");
-        await using opened = await openOneBackup(input, flags.salvage ?? false, signal);
-        const { stored, salvage } = opened;
-        if (flags.kvCompact && !isBucket(stored.config ?? {})) {
-          throw new RelightError("USAGE", `--kv-compact is for KV buckets, and ${input} is not the backup of one`);
-        }
-        using progress = showProgress(flags);
-        const result = await editArchive(stored, {
-          spec: specOf(flags),
-          tool,
-          signal,
-          target: flags.dryRun ? undefined : target,
-          force: flags.force,
-          obfuscate: flags.obfuscate ? { keyFile: flags.obfuscationKey } : undefined,
-          notes: salvage && salvageNotes(salvage),
-          onRead: readingProgress(progress, stored),
-        });
-        progress.clear();
-        return printEdit(result, { command: "archive edit", source: stored.stream, salvage, json });
-      });
-    });
+    .action((input: string, target: string | undefined, flags: Flags) =>
+      performCommand<EditedBackup>(command, {
+        validate: () => validate(target, flags),
+        call: (context) => edit(context, input, target, flags),
+        exitCode: salvageExitCode,
+        renderer: editRenderer("archive edit"),
+      }),
+    );
+}
+
+async function edit(
+  context: CommandContext,
+  input: string,
+  target: string | undefined,
+  flags: Flags,
+): Promise<EditedBackup> {
+  // The worker starts while the rest is loaded.
+  const { prepareEdit } = await import("../../archive/edit/edit-in-worker.ts");
+  prepareEdit();
+  const { editArchive } = await import("../../archive/edit/edit-archive.ts");
+  const { stored, salvage } = context.use(await openOneBackup(context, input, flags.salvage ?? false));
+  if (flags.kvCompact && !isBucket(stored.config ?? {})) {
+    throw new RelightError("USAGE", `--kv-compact is for KV buckets, and ${input} is not the backup of one`);
+  }
+  const result = await editArchive(stored, {
+    spec: specOf(flags),
+    tool,
+    signal: context.signal,
+    target: flags.dryRun ? undefined : target,
+    force: flags.force,
+    obfuscate: flags.obfuscate ? { keyFile: flags.obfuscationKey } : undefined,
+    notes: salvage && salvageNotes(salvage),
+    onRead: readingProgress(context.showProgress(), stored),
+  });
+  return { result, source: stored.stream, salvage };
 }
 
 function specOf(flags: Flags): EditSpec {

@@ -1,17 +1,20 @@
 import { type Command, InvalidArgumentError } from "commander";
 import type { AccountDirectory } from "../../archive/edit/read-account-directory.ts";
-import { type ExitCode, RelightError } from "../../errors.ts";
+import { RelightError } from "../../errors.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import type { ExtractOptions } from "../../restore/extract/extract-archive.ts";
 import type { ExtractedStream } from "../../restore/extract/extract-streams.ts";
-import { salvageJson } from "../../results/salvage-json.ts";
-import { openOneBackup } from "../open-one-backup.ts";
+import { errorsOf, exitCodeOf } from "../../results/exit-code-of.ts";
+import { openOneBackup, salvageExitCode } from "../open-one-backup.ts";
 import { salvageHelp } from "../options/edit-options.ts";
-import { printExtracted, printExtractedSummary, renderExtracted } from "../output/edit-report.ts";
-import { printMessage, printSummary, printText } from "../output/print-text.ts";
-import type { ProgressLine } from "../output/progress-line.ts";
+import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
+import type { Extracted } from "../output/edit-report.ts";
+import { extractRenderer } from "../output/edit-report.ts";
+import { printMessage } from "../output/print-text.ts";
 import { salvageNotes } from "../output/salvage-lines.ts";
-import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
+import type { CommandContext } from "../perform-command.ts";
+import { performCommand } from "../perform-command.ts";
+import type { DryRunFlags, ProgressFlags } from "../run-command.ts";
 
 interface Flags extends ProgressFlags, DryRunFlags {
   readonly account?: string;
@@ -37,9 +40,9 @@ export function registerArchiveExtract(parent: Command): void {
     .option("--for-server <version>", "use the store format of this nats-server, e.g. 2.10", parseVersion)
     .option("--lift-max-age", "extract without max_age, so that the server does not remove old messages when it starts")
     .option("--salvage", salvageHelp)
-    .option("--no-progress", "no progress bar")
-    .option("--json", "one JSON document on stdout")
-    .option("--dry-run", "prove the archive and say what would happen; change nothing")
+    .addOption(progressOption("no progress bar"))
+    .addOption(jsonOption())
+    .addOption(dryRunOption("prove the archive and say what would happen; change nothing"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -49,59 +52,60 @@ export function registerArchiveExtract(parent: Command): void {
         "  relight archive extract ./all /var/lib/nats --for-server 2.15\n" +
         "\nExit codes: 0 extracted, 1 failed or refused, 3 some streams failed, or a part could not be read with --salvage, 13 the\narchive is damaged, 130 cancelled.\n",
     )
-    .action(async (path: string, storeDirectory: string, flags: Flags) => {
-      const json = flags.json ?? false;
-      await runCommand(command, {}, async ({ signal }) => {
-        const { readAccountDirectory } = await import("../../archive/edit/read-account-directory.ts");
-        const account = await readAccountDirectory(path, { damaged: flags.salvage ?? false });
-        if (account) return extractAccountBackup(account, { path, storeDirectory, flags, signal });
-        const { extractArchive } = await import("../../restore/extract/extract-archive.ts");
-        await using opened = await openOneBackup(path, flags.salvage ?? false, signal);
-        const { stored, salvage, exitCode } = opened;
-        using progress = showProgress(flags);
-        const report = await extractArchive(stored, {
-          ...extractOptions(flags, storeDirectory, progress),
-          signal,
-          name: flags.name,
-          notes: salvage && salvageNotes(salvage),
-        });
-        progress.clear();
-        if (json) {
-          printSummary("archive extract", exitCode, { ok: true, ...report, salvage: salvage && salvageJson(salvage) });
-        } else printText(renderExtracted(report, salvage !== undefined));
-        return exitCode;
-      });
-    });
-}
-
-function extractOptions(
-  { account, forServer, liftMaxAge, dryRun }: Flags,
-  storeDirectory: string,
-  progress: ProgressLine,
-): Omit<ExtractOptions, "name" | "together"> {
-  return {
-    storeDirectory,
-    account,
-    version: forServer,
-    liftMaxAge,
-    dryRun,
-    onEvent: ({ kind, stream, bytes, totalBytes }) =>
-      progress.update({ label: stream, phase: kind, done: bytes, total: totalBytes }),
-  };
+    .action((path: string, storeDirectory: string, flags: Flags) =>
+      performCommand(command, {
+        call: (context) => extract(context, { path, storeDirectory, flags }),
+        exitCode: (extracted) =>
+          "streams" in extracted
+            ? exitCodeOf(errorsOf(extracted.streams), extracted.streams.length)
+            : salvageExitCode(extracted),
+        renderer: extractRenderer(flags.dryRun ?? false),
+      }),
+    );
 }
 
 interface Extraction {
   readonly path: string;
   readonly storeDirectory: string;
   readonly flags: Flags;
-  readonly signal: AbortSignal;
+}
+
+async function extract(context: CommandContext<ExtractedStream>, extraction: Extraction): Promise<Extracted> {
+  const { path, flags } = extraction;
+  const { readAccountDirectory } = await import("../../archive/edit/read-account-directory.ts");
+  const account = await readAccountDirectory(path, { damaged: flags.salvage ?? false });
+  if (account) return await extractAccountBackup(context, account, extraction);
+  const { extractArchive } = await import("../../restore/extract/extract-archive.ts");
+  const { stored, salvage } = context.use(await openOneBackup(context, path, flags.salvage ?? false));
+  const notes = salvage && salvageNotes(salvage);
+  const report = await extractArchive(stored, { ...extractOptions(context, extraction), name: flags.name, notes });
+  return { report, salvage };
+}
+
+function extractOptions(
+  { signal, showProgress }: CommandContext<ExtractedStream>,
+  { storeDirectory, flags: { account, forServer, liftMaxAge, dryRun } }: Extraction,
+): Omit<ExtractOptions, "name" | "together"> {
+  const progress = showProgress();
+  return {
+    storeDirectory,
+    account,
+    version: forServer,
+    liftMaxAge,
+    dryRun,
+    signal,
+    onEvent: ({ kind, stream, bytes, totalBytes }) =>
+      progress.update({ label: stream, phase: kind, done: bytes, total: totalBytes }),
+  };
 }
 
 /** Extracts every stream of an account's backup. */
 async function extractAccountBackup(
+  context: CommandContext<ExtractedStream>,
   { streams, failures, notes }: AccountDirectory,
-  { path, storeDirectory, flags, signal }: Extraction,
-): Promise<ExitCode> {
+  extraction: Extraction,
+): Promise<Extracted> {
+  const { path, flags } = extraction;
   if (flags.name !== undefined || flags.salvage) {
     const flag = flags.salvage ? "--salvage takes" : "--name is for";
     throw new RelightError("USAGE", `${flag} one stream, and ${path} holds the backups of several`, {
@@ -109,23 +113,16 @@ async function extractAccountBackup(
     });
   }
   const { extractStreams } = await import("../../restore/extract/extract-streams.ts");
-  const json = flags.json ?? false;
+
   for (const note of notes) printMessage(`${note}\n`);
-  using progress = showProgress(flags);
+
   const unreadable = failures.map(({ path: stream, error }): ExtractedStream => ({ stream, status: "failed", error }));
-  for (const failure of unreadable) printExtracted(failure, json);
+  for (const failure of unreadable) context.onEvent(failure);
   const results = await extractStreams(
     streams.map(({ stored }) => stored),
-    {
-      ...extractOptions(flags, storeDirectory, progress),
-      signal,
-      onResult: (result) => {
-        progress.clear();
-        printExtracted(result, json);
-      },
-    },
+    { ...extractOptions(context, extraction), onResult: context.onEvent },
   );
-  return printExtractedSummary([...unreadable, ...results], flags.dryRun ?? false, json);
+  return { streams: [...unreadable, ...results] };
 }
 
 /** "2.10" means 2.10.0: what that version understands, its later patches understand too. */

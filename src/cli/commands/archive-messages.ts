@@ -1,20 +1,17 @@
 import type { Command } from "commander";
 import type { MessageSource } from "../../archive/read/message-source.ts";
-import type { ExitCode } from "../../errors.ts";
-import { openOneBackup } from "../open-one-backup.ts";
+import type { SalvageReport } from "../../formats/salvage/salvage-report.ts";
+import { openOneBackup, salvageExitCode } from "../open-one-backup.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
+import { keyHelp, type MessageFlags, wantedValue } from "../options/message-options.ts";
+import { jsonOption } from "../options/shared-options.ts";
 import { parsePositive } from "../options/values.ts";
 import { messageDetails, messageLine } from "../output/message-lines.ts";
+import type { FoundValue, Listing, ListStyle } from "../output/print-content.ts";
+import { contentOf, listingRenderer, valueRenderer } from "../output/print-content.ts";
 import { printMessage } from "../output/print-text.ts";
-import {
-  keyHelp,
-  type MessageFlags,
-  type PrintOptions,
-  printMessages,
-  printValue,
-  wantedValue,
-} from "../print-messages.ts";
-import { runCommand } from "../run-command.ts";
+import type { CommandContext } from "../perform-command.ts";
+import { performCommand } from "../perform-command.ts";
 
 interface Flags extends MessageFlags {
   readonly key?: boolean;
@@ -43,7 +40,7 @@ function registerList(parent: Command): void {
     addSelectOptions(command),
     "\nExamples:\n  relight archive ls ./orders --subject 'orders.eu.>' --limit 20\n  relight archive ls ./KV_users\n",
   ).action((path: string, flags: Flags) =>
-    printBackup(command, path, flags, { bucket: !flags.messages, text: messageLine }),
+    printBackup(command, path, flags, { bucket: !flags.messages, line: messageLine }),
   );
 }
 
@@ -55,7 +52,7 @@ function registerFind(parent: Command): void {
   addListOptions(
     addSelectOptions(command),
     "\nExamples:\n  relight archive find ./orders --header Nats-Msg-Id:4711 --payload-match refund\n",
-  ).action((path: string, flags: Flags) => printBackup(command, path, flags, { text: messageDetails }));
+  ).action((path: string, flags: Flags) => printBackup(command, path, flags, { line: messageDetails }));
 }
 
 function registerCat(parent: Command): void {
@@ -68,18 +65,24 @@ function registerCat(parent: Command): void {
     )
     .option("--key", keyHelp)
     .option("--salvage", salvageHelp)
-    .option("--json", "the whole message as one JSON document")
+    .addOption(jsonOption("the whole message as one JSON document"))
     .addHelpText(
       "after",
       "\nExamples:\n  relight archive cat ./orders 4711 | jq .\n  relight archive cat ./KV_users alice\n",
     );
-  command.action(async (path: string, text: string, flags: Flags) => {
-    await runCommand(command, { endsWithReader: true }, async ({ signal }) => {
-      await using opened = await openForReading(path, flags.salvage ?? false, signal);
-      await printValue(opened.source, wantedValue(text, flags), { json: flags.json, signal });
-      return opened.exitCode;
-    });
-  });
+  command.action((path: string, text: string, flags: Flags) =>
+    performCommand<OpenedSource, FoundValue>(command, {
+      endsWithReader: true,
+      call: async (context) => {
+        const opened = await openForReading(context, path, flags);
+        const { readValue } = await import("../../archive/read/read-value.ts");
+        await context.onEvent(await readValue(context, opened.source, wantedValue(text, flags)));
+        return opened;
+      },
+      exitCode: salvageExitCode,
+      renderer: valueRenderer,
+    }),
+  );
 }
 
 function registerExport(parent: Command): void {
@@ -90,66 +93,61 @@ function registerExport(parent: Command): void {
       "Writes every message that passes the filters as a line of JSON: seq, time, subject, headers, data (text) or data_base64.",
     )
     .option("--base64", "every payload as base64")
-    .option("--json", "has no effect: the output is always JSON lines")
+    .addOption(jsonOption("has no effect: the output is always JSON lines"))
     .option("--salvage", salvageHelp);
   addSelectOptions(command)
     .addHelpText(
       "after",
       "\nExamples:\n  relight archive export ./orders --after 24h | jq -r .data\n  relight archive export ./damaged --salvage > readable.jsonl\n",
     )
-    .action((path: string, flags: Flags) =>
-      printBackup(command, path, { ...flags, json: true }, { text: messageLine }),
-    );
+    .action((path: string, flags: Flags) => printBackup(command, path, flags, { line: messageLine, json: true }));
 }
 
 function addListOptions(command: Command, examples: string): Command {
   return command
     .option("--limit <n>", "stop after this many messages", parsePositive)
     .option("--salvage", salvageHelp)
-    .option("--json", "JSON lines")
+    .addOption(jsonOption("JSON lines"))
     .addHelpText("after", examples);
 }
 
-async function printBackup(
+function printBackup(
   command: Command,
   path: string,
   flags: Flags,
-  options: Omit<PrintOptions, "signal">,
+  { bucket, line, ...settings }: ListStyle,
 ): Promise<void> {
-  const { json = false, salvage = false } = flags;
-  const validate = (): void => refuseEmptyRange(selectionOf(flags) ?? {});
-  await runCommand(command, { json, validate, endsWithReader: true }, async ({ signal }) => {
-    await using opened = await openForReading(path, salvage, signal);
-    const count = await printMessages(opened.source, flags, { ...options, signal });
-    if (count === 0 && !json) printMessage("no message was found\n");
-    return opened.exitCode;
+  return performCommand<OpenedSource, Listing>(command, {
+    ...settings,
+    endsWithReader: true,
+    validate: () => refuseEmptyRange(selectionOf(flags) ?? {}),
+    call: async (context) => {
+      const opened = await openForReading(context, path, flags);
+      const request = { source: opened.source, select: selectionOf(flags), limit: flags.limit, bucket };
+      await context.onEvent({ content: contentOf(context, request) });
+      return opened;
+    },
+    exitCode: salvageExitCode,
+    renderer: listingRenderer(line, flags.base64),
   });
 }
 
-interface OpenedSource extends AsyncDisposable {
+interface OpenedSource {
   readonly source: MessageSource;
-  readonly exitCode: ExitCode;
+  readonly salvage: SalvageReport | undefined;
 }
 
 /** Opens a backup, and lists on stderr what of a damaged one cannot be read. */
-async function openForReading(path: string, salvage: boolean, signal: AbortSignal): Promise<OpenedSource> {
-  const backup = await openOneBackup(path, salvage, signal);
+async function openForReading(context: CommandContext, path: string, flags: Flags): Promise<OpenedSource> {
+  const backup = context.use(await openOneBackup(context, path, flags.salvage ?? false));
   const { openArchive } = await import("../../archive/open-archive.ts");
-  const opened = await openArchive(backup.stored);
-  if (backup.salvage) {
+  const { stored } = context.use(await openArchive(backup.stored));
+  const { salvage } = backup;
+  if (salvage) {
     const { salvageLines } = await import("../output/salvage-lines.ts");
-    for (const line of salvageLines(backup.salvage)) printMessage(`${line}\n`);
+    for (const line of salvageLines(salvage)) printMessage(`${line}\n`);
   }
-  const dispose = async (): Promise<void> => {
-    await opened[Symbol.asyncDispose]();
-    await backup[Symbol.asyncDispose]();
-  };
   const { readBatches } = await import("../../archive/read/read-messages.ts");
-  const { stored } = opened;
-  const source: MessageSource = {
-    name: path,
-    config: stored.config,
-    read: (take, options) => readBatches(stored, take, options),
-  };
-  return { source, exitCode: backup.exitCode, [Symbol.asyncDispose]: dispose };
+  const read: MessageSource["read"] = (take, options) => readBatches(stored, take, options);
+  return { source: { name: path, config: stored.config, read }, salvage };
 }

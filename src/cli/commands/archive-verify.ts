@@ -1,15 +1,18 @@
 import type { Command } from "commander";
 import type { ArchiveVerdict } from "../../archive/read/verify-archive.ts";
 import type { StoredStream } from "../../archive/read-backup.ts";
-import { ExitCode, isRelightError, type RelightError } from "../../errors.ts";
+import { ExitCode } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { archiveVerdictJson } from "../../results/archive-json.ts";
 import { countText } from "../../text/text.ts";
+import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { readingProgress } from "../output/edit-report.ts";
 import { printJson, printMessage, printSummary, printText } from "../output/print-text.ts";
-import type { ProgressLine } from "../output/progress-line.ts";
 import { salvageLines } from "../output/salvage-lines.ts";
-import { type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
+import { performCommand } from "../perform-command.ts";
+
+type Counts = { readonly backups: number; readonly damaged: number };
+type Verdict = { readonly source: StoredStream; readonly verdict: ArchiveVerdict };
 
 export function registerArchiveVerify(parent: Command): void {
   const command = parent
@@ -20,72 +23,39 @@ export function registerArchiveVerify(parent: Command): void {
         "also verifies the digest of each object. It takes the backup of a stream or of an account, in either layout. For a damaged\n" +
         "backup it says what can still be read and which sequences are lost.",
     )
-    .option("--no-progress", "log lines instead of a progress bar")
-    .option("--json", "JSON lines on stdout: one for each backup, then a summary")
+    .addOption(progressOption())
+    .addOption(jsonOption("JSON lines on stdout: one for each backup, then a summary"))
     .addHelpText(
       "after",
       "\nExamples:\n  relight archive verify ./orders\n  relight archive verify ./all --json\n" +
         "\nExit codes: 0 all sound, 13 one is damaged, 1 it cannot be read, 130 cancelled.\n",
     )
-    .action(async (path: string, flags: ProgressFlags) => {
-      await runCommand(command, {}, async ({ signal }) => {
-        let damaged = 0;
-        const backups = await backupsIn(path);
-        using progress = showProgress(flags);
-        for (const { source, error } of backups) {
-          const verdict = error ? unreadable(error) : await verify(source, signal, progress);
-          progress.clear();
-          if (!verdict.sound) damaged++;
-          if (flags.json) printJson(archiveVerdictJson(source, verdict));
-          else printText(renderVerdict(source, verdict));
-        }
-        const exitCode = damaged > 0 ? ExitCode.damaged : ExitCode.ok;
-        if (flags.json) printSummary("archive verify", exitCode, { backups: backups.length, damaged });
-        return exitCode;
-      });
-    });
-}
-
-interface Backup {
-  readonly source: StoredStream;
-  /** Why it cannot be opened. */
-  readonly error?: RelightError;
-}
-
-/** The backups in a path: one stream's, or all of an account's, with those that cannot be opened. */
-async function backupsIn(path: string): Promise<readonly Backup[]> {
-  const { readAccountDirectory } = await import("../../archive/edit/read-account-directory.ts");
-  const { readBackup } = await import("../../archive/read-backup.ts");
-  const account = await readAccountDirectory(path, { damaged: true });
-  if (!account) return (await readBackup(path, { damaged: true })).map((source) => ({ source }));
-  for (const note of account.notes) printMessage(`${note}\n`);
-  return [
-    ...account.streams.map(({ stored: source }) => ({ source })),
-    ...account.failures.map(({ path: bad, error }) => ({ source: unknownBackup(bad), error })),
-  ];
-}
-
-/** Stands for a backup of which only the path is known. */
-function unknownBackup(path: string): StoredStream {
-  return { stream: "", path, archive: path, archiveBytes: 0, container: "s2", config: undefined, manifest: undefined };
-}
-
-function unreadable({ message }: RelightError): ArchiveVerdict {
-  const findings = [{ severity: "fatal", message }] as const;
-  return { sound: false, findings, report: undefined, readable: undefined, hashed: false };
-}
-
-async function verify(source: StoredStream, signal: AbortSignal, progress: ProgressLine): Promise<ArchiveVerdict> {
-  const { verifyArchive } = await import("../../archive/read/verify-archive.ts");
-  const { openArchive } = await import("../../archive/open-archive.ts");
-  try {
-    await using opened = await openArchive(source);
-    return await verifyArchive(opened.stored, signal, readingProgress(progress, opened.stored));
-  } catch (error) {
-    // A .tgz that cannot be unpacked.
-    if (isRelightError(error, "ARCHIVE_DAMAGED", "BACKUP_INVALID")) return unreadable(error);
-    throw error;
-  }
+    .action((path: string) =>
+      performCommand<Counts, Verdict>(command, {
+        call: async ({ signal, onEvent, showProgress }) => {
+          const { findBackupsIn, verifyBackup } = await import("../../archive/verify-backups.ts");
+          const { backups, notes } = await findBackupsIn(path);
+          for (const note of notes) printMessage(`${note}\n`);
+          const progress = showProgress();
+          let damaged = 0;
+          for (const backup of backups) {
+            const verdict = await verifyBackup(
+              { signal, onEvent: ({ stored, bytes }) => readingProgress(progress, stored)(bytes) },
+              backup,
+            );
+            if (!verdict.sound) damaged++;
+            onEvent({ source: backup.source, verdict });
+          }
+          return { backups: backups.length, damaged };
+        },
+        exitCode: ({ damaged }) => (damaged > 0 ? ExitCode.damaged : ExitCode.ok),
+        renderer: {
+          eventText: ({ source, verdict }) => printText(renderVerdict(source, verdict)),
+          eventJson: ({ source, verdict }) => printJson(archiveVerdictJson(source, verdict)),
+          json: (counts, exitCode) => printSummary("archive verify", exitCode, counts),
+        },
+      }),
+    );
 }
 
 function renderVerdict(source: StoredStream, { sound, findings, report, readable, hashed }: ArchiveVerdict): string {

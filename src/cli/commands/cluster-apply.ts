@@ -1,5 +1,6 @@
 import type { Command } from "commander";
-import type { RecoveryOutcome } from "../../cluster/apply/recovery-request.ts";
+import type { ApplyStart } from "../../cluster/apply/apply-recovery.ts";
+import type { RecoveryEvent, RecoveryOutcome } from "../../cluster/apply/recovery-request.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
@@ -9,11 +10,13 @@ import {
   operatorWords,
   type RecoveryFlags,
 } from "../options/recovery-options.ts";
+import { dryRunOption, jsonOption, progressOption, yesOption } from "../options/shared-options.ts";
 import { addSiteOptions, usesSite } from "../options/site-options.ts";
 import { durationOption } from "../options/values.ts";
 import { printJson, printMessage, printText, useColor } from "../output/print-text.ts";
 import { suggestForSite } from "../output/suggest.ts";
-import { connectCluster, runCommand } from "../run-command.ts";
+import { performCommand } from "../perform-command.ts";
+import { connectCluster, redraws } from "../run-command.ts";
 import { tool } from "../version.ts";
 import { showClusterPlan } from "./cluster-plan.ts";
 
@@ -37,13 +40,13 @@ export function registerClusterApply(parent: Command): void {
         "that plan. You can stop it at any moment and run it again: it continues where it was.",
     );
   addLedgerOptions(addRecoveryOptions(command), { required: true })
-    .option("--yes", "do not ask before steps that cannot be undone")
-    .option("--dry-run", "show the current plan as `relight cluster plan` does, and do nothing")
+    .addOption(yesOption("do not ask before steps that cannot be undone"))
+    .addOption(dryRunOption("show the current plan as `relight cluster plan` does, and do nothing"))
     .option("--lift-inactive-threshold", "keep restored consumers whose programs are still down")
     .option("--audit <file>", "file that records what was done (default: beside the ledger)")
     .addOption(durationOption("--wait <time>", "how long to wait for servers in all", "15m"))
-    .option("--no-progress", "log lines instead of a line that is redrawn")
-    .option("--json", "one JSON document on stdout: schemas/cluster-recovery.json")
+    .addOption(progressOption("log lines instead of a line that is redrawn"))
+    .addOption(jsonOption("one JSON document on stdout: schemas/cluster-recovery.json"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -63,49 +66,56 @@ export function registerClusterApply(parent: Command): void {
 }
 
 async function apply(command: Command, path: string | undefined, flags: ApplyFlags): Promise<void> {
-  await runCommand(command, { validate: () => validate(flags) }, async ({ signal }) => {
-    const { applyRecovery } = await import("../../cluster/apply/apply-recovery.ts");
-    const { confirmStep } = await import("../confirm.ts");
-    const { planPrinter } = await import("../output/recovery-progress.ts");
-    const { RecoveryProgress } = await import("../output/recovery-progress.ts");
-    const { readPlanFile } = await import("../read-plan-file.ts");
-    const plan = path === undefined ? undefined : await readPlanFile(path);
-    using progress = new RecoveryProgress(process.stderr, flags.progress && !flags.json);
-    let printPlan: ReturnType<typeof planPrinter> | undefined;
-    const confirm = (step: PlanStep): Promise<boolean> => {
-      progress.clear();
-      return confirmStep(step, signal);
-    };
-    const outcome = await applyRecovery(
-      {
-        connect: () => connectCluster(command, signal),
-        words: operatorWords(flags),
-        ...(await openBackupSources(flags)),
-        accept: flags.accept ?? [],
-        ledger: flags.ledger,
-        liftInactiveThreshold: flags.liftInactiveThreshold,
-        maxWaitMs: flags.wait,
-        tool,
-        audit: flags.audit,
-        only: plan && new Set(plan.steps.map(({ id }) => id)),
-        confirm: flags.yes ? undefined : confirm,
-      },
-      {
-        signal,
-        onStart: (start) => {
-          for (const text of start.refused) printMessage(`relight: not counted as a backup: ${text}\n`);
-          if (!flags.json) printPlan = planPrinter(start, useColor());
+  const { planPrinter, RecoveryProgress } = await import("../output/recovery-progress.ts");
+  let printPlan: ReturnType<typeof planPrinter> | undefined;
+  await performCommand<RecoveryOutcome, ApplyStart | Extract<RecoveryEvent, { kind: "planned" }>>(command, {
+    validate: () => validate(flags),
+    call: async ({ signal, onEvent }) => {
+      const { applyRecovery } = await import("../../cluster/apply/apply-recovery.ts");
+      const { confirmStep } = await import("../confirm.ts");
+      const { readPlanFile } = await import("../read-plan-file.ts");
+      const plan = path === undefined ? undefined : await readPlanFile(path);
+      using progress = new RecoveryProgress(process.stderr, redraws(flags));
+      const confirm = (step: PlanStep): Promise<boolean> => {
+        progress.clear();
+        return confirmStep(step, signal);
+      };
+      return await applyRecovery(
+        {
+          connect: () => connectCluster(command, signal),
+          words: operatorWords(flags),
+          ...(await openBackupSources(flags)),
+          accept: flags.accept ?? [],
+          ledger: flags.ledger,
+          liftInactiveThreshold: flags.liftInactiveThreshold,
+          maxWaitMs: flags.wait,
+          tool,
+          audit: flags.audit,
+          only: plan && new Set(plan.steps.map(({ id }) => id)),
+          confirm: flags.yes ? undefined : confirm,
         },
-        onEvent: (event) => {
-          if (event.kind === "planned") printPlan?.(event.plan, event.missing);
-          progress.take(event);
+        {
+          signal,
+          onStart: (start) => {
+            for (const text of start.refused) printMessage(`relight: not counted as a backup: ${text}\n`);
+            onEvent(start);
+          },
+          onEvent: (event) => {
+            if (event.kind === "planned") onEvent(event);
+            progress.take(event);
+          },
         },
+      );
+    },
+    exitCode: ({ status }) => exitCodes[status],
+    renderer: {
+      eventText: (event) => {
+        if ("plan" in event) printPlan?.(event.plan, event.missing);
+        else printPlan = planPrinter(event, useColor());
       },
-    );
-    progress.clear();
-    if (flags.json) printJson(outcome);
-    else await printOutcome(outcome, usesSite(command));
-    return exitCodes[outcome.status];
+      text: (outcome) => printOutcome(outcome, usesSite(command)),
+      json: (outcome) => printJson(outcome),
+    },
   });
 }
 

@@ -4,16 +4,18 @@ import { ExitCode } from "../../errors.ts";
 import { groupDigits } from "../../text/text.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/recovery-options.ts";
+import { jsonOption } from "../options/shared-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";
 import { printJson, printMessage, printNotice, printText, useColor } from "../output/print-text.ts";
 import { suggestForSite } from "../output/suggest.ts";
-import { connectCluster, runCommand } from "../run-command.ts";
+import { performCommand } from "../perform-command.ts";
+import { connectCluster } from "../run-command.ts";
 import { reportReading } from "./cluster-plan.ts";
 
 interface DoctorFlags extends BackupSourceFlags {
   readonly once?: boolean;
   readonly deep?: boolean;
-  readonly json?: boolean;
+
   readonly ledger?: LedgerChoice;
 }
 
@@ -32,7 +34,7 @@ export function registerClusterDoctor(parent: Command): void {
     .option("--once", "look only once, without the checks that need two probes")
     .option("--backups <dir...>", "check these backups too: of accounts or of single streams")
     .option("--deep", "also read up to 5,000 messages of each stream on every replica: see relight cluster verify")
-    .option("--json", "one JSON document on stdout")
+    .addOption(jsonOption())
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -42,33 +44,38 @@ export function registerClusterDoctor(parent: Command): void {
         "    jq '.findings[] | select(.severity == \"critical\")'\n",
     );
   addLedgerOptions(addRepositorySource(command));
-  addSiteOptions(addClusterOptions(command)).action(async (flags: DoctorFlags) => {
-    await runCommand(command, {}, async ({ signal }) => {
-      const { examineCluster } = await import("../../cluster/status/read-cluster-status.ts");
-      const { blindSpots } = await import("../../cluster/state/blind-spots.ts");
-      const { backups, repository } = await openBackupSources(flags);
-      const { examination, clusterState } = await examineCluster({
-        connect: () => connectCluster(command, signal),
-        ledger: flags.ledger,
-        once: flags.once ?? false,
-        backups: flags.backups && backups,
-        repository,
-        sample: flags.deep ? sample : undefined,
-        signal,
-        onWait: (ms) => printMessage(`Looking again in ${Math.ceil(ms / 1000)} s (not with --once).\n`),
-        onNotice: printNotice,
-        onReading: reportReading,
-        onSample: (messages) =>
-          printMessage(`Reading up to ${groupDigits(messages)} messages of each stream on every replica.\n`),
-      });
-      const notSeen = blindSpots(clusterState.later);
-      if (flags.json) printJson({ ...examination, not_seen: notSeen, picture: clusterState });
-      else {
-        const { renderFindings } = await import("../output/cluster-findings.ts");
-        printText(suggestForSite(renderFindings(examination, notSeen, useColor())));
-      }
-      const toFix = examination.findings.some(({ severity }) => severity !== "info");
-      return toFix ? ExitCode.incomplete : ExitCode.ok;
-    });
-  });
+  addSiteOptions(addClusterOptions(command)).action((flags: DoctorFlags) =>
+    performCommand(command, {
+      call: async ({ signal }) => {
+        const { examineCluster } = await import("../../cluster/status/read-cluster-status.ts");
+        const { blindSpots } = await import("../../cluster/state/blind-spots.ts");
+        const { backups, repository } = await openBackupSources(flags);
+        const { examination, clusterState } = await examineCluster({
+          connect: () => connectCluster(command, signal),
+          ledger: flags.ledger,
+          once: flags.once ?? false,
+          backups: flags.backups && backups,
+          repository,
+          sample: flags.deep ? sample : undefined,
+          signal,
+          onWait: (ms) => printMessage(`Looking again in ${Math.ceil(ms / 1000)} s (not with --once).\n`),
+          onNotice: printNotice,
+          onReading: reportReading,
+          onSample: (messages) =>
+            printMessage(`Reading up to ${groupDigits(messages)} messages of each stream on every replica.\n`),
+        });
+        return { examination, clusterState, notSeen: blindSpots(clusterState.later) };
+      },
+      exitCode: ({ examination: { findings } }) =>
+        findings.some(({ severity }) => severity !== "info") ? ExitCode.incomplete : ExitCode.ok,
+      renderer: {
+        text: async ({ examination, notSeen }) => {
+          const { renderFindings } = await import("../output/cluster-findings.ts");
+          printText(suggestForSite(renderFindings(examination, notSeen, useColor())));
+        },
+        json: ({ examination, clusterState, notSeen }) =>
+          printJson({ ...examination, not_seen: notSeen, picture: clusterState }),
+      },
+    }),
+  );
 }

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import type { PlannedRecovery } from "../../cluster/apply/plan-recovery.ts";
 import { ExitCode } from "../../errors.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
@@ -8,10 +9,12 @@ import {
   operatorWords,
   type RecoveryFlags,
 } from "../options/recovery-options.ts";
+import { jsonOption } from "../options/shared-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";
 import { printJson, printMessage, printNotice, printText, useColor } from "../output/print-text.ts";
 import { suggestForSite } from "../output/suggest.ts";
-import { connectCluster, runCommand } from "../run-command.ts";
+import { performCommand } from "../perform-command.ts";
+import { connectCluster } from "../run-command.ts";
 
 export function registerClusterPlan(parent: Command): void {
   const command = parent
@@ -23,7 +26,7 @@ export function registerClusterPlan(parent: Command): void {
         "does its steps. Exit code 0: Relight can do all of it, or there is nothing to do; 3: something is left for a person.",
     );
   addLedgerOptions(addRecoveryOptions(command))
-    .option("--json", "one JSON document on stdout: schemas/cluster-plan.json")
+    .addOption(jsonOption("one JSON document on stdout: schemas/cluster-plan.json"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -39,40 +42,42 @@ export function registerClusterPlan(parent: Command): void {
 }
 
 /** Plans a recovery and prints the plan: `cluster plan`, and `cluster apply --dry-run`. */
-export async function showClusterPlan(command: Command, flags: RecoveryFlags): Promise<void> {
-  await runCommand(command, {}, async ({ signal }) => {
-    const { planRecovery } = await import("../../cluster/apply/plan-recovery.ts");
-    const { tellNewLedger } = await import("../../cluster/status/probe-request.ts");
-    const { plan, clusterState, ledger, file } = await planRecovery({
-      connect: () => connectCluster(command, signal),
-      ledger: flags.ledger,
-      ...(await openBackupSources(flags)),
-      accept: flags.accept ?? [],
-      words: operatorWords(flags),
-      signal,
-      onWait: (ms) => printMessage(`Looking again in ${Math.ceil(ms / 1000)} s: one probe is not enough for a plan.\n`),
-      onReading: reportReading,
-    });
-    tellNewLedger(file, printNotice);
-    if (flags.json) printJson(plan);
-    else {
-      const { renderClusterPlan } = await import("../output/cluster-plan.ts");
-      const { blindSpots } = await import("../../cluster/state/blind-spots.ts");
-      const { situationLine } = await import("../output/situation-line.ts");
-      printText(
-        suggestForSite(
-          renderClusterPlan(plan, {
-            situation: situationLine({ plan, clusterState, ledger }),
-            notSeen: blindSpots(clusterState.later),
-            ledger: file.path,
-            color: useColor(),
-            probes: clusterState.earlier === null ? 1 : 2,
-          }),
-        ),
-      );
-    }
-    return plan.complete ? ExitCode.ok : ExitCode.incomplete;
+export function showClusterPlan(command: Command, flags: RecoveryFlags): Promise<void> {
+  return performCommand(command, {
+    call: async ({ signal }) => {
+      const { planRecovery } = await import("../../cluster/apply/plan-recovery.ts");
+      const { tellNewLedger } = await import("../../cluster/status/probe-request.ts");
+      const planned = await planRecovery({
+        connect: () => connectCluster(command, signal),
+        ledger: flags.ledger,
+        ...(await openBackupSources(flags)),
+        accept: flags.accept ?? [],
+        words: operatorWords(flags),
+        signal,
+        onWait: (ms) =>
+          printMessage(`Looking again in ${Math.ceil(ms / 1000)} s: one probe is not enough for a plan.\n`),
+        onReading: reportReading,
+      });
+      tellNewLedger(planned.file, printNotice);
+      return planned;
+    },
+    exitCode: ({ plan }) => (plan.complete ? ExitCode.ok : ExitCode.incomplete),
+    renderer: { text: printPlan, json: ({ plan }) => printJson(plan) },
   });
+}
+
+async function printPlan({ plan, clusterState, ledger, file }: PlannedRecovery): Promise<void> {
+  const { renderClusterPlan } = await import("../output/cluster-plan.ts");
+  const { blindSpots } = await import("../../cluster/state/blind-spots.ts");
+  const { situationLine } = await import("../output/situation-line.ts");
+  const text = renderClusterPlan(plan, {
+    situation: situationLine({ plan, clusterState, ledger }),
+    notSeen: blindSpots(clusterState.later),
+    ledger: file.path,
+    color: useColor(),
+    probes: clusterState.earlier === null ? 1 : 2,
+  });
+  printText(suggestForSite(text));
 }
 
 /** Says on stderr that backups are read, which can take long. */

@@ -3,16 +3,17 @@ import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import { ExitCode } from "../../errors.ts";
 import { clusterStatusJson } from "../../results/cluster-status-json.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
+import { jsonOption } from "../options/shared-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";
 import { printJson, printMessage, printNotice, printText, useColor } from "../output/print-text.ts";
 import { suggestForSite } from "../output/suggest.ts";
-import { connectCluster, runCommand } from "../run-command.ts";
+import { performCommand } from "../perform-command.ts";
+import { connectCluster } from "../run-command.ts";
 
 interface StatusFlags {
   readonly once?: boolean;
   readonly all?: boolean;
   readonly ledger?: LedgerChoice;
-  readonly json?: boolean;
 }
 
 export function registerClusterStatus(parent: Command): void {
@@ -27,7 +28,7 @@ export function registerClusterStatus(parent: Command): void {
     )
     .option("--once", "look only once, even when something is wrong")
     .option("--all", "list healthy streams however many there are")
-    .option("--json", "one JSON document on stdout, with the whole cluster state")
+    .addOption(jsonOption("one JSON document on stdout, with the whole cluster state"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -37,26 +38,28 @@ export function registerClusterStatus(parent: Command): void {
         "    jq '.streams[] | select(.light != \"green\")'\n",
     );
   addLedgerOptions(command);
-  addSiteOptions(addClusterOptions(command)).action(async (flags: StatusFlags) => {
-    await runCommand(command, {}, async ({ signal }) => {
-      const { readClusterStatus } = await import("../../cluster/status/read-cluster-status.ts");
-      const { status, clusterState } = await readClusterStatus({
-        connect: () => connectCluster(command, signal),
-        ledger: flags.ledger,
-        once: flags.once ?? false,
-        signal,
-        onWait: (ms) =>
-          printMessage(`Something is wrong; looking again in ${Math.ceil(ms / 1000)} s (not with --once).\n`),
-        onNotice: printNotice,
-      });
-      if (flags.json) printJson(clusterStatusJson(status, clusterState));
-      else {
-        const { renderClusterStatus } = await import("../output/cluster-status.ts");
-        printText(
-          suggestForSite(renderClusterStatus(status, clusterState, { all: flags.all ?? false, color: useColor() })),
-        );
-      }
-      return status.light === "green" ? ExitCode.ok : ExitCode.incomplete;
-    });
-  });
+  addSiteOptions(addClusterOptions(command)).action(({ ledger, once = false, all = false }: StatusFlags) =>
+    performCommand(command, {
+      call: async ({ signal }) => {
+        const { readClusterStatus } = await import("../../cluster/status/read-cluster-status.ts");
+        return await readClusterStatus({
+          connect: () => connectCluster(command, signal),
+          ledger,
+          once,
+          signal,
+          onWait: (ms) =>
+            printMessage(`Something is wrong; looking again in ${Math.ceil(ms / 1000)} s (not with --once).\n`),
+          onNotice: printNotice,
+        });
+      },
+      exitCode: ({ status }) => (status.light === "green" ? ExitCode.ok : ExitCode.incomplete),
+      renderer: {
+        text: async ({ status, clusterState }) => {
+          const { renderClusterStatus } = await import("../output/cluster-status.ts");
+          printText(suggestForSite(renderClusterStatus(status, clusterState, { all, color: useColor() })));
+        },
+        json: ({ status, clusterState }) => printJson(clusterStatusJson(status, clusterState)),
+      },
+    }),
+  );
 }

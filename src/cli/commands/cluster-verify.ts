@@ -3,10 +3,12 @@ import type { VerifiedCluster } from "../../cluster/verify/verify-cluster.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import { verifiedClusterJson } from "../../results/verified-cluster-json.ts";
 import { addClusterOptions } from "../options/connection-options.ts";
+import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";
 import { parsePositive, parseSize, streamNames } from "../options/values.ts";
 import { printJson, printMessage, printNotice, printText, useColor } from "../output/print-text.ts";
-import { connectCluster, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
+import { performCommand } from "../perform-command.ts";
+import { connectCluster, type ProgressFlags } from "../run-command.ts";
 
 interface VerifyFlags extends ProgressFlags {
   readonly deep?: boolean;
@@ -36,8 +38,8 @@ export function registerClusterVerify(parent: Command): void {
     .option("--rate <size>", "with --deep: read no more than this per second from all replicas, e.g. 20M", parseSize)
     .option("--all", "list healthy streams however many there are")
     .option("--allow-empty", "succeed when no stream is seen without the system account; exit code 3 otherwise")
-    .option("--no-progress", "log lines instead of a progress bar")
-    .option("--json", "one JSON document on stdout")
+    .addOption(progressOption())
+    .addOption(jsonOption())
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -47,39 +49,44 @@ export function registerClusterVerify(parent: Command): void {
         "    jq '.streams[] | select(.verdict != \"proven\")'\n" +
         "\nExit codes: 0 proven, 13 damage found, 3 something could not be proven, 14 unreachable, 130 cancelled.\n",
     );
-  addSiteOptions(addClusterOptions(command)).action(async (flags: VerifyFlags) => {
-    const { deep = false, stream: streams = [], sample, rate: bytesPerSecond } = flags;
-    await runCommand(command, { validate: () => validate(flags) }, async ({ signal }) => {
-      const { compareReplicas } = await import("../../cluster/status/read-cluster-status.ts");
-      using progress = showProgress(flags);
-      const { result, clusterState, isEmpty } = await compareReplicas({
-        connect: () => connectCluster(command, signal),
-        deep,
-        streams,
-        sample,
-        bytesPerSecond,
-        signal,
-        onWait: (ms) => {
-          const seconds = Math.ceil(ms / 1000);
-          printMessage(`Looking again in ${seconds} s, as counters differ for a moment while messages arrive.\n`);
+  addSiteOptions(addClusterOptions(command)).action((flags: VerifyFlags) => {
+    const { deep = false, stream: streams = [], sample, rate: bytesPerSecond, all = false } = flags;
+    return performCommand(command, {
+      validate: () => validate(flags),
+      call: async ({ signal, showProgress }) => {
+        const { compareReplicas } = await import("../../cluster/status/read-cluster-status.ts");
+        const progress = showProgress();
+        return await compareReplicas({
+          connect: () => connectCluster(command, signal),
+          deep,
+          streams,
+          sample,
+          bytesPerSecond,
+          signal,
+          onWait: (ms) => {
+            const seconds = Math.ceil(ms / 1000);
+            printMessage(`Looking again in ${seconds} s, as counters differ for a moment while messages arrive.\n`);
+          },
+          onEvent: (event) => {
+            if (event.type === "progress") {
+              progress.update({ label: event.stream, phase: "reading", done: event.bytes, total: event.total });
+            } else progress.finish(event.result.stream);
+          },
+          onNotice: (notice) => {
+            progress.clear();
+            printNotice(notice);
+          },
+        });
+      },
+      exitCode: ({ result, isEmpty }) =>
+        isEmpty && !flags.allowEmpty ? ExitCode.incomplete : exitCodes[result.verdict],
+      renderer: {
+        text: async ({ result, clusterState }) => {
+          const { renderVerified } = await import("../output/cluster-verified.ts");
+          printText(renderVerified(result, clusterState, { all, color: useColor() }));
         },
-        onEvent: (event) => {
-          if (event.type === "progress") {
-            progress.update({ label: event.stream, phase: "reading", done: event.bytes, total: event.total });
-          } else progress.finish(event.result.stream);
-        },
-        onNotice: (notice) => {
-          progress.clear();
-          printNotice(notice);
-        },
-      });
-      progress.clear();
-      if (flags.json) printJson(verifiedClusterJson(result, clusterState));
-      else {
-        const { renderVerified } = await import("../output/cluster-verified.ts");
-        printText(renderVerified(result, clusterState, { all: flags.all ?? false, color: useColor() }));
-      }
-      return isEmpty && !flags.allowEmpty ? ExitCode.incomplete : exitCodes[result.verdict];
+        json: ({ result, clusterState }) => printJson(verifiedClusterJson(result, clusterState)),
+      },
     });
   });
 }

@@ -1,14 +1,19 @@
 import type { Command } from "commander";
 import type { ClusterSession } from "../../cluster/apply/cluster-session.ts";
 import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
-import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
+import type { WatchEvent, WatchSummary } from "../../cluster/watch/watch-request.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
+import { watchEventJson } from "../../results/watch-event-json.ts";
+import { systemClock } from "../../system/clock.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/recovery-options.ts";
+import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";
 import { durationOption } from "../options/values.ts";
 import { printJson, printNotice, printSummary, printText } from "../output/print-text.ts";
-import { connectCluster, type ProgressFlags, runCommand } from "../run-command.ts";
+import type { CommandContext } from "../perform-command.ts";
+import { performCommand } from "../perform-command.ts";
+import { connectCluster, type ProgressFlags } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 interface WatchFlags extends BackupSourceFlags, ProgressFlags {
@@ -44,8 +49,8 @@ export function registerClusterWatch(parent: Command): void {
     .option("--backups <dir...>", "backups to restore lost streams from; read again while something is wrong");
   addLedgerOptions(addRepositorySource(command))
     .option("--audit <file>", "file that records what was done (default: beside the ledger)")
-    .option("--no-progress", "print lines on a terminal too, instead of a screen that is redrawn")
-    .option("--json", "JSON lines, one for each change: schemas/cluster-watch.json")
+    .addOption(progressOption("print lines on a terminal too, instead of a screen that is redrawn"))
+    .addOption(jsonOption("JSON lines, one for each change: schemas/cluster-watch.json"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -61,50 +66,78 @@ export function registerClusterWatch(parent: Command): void {
   addSiteOptions(addClusterOptions(command)).action((flags: WatchFlags) => watch(command, flags));
 }
 
-async function watch(command: Command, flags: WatchFlags): Promise<void> {
-  const { auto = false } = flags;
-  const settings = { validate: () => validate(flags), stopping: "stopping", endsWithReader: true };
-  await runCommand(command, settings, async ({ signal }) => {
-    const { watchCluster } = await import("../../cluster/watch/watch-cluster.ts");
-    const { checkLedger, openLedger } = await import("../../cluster/ledger/open-ledger.ts");
-    const { tellNewLedger } = await import("../../cluster/status/probe-request.ts");
-    await checkLedger(flags.ledger);
-    const sources = await openBackupSources(flags);
-    const open = (told?: readonly string[]): Promise<ClusterSession> => connectCluster(command, signal, told);
-    await using opening = new AsyncDisposableStack();
-    const first = opening.use(await open());
-    if (auto && !first.system) {
-      throw new RelightError("USAGE", "--auto needs a credential of the system account, to ask the servers", {
-        hint: "Give --system-context, --system-creds, --system-nkey or --system-user.",
-      });
-    }
-    const ledger = await openLedger(flags.ledger, first.system ?? first.account?.connection);
-    if (auto && ledger.path === null) {
-      throw new RelightError("USAGE", "--auto needs a cluster, and this server belongs to none");
-    }
-    tellNewLedger(ledger, printNotice);
-    using output = await openOutput(flags);
-    // From here on the watch closes the connections.
-    opening.move();
-    const summary = await watchCluster(
-      {
-        first,
-        open,
-        intervalMs: flags.interval,
-        goneAfterMs: flags.goneAfter,
-        ...sources,
-        ledger: ledger.path,
-        auto,
-        tool,
-        audit: flags.audit,
+/** "begun": the checks are passed, so a screen may take over the terminal. */
+type ShownEvent = WatchEvent | { readonly kind: "begun" };
+
+function watch(command: Command, flags: WatchFlags): Promise<void> {
+  let output: WatchOutput | undefined;
+  const begin = async (): Promise<void> => {
+    output = await openOutput(flags);
+  };
+  return performCommand<WatchSummary, ShownEvent>(command, {
+    validate: () => validate(flags),
+    stopping: "stopping",
+    endsWithReader: true,
+    call: async (context) => {
+      using _screen = { [Symbol.dispose]: () => output?.[Symbol.dispose]() };
+      return await watchAsTyped(context, flags);
+    },
+    exitCode: exitCodeOf,
+    renderer: {
+      eventText: (event) => (event.kind === "begun" ? begin() : output?.take(event)),
+      eventJson: (event) => {
+        if (event.kind !== "begun") for (const line of watchEventJson(event)) printJson(line);
       },
-      { signal, onEvent: (event) => output.take(event) },
-    );
-    const exitCode = summary.cutOff ? ExitCode.cancelled : ExitCode.ok;
-    const { probes, seconds, recoveries } = summary;
-    if (flags.json) printSummary("cluster watch", exitCode, { looks: probes, seconds, recoveries: recoveries.length });
-    return exitCode;
+      json: (summary) => {
+        const { probes, seconds, recoveries } = summary;
+        printSummary("cluster watch", exitCodeOf(summary), { looks: probes, seconds, recoveries: recoveries.length });
+      },
+    },
   });
+}
+
+const exitCodeOf = ({ cutOff }: WatchSummary): 0 | 130 => (cutOff ? ExitCode.cancelled : ExitCode.ok);
+
+async function watchAsTyped(
+  { command, signal, onEvent }: CommandContext<ShownEvent>,
+  flags: WatchFlags,
+): Promise<WatchSummary> {
+  const { auto = false } = flags;
+  const { watchCluster } = await import("../../cluster/watch/watch-cluster.ts");
+  const { checkLedger, openLedger } = await import("../../cluster/ledger/open-ledger.ts");
+  const { tellNewLedger } = await import("../../cluster/status/probe-request.ts");
+  await checkLedger(flags.ledger);
+  const sources = await openBackupSources(flags);
+  const open = (told?: readonly string[]): Promise<ClusterSession> => connectCluster(command, signal, told);
+  await using opening = new AsyncDisposableStack();
+  const first = opening.use(await open());
+  if (auto && !first.system) {
+    throw new RelightError("USAGE", "--auto needs a credential of the system account, to ask the servers", {
+      hint: "Give --system-context, --system-creds, --system-nkey or --system-user.",
+    });
+  }
+  const ledger = await openLedger(flags.ledger, first.system ?? first.account?.connection);
+  if (auto && ledger.path === null) {
+    throw new RelightError("USAGE", "--auto needs a cluster, and this server belongs to none");
+  }
+  tellNewLedger(ledger, printNotice);
+  await onEvent({ kind: "begun" });
+  // From here on the watch closes the connections.
+  opening.move();
+  return await watchCluster(
+    {
+      first,
+      open,
+      intervalMs: flags.interval,
+      goneAfterMs: flags.goneAfter,
+      ...sources,
+      ledger: ledger.path,
+      auto,
+      tool,
+      audit: flags.audit,
+    },
+    { signal, onEvent },
+  );
 }
 
 function validate({ interval, auto, ledger }: WatchFlags): void {
@@ -122,15 +155,11 @@ interface WatchOutput extends Disposable {
   take(event: WatchEvent): void;
 }
 
-/** JSON lines, a screen on a terminal, or lines with a time. */
+/** A screen on a terminal, or lines with a time. */
 async function openOutput(flags: WatchFlags): Promise<WatchOutput> {
-  const { json, auto = false, progress, interval } = flags;
+  const { auto = false, progress, interval } = flags;
   // The command that a watch proposes has --backups, which takes a repository too. With --all-accounts it has -r.
   const backups = [flags.backups ?? [], (!flags.allAccounts && flags.repository) || []].flat();
-  if (json) {
-    const { watchEventJson } = await import("../../results/watch-event-json.ts");
-    return { take: (event) => watchEventJson(event).forEach(printJson), [Symbol.dispose]: () => {} };
-  }
   const { WatchLines } = await import("../output/watch-lines.ts");
   const lines = new WatchLines({ auto, backups });
   const { stdout } = process;
@@ -144,7 +173,7 @@ async function openOutput(flags: WatchFlags): Promise<WatchOutput> {
   }
   const take = (event: WatchEvent): void => {
     // A log can go on for days, so each line has its date.
-    const at = new Date().toISOString().slice(0, 19).replace("T", " ");
+    const at = new Date(systemClock.now()).toISOString().slice(0, 19).replace("T", " ");
     for (const line of lines.take(event)) printText(`${at}  ${line}\n`);
   };
   return { take, [Symbol.dispose]: () => {} };

@@ -1,15 +1,16 @@
 import { type Command, InvalidArgumentError } from "commander";
+import type { DrillEvent, DrillReport } from "../../drill/cluster/drill-report.ts";
 import { ExitCode } from "../../errors.ts";
 import { drillReportJson } from "../../results/drill-json.ts";
+import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { printJson, printText, useColor } from "../output/print-text.ts";
-import { runCommand } from "../run-command.ts";
+import { performCommand } from "../perform-command.ts";
 import { tool } from "../version.ts";
 
 interface Flags {
   readonly serverVersion?: string;
   readonly nodes: 3 | 5;
   readonly keep?: boolean;
-  readonly json?: boolean;
 }
 
 export function registerDrillCluster(parent: Command): void {
@@ -25,8 +26,8 @@ export function registerDrillCluster(parent: Command): void {
     .option("--server-version <version>", "version of nats-server, fetched if it is missing (default: 2.15)")
     .option("--nodes <n>", "3, or 5 to include a stream with five replicas; the spare is added", parseNodes, 3 as const)
     .option("--keep", "keep the backup, the audit log, and the servers' stores and logs")
-    .option("--no-progress", "has no effect: this command always prints lines")
-    .option("--json", "one JSON document on stdout, at the end")
+    .addOption(progressOption("has no effect: this command always prints lines"))
+    .addOption(jsonOption("one JSON document on stdout, at the end"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -34,24 +35,20 @@ export function registerDrillCluster(parent: Command): void {
         "  relight drill cluster --server-version 2.10 --keep\n" +
         "  relight drill cluster --nodes 5 --json | jq .seconds.recovery\n",
     )
-    .action(async ({ json, serverVersion, nodes, keep }: Flags) => {
-      await runCommand(command, {}, async ({ signal }) => {
-        const { drillCluster } = await import("../../drill/cluster/drill-cluster.ts");
-        const { DrillPrinter } = await import("../output/drill-printer.ts");
-        const printer = new DrillPrinter(printText, useColor());
-        const report = await drillCluster({
-          serverVersion,
-          nodes,
-          keep,
-          tool,
-          signal,
-          onEvent: (event) => {
-            if (!json) printer.take(event);
-          },
-        });
-        if (json) printJson(drillReportJson(report));
-        else printer.end(report);
-        return report.passed ? ExitCode.ok : ExitCode.drillFailed;
+    .action(async ({ serverVersion, nodes, keep }: Flags) => {
+      const { DrillPrinter } = await import("../output/drill-printer.ts");
+      const printer = new DrillPrinter(printText, useColor());
+      await performCommand<DrillReport, DrillEvent>(command, {
+        call: async ({ signal, onEvent }) => {
+          const { drillCluster } = await import("../../drill/cluster/drill-cluster.ts");
+          return await drillCluster({ serverVersion, nodes, keep, tool, signal, onEvent });
+        },
+        exitCode: ({ passed }) => (passed ? ExitCode.ok : ExitCode.drillFailed),
+        renderer: {
+          eventText: (event) => printer.take(event),
+          text: (report) => printer.end(report),
+          json: (report) => printJson(drillReportJson(report)),
+        },
       });
     });
 }

@@ -1,5 +1,7 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
+import type { RestoreDrillEvent, RestoreDrillReport } from "../../maintenance/overview/restore-drill-report.ts";
+import type { LateShard } from "../../repository/runs/late-shards.ts";
 import { drillHistoryJson, restoreDrillJson } from "../../results/drill-json.ts";
 import { lateShardsJson } from "../../results/repository-json.ts";
 import { countText, groupDigits } from "../../text/text.ts";
@@ -7,19 +9,20 @@ import { formatSeconds } from "../../time/duration.ts";
 import { snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
+import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";
 import { parseSize, streamInRepository } from "../options/values.ts";
 import { printLateShards } from "../output/late-shards.ts";
 import { printJson, printNotice, printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
-import { runCommand } from "../run-command.ts";
+import type { CommandContext } from "../perform-command.ts";
+import { performCommand } from "../perform-command.ts";
 import { tool } from "../version.ts";
 
 interface Flags extends RepositoryFlags, ShardFlags {
   readonly serverVersion?: string;
   readonly liftMaxAge?: boolean;
   readonly maxSpace?: number;
-  readonly json?: boolean;
 }
 
 export function registerDrillRestore(parent: Command): void {
@@ -45,8 +48,8 @@ export function registerDrillRestore(parent: Command): void {
       parseSize,
     )
     .addOption(shardOption("drill"))
-    .option("--no-progress", "has no effect: this command always prints lines")
-    .option("--json", "one JSON document on stdout, at the end")
+    .addOption(progressOption("has no effect: this command always prints lines"))
+    .addOption(jsonOption("one JSON document on stdout, at the end"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -57,68 +60,86 @@ export function registerDrillRestore(parent: Command): void {
         "\nExit codes: 0 everything came back, 15 something did not, 12 wrong password or a write-only key, 10 no repository,\n" +
         "130 cancelled.\n",
     );
-  addSiteOptions(command).action(
-    async (snapshot: string, streams: readonly string[], { json, serverVersion, ...flags }: Flags) => {
-      await runCommand(command, {}, async ({ signal }) => {
-        const { drillRestore, lateShardsOf } = await import("../../drill/restore/drill-restore.ts");
-        const { RestoreDrillPrinter } = await import("../output/restore-drill-printer.ts");
-        const printer = new RestoreDrillPrinter();
-        const { drillSite } = await import("../../drill/site/drill-site.ts");
-        const { givenKeys } = await import("../given-keys.ts");
-        const keys = givenKeys(command);
-        const repository = await openRepository(flags);
-        const report = await (keys ? drillSite : drillRestore)(repository, {
-          keys: keys ?? {},
-          snapshot,
-          streams,
-          serverVersion,
-          tool,
-          signal,
-          liftMaxAge: flags.liftMaxAge,
-          maxBytes: flags.maxSpace,
-          shard: flags.shard,
-          onUnreported: ({ message }) => {
-            const hint = "The result below holds, but `relight drill list` and the page will not show this drill.";
-            printNotice({ text: `the report was not stored: ${message}`, hint });
-          },
-          onEvent: (event) => {
-            if (!json) printer.take(event);
-          },
-        });
-        const late = await lateShardsOf(repository, { snapshot, streams, shard: flags.shard });
-        if (json) printJson({ ...restoreDrillJson(report), ...lateShardsJson(late) });
-        else printer.end(report);
-        printLateShards(late);
-        return report.passed ? ExitCode.ok : ExitCode.drillFailed;
-      });
+  addSiteOptions(command).action(async (snapshot: string, streams: readonly string[], flags: Flags) => {
+    const { RestoreDrillPrinter } = await import("../output/restore-drill-printer.ts");
+    const printer = new RestoreDrillPrinter();
+    await performCommand<Drilled, RestoreDrillEvent>(command, {
+      call: (context) => drill(context, snapshot, streams, flags),
+      exitCode: ({ report }) => (report.passed ? ExitCode.ok : ExitCode.drillFailed),
+      renderer: {
+        eventText: (event) => printer.take(event),
+        text: ({ report }) => printer.end(report),
+        json: ({ report, late }) => printJson({ ...restoreDrillJson(report), ...lateShardsJson(late) }),
+        remarks: ({ late }) => printLateShards(late),
+      },
+    });
+  });
+}
+
+interface Drilled {
+  readonly report: RestoreDrillReport;
+  readonly late: readonly LateShard[];
+}
+
+async function drill(
+  { command, signal, onEvent }: CommandContext<RestoreDrillEvent>,
+  snapshot: string,
+  streams: readonly string[],
+  { serverVersion, ...flags }: Flags,
+): Promise<Drilled> {
+  const { drillRestore, lateShardsOf } = await import("../../drill/restore/drill-restore.ts");
+  const { drillSite } = await import("../../drill/site/drill-site.ts");
+  const { givenKeys } = await import("../given-keys.ts");
+  const keys = givenKeys(command);
+  const repository = await openRepository(flags);
+  const report = await (keys ? drillSite : drillRestore)(repository, {
+    keys: keys ?? {},
+    snapshot,
+    streams,
+    serverVersion,
+    tool,
+    signal,
+    liftMaxAge: flags.liftMaxAge,
+    maxBytes: flags.maxSpace,
+    shard: flags.shard,
+    onUnreported: ({ message }) => {
+      const hint = "The result below holds, but `relight drill list` and the page will not show this drill.";
+      printNotice({ text: `the report was not stored: ${message}`, hint });
     },
-  );
+    onEvent,
+  });
+  const late = await lateShardsOf(repository, { snapshot, streams, shard: flags.shard });
+  return { report, late };
 }
 
 export function registerDrillList(parent: Command): void {
   const command = addRepositoryOptions(
     parent.command("list").summary("show when each stream of a repository was last proven to restore"),
-  ).option("--json", "one JSON document on stdout");
+  ).addOption(jsonOption());
   command.addHelpText("after", examples("drill list -r /backups/nats"));
-  command.action(async (flags: Flags) => {
-    await runCommand(command, { endsWithReader: true }, async () => {
-      const { lastDrills } = await import("../../maintenance/overview/last-drills.ts");
-      const histories = await lastDrills(await openRepository(flags));
-      if (flags.json) printJson(drillHistoryJson(histories));
-      else {
-        const rows = histories.map(({ account, stream, proven, failed }) => [
-          `${account}/${stream}`,
-          proven ? minute(proven.time) : "never",
-          proven ? groupDigits(proven.stream.messages) : "",
-          proven ? formatSeconds(proven.stream.restoreSeconds) : "",
-          proven?.serverVersion ?? "",
-          failed ? `FAILED ${minute(failed.time)}` : "",
-        ]);
-        printText(renderTable(["Stream", "Last proven (UTC)", "Messages", "Restored in", "Server", ""], rows));
-      }
-      return ExitCode.ok;
-    });
-  });
+  command.action((flags: RepositoryFlags) =>
+    performCommand(command, {
+      endsWithReader: true,
+      call: async () => {
+        const { lastDrills } = await import("../../maintenance/overview/last-drills.ts");
+        return await lastDrills(await openRepository(flags));
+      },
+      renderer: {
+        text: (histories) => {
+          const rows = histories.map(({ account, stream, proven, failed }) => [
+            `${account}/${stream}`,
+            proven ? minute(proven.time) : "never",
+            proven ? groupDigits(proven.stream.messages) : "",
+            proven ? formatSeconds(proven.stream.restoreSeconds) : "",
+            proven?.serverVersion ?? "",
+            failed ? `FAILED ${minute(failed.time)}` : "",
+          ]);
+          printText(renderTable(["Stream", "Last proven (UTC)", "Messages", "Restored in", "Server", ""], rows));
+        },
+        json: (histories) => printJson(drillHistoryJson(histories)),
+      },
+    }),
+  );
 }
 
 const minute = (time: Date): string => time.toISOString().slice(0, 16).replace("T", " ");
@@ -133,32 +154,35 @@ export function registerDrillVerifyReport(parent: Command): void {
         "Finds the drill that a signature belongs to, and shows its result, so that it can be compared with the paper. Without the\n" +
           "repository's key nobody can make a signature.",
       ),
-  ).option("--json", "the document that the drill itself had with --json");
+  ).addOption(jsonOption("the document that the drill itself had with --json"));
   command.addHelpText(
     "after",
     `${examples("drill verify-report 5f1c9a02-0d6b7e9c41f2a8835be07c1d94f6a2e3")}\n` +
       "Exit codes: 0 the signature is right, 13 it is wrong or its report is gone, 12 wrong password, 10 no repository.\n",
   );
-  command.action(async (signature: string, flags: RepositoryFlags & { readonly json?: boolean }) => {
-    await runCommand(command, { endsWithReader: true }, async () => {
-      const { signedReport } = await import("../../drill/restore/sign-report.ts");
-      const { drillDocument } = await import("../../web/server/documents/drills-document.ts");
-      const signed = await signedReport(await openRepository(flags), signature);
-      if (flags.json) {
-        printJson(restoreDrillJson(signed.report));
-        return ExitCode.ok;
-      }
-      const { at, passed, serverVersion, messages, totalMs, results } = drillDocument(signed);
-      const time = `${at.slice(0, 16).replace("T", " ")} UTC`;
-      const took = `${formatSeconds(totalMs / 1_000)}, on nats-server ${serverVersion}`;
-      printText(
-        "The signature is right. The report has to say:\n\n" +
-          `${time}: ${passed ? "everything came back" : "not everything came back"}, ` +
-          `${countText(results.length, "stream")} with ${countText(messages, "message")} in ${took}\n\n`,
-      );
-      const rows = results.map((one) => [one.stream, groupDigits(one.messages), one.text]);
-      printText(renderTable(["Stream", "Messages", "Compared with the backup"], rows));
-      return ExitCode.ok;
-    });
-  });
+  command.action((signature: string, flags: RepositoryFlags) =>
+    performCommand(command, {
+      endsWithReader: true,
+      call: async () => {
+        const { signedReport } = await import("../../drill/restore/sign-report.ts");
+        return await signedReport(await openRepository(flags), signature);
+      },
+      renderer: {
+        text: async (signed) => {
+          const { drillDocument } = await import("../../web/server/documents/drills-document.ts");
+          const { at, passed, serverVersion, messages, totalMs, results } = drillDocument(signed);
+          const time = `${at.slice(0, 16).replace("T", " ")} UTC`;
+          const took = `${formatSeconds(totalMs / 1_000)}, on nats-server ${serverVersion}`;
+          printText(
+            "The signature is right. The report has to say:\n\n" +
+              `${time}: ${passed ? "everything came back" : "not everything came back"}, ` +
+              `${countText(results.length, "stream")} with ${countText(messages, "message")} in ${took}\n\n`,
+          );
+          const rows = results.map((one) => [one.stream, groupDigits(one.messages), one.text]);
+          printText(renderTable(["Stream", "Messages", "Compared with the backup"], rows));
+        },
+        json: ({ report }) => printJson(restoreDrillJson(report)),
+      },
+    }),
+  );
 }

@@ -1,27 +1,30 @@
 import { type Command, Option } from "commander";
-import type { StreamInRun } from "../../backup/repository/backup-to-repository.ts";
+import type { FollowEvent } from "../../backup/follow/follower.ts";
+import type { BackupSelection } from "../../backup/repository/account-streams.ts";
+import type { RepositoryBackup } from "../../backup/repository/backup-to-repository.ts";
 import type { BackupPlan } from "../../backup/repository/plan-backup.ts";
-import { type ExitCode, RelightError } from "../../errors.ts";
-import { splitIdentity } from "../../jetstream/accounts/site.ts";
-import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { isLoss } from "../../repository/snapshots/snapshot.ts";
+import { RelightError } from "../../errors.ts";
+import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
+import type { Session } from "../../jetstream/session.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
-import { runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
-import { countText, formatBytes, groupDigits } from "../../text/text.ts";
-import { formatSeconds } from "../../time/duration.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import type { AccountSessions } from "../open-session.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { addRepositoryOptions, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
+import { dryRunOption, jsonLinesOption, progressOption } from "../options/shared-options.ts";
 import { addSiteOptions, checkSiteFlags, type SiteFlags, usesSite } from "../options/site-options.ts";
 import { durationOption, streamNames, streamToBackUp } from "../options/values.ts";
-import { ofShard } from "../output/late-shards.ts";
-import { type ConnectionOf, printUndoCommands, printUnreleasedLosses } from "../output/losses.ts";
-import { printJson, printMessage, printSummary, printText } from "../output/print-text.ts";
+import type { FollowedSnapshot } from "../output/follow-report.ts";
+import { followRenderer } from "../output/follow-report.ts";
+import type { ConnectionOf } from "../output/losses.ts";
+import { printMessage } from "../output/print-text.ts";
+import type { NamedResult, ShownAccounts, ShownBackup, ShownPlan } from "../output/repository-backup-report.ts";
+import { backupPlanRenderer, backupRenderer } from "../output/repository-backup-report.ts";
 import { shownNames } from "../output/shown-names.ts";
-import { suggest } from "../output/suggest.ts";
-import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
+import type { CommandContext, CommandDefinition } from "../perform-command.ts";
+import { performCommand } from "../perform-command.ts";
+import type { DryRunFlags, ProgressFlags } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 interface Flags extends RepositoryFlags, ProgressFlags, DryRunFlags, ShardFlags, SiteFlags {
@@ -64,9 +67,9 @@ export function registerRepositoryBackup(parent: Command): void {
       ]),
     )
     .addOption(durationOption("--snapshot-every <time>", "with --follow: the time between snapshots", "5m"))
-    .option("--dry-run", "list the changed streams and estimate the new data; store nothing")
-    .option("--no-progress", "log lines instead of a progress bar")
-    .option("--json", "JSON lines on stdout, the last one a summary")
+    .addOption(dryRunOption("list the changed streams and estimate the new data; store nothing"))
+    .addOption(progressOption())
+    .addOption(jsonLinesOption())
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -86,108 +89,116 @@ export function registerRepositoryBackup(parent: Command): void {
       if (!flags.follow) throw new RelightError("USAGE", "--snapshot-every needs --follow");
       if (flags.snapshotEvery < 1_000) throw new RelightError("USAGE", "--snapshot-every cannot be less than 1s");
     };
-    const following = flags.follow && { stopping: "storing the last changes", storesAtStop: true };
-    await runCommand(command, { validate, ...following }, async ({ signal }) => {
-      if (flags.follow) {
-        const [{ runFollow }, repository] = await Promise.all([import("../run-follow.ts"), openRepository(flags)]);
-        return await runFollow(command, repository, { ...flags, streams, signal });
-      }
-      const load = () =>
-        Promise.all([import("../open-session.ts"), import("../../backup/repository/backup-to-repository.ts")]);
-      const repository = await openRepository(flags, { meanwhile: load });
-      const [{ openAccountSessions }, { backupToRepository }] = await load();
-      const { json = false } = flags;
-      const began = Date.now();
-      await using site = usesSite(command)
-        ? await (await import("../open-site.ts")).openSite(command, signal)
-        : undefined;
-      await using accounts = site ? undefined : await openAccountSessions(command, signal);
-      const { sessions = [], unreachable = [] } = accounts ?? {};
-      const isSite = site !== undefined;
-      const several = isSite || sessions.length + unreachable.length > 1;
-      const nameOf = (one: Pick<StreamInRun, "account" | "stream">): string =>
-        several ? `${one.account}/${one.stream}` : one.stream;
-      const selection = {
-        streams: streams.length > 0 ? streams : undefined,
-        exclude: flags.exclude,
-        allowEmpty: flags.allowEmpty,
-        expectPurges: flags.expectPurges,
-        shard: flags.shard,
-        unreachable,
-        signal,
-      };
-      if (flags.dryRun) {
-        const { planBackup } = await import("../../backup/repository/plan-backup.ts");
-        const plan = await planBackup(repository, site ?? sessions, selection);
-        await warnOfSlips(flags, plan);
-        return printBackupPlan(plan, nameOf, { ...flags, isSite, connectionOf: await connectionsOf(accounts) });
-      }
-      using progress = showProgress(flags);
-      const backup = await backupToRepository(repository, site ?? sessions, {
-        ...selection,
-        tool,
-        refuseUnknown: true,
-        compareWithinMs: flags.compareWithin,
-        onRead: (done, total) => progress.update({ label: "streams", phase: "reading", done, total }),
-        onResult: (result) => {
-          progress.clear();
-          if (json) printJson({ type: "result", ...runResultJson(result) });
-          else if (result.status === "failed") printText(`FAILED  ${nameOf(result)}: ${result.error.message}\n`);
-          else if (result.how !== "unchanged") {
-            const word = result.unexpected.some(({ code }) => code === "incomplete") ? "PARTIAL" : "ok     ";
-            printText(`${word} ${nameOf(result)}: ${countText(result.entry.messages, "message")}\n`);
-          }
-        },
-      });
-      progress.clear();
-      const { snapshot, results, failedAccounts, clockWarning, archiveWarning, losses, postponed, blocked } = backup;
-      await warnOfSlips(flags, backup);
-      if (!json) printFailedAccounts(failedAccounts, isSite);
-      if (clockWarning !== undefined) printMessage(`warning: ${clockWarning}\n`);
-      if (archiveWarning !== undefined) printMessage(`warning: ${suggest(archiveWarning)}\n`);
-      const { id, addedBytes, unexpected } = snapshot;
-      const hasLoss = blocked.length > 0 || (Boolean(flags.failUntilReleased) && losses.length > 0);
-      const exitCode = exitCodeOfRun({ results, failedAccounts, unexpected, hasLoss, isSite });
-      if (json) {
-        const documents = results.map(runResultJson);
-        printSummary("backup", exitCode, {
-          snapshot: id,
-          added_bytes: addedBytes,
-          streams: documents,
-          unexpected,
-          blocked: blocked.map(keyOf),
-          postponed: postponed.map(keyOf),
-          account_names: shownNames().byKey,
-          unreleased_losses: losses.map(unreleasedLossJson),
-        });
-        return exitCode;
-      }
-      for (const one of unexpected) if (one.code !== "failed") printText(`NOTE    ${nameOf(one)}: ${one.text}\n`);
-      for (const one of postponed)
-        printText(`NOTE    ${nameOf(one)}: a restore is changing it, so it keeps its last backup\n`);
-      for (const one of blocked)
-        printText(`NOTE    ${nameOf(one)}: it takes no messages, because a merge has not ended\n`);
-      const lost = [...unexpected.filter(isLoss), ...blocked];
-      const found = new Set(lost.map(keyOf));
-      const connectionOf = lost.length + losses.length > 0 ? await connectionsOf(accounts) : undefined;
-      printUndoCommands(lost, connectionOf, backup.goneAccounts);
-      printUnreleasedLosses(
-        losses.filter((one) => !found.has(keyOf(one))),
-        connectionOf,
-      );
-      const stored = results.filter((one) => one.status === "stored");
-      const unchanged = stored.filter(({ how }) => how === "unchanged").length;
-      const where = isSite
-        ? ` in ${countText(new Set(stored.map((one) => splitIdentity(one.account).account)).size, "account")}`
-        : "";
-      const covered = countText(stored.length, "stream") + where + (unchanged > 0 ? `, ${unchanged} unchanged` : "");
-      const seconds = formatSeconds((Date.now() - began) / 1000);
-      printText(
-        `Snapshot ${id}: ${ofShard(snapshot.shard)}${covered}, ${formatBytes(addedBytes)} added in ${seconds}\n`,
-      );
-      return exitCode;
-    });
+    const { exclude, allowEmpty, expectPurges, shard } = flags;
+    const selection = { streams: streams.length > 0 ? streams : undefined, exclude, allowEmpty, expectPurges, shard };
+    if (flags.follow) await performCommand(command, { validate, ...following(selection, flags) });
+    else if (flags.dryRun) await performCommand(command, { validate, ...planning(selection, flags) });
+    else await performCommand(command, { validate, ...backingUp(selection, flags) });
   });
+}
+
+type Selection = Pick<BackupSelection, "streams" | "exclude" | "allowEmpty" | "expectPurges" | "shard">;
+
+const backingUp = (selection: Selection, flags: Flags): CommandDefinition<ShownBackup, NamedResult> => ({
+  call: async (context) => {
+    const { signal, clock, onEvent } = context;
+    const load = () =>
+      Promise.all([import("../open-session.ts"), import("../../backup/repository/backup-to-repository.ts")]);
+    const repository = await openRepository(flags, { meanwhile: load });
+    const [, { backupToRepository }] = await load();
+    const began = clock.monotonic();
+    const { source, unreachable, shown } = await openAccounts(context);
+    const progress = context.showProgress();
+    const backup = await backupToRepository(repository, source, {
+      ...selection,
+      unreachable,
+      signal,
+      tool,
+      refuseUnknown: true,
+      compareWithinMs: flags.compareWithin,
+      onRead: (done, total) => progress.update({ label: "streams", phase: "reading", done, total }),
+      onResult: (result) => onEvent({ result, name: shown.nameOf(result) }),
+    });
+    progress.clear();
+    await warnOfSlips(flags, backup);
+    return { backup, accounts: shown, seconds: (clock.monotonic() - began) / 1_000 };
+  },
+  exitCode: ({ backup: { results, failedAccounts, snapshot, blocked, losses }, accounts: { isSite } }) => {
+    const hasLoss = blocked.length > 0 || (Boolean(flags.failUntilReleased) && losses.length > 0);
+    return exitCodeOfRun({ results, failedAccounts, unexpected: snapshot.unexpected, hasLoss, isSite });
+  },
+  renderer: backupRenderer,
+});
+
+/** Its exit code is the one that the backup would have. */
+const planning = (selection: Selection, flags: Flags): CommandDefinition<ShownPlan, never> => ({
+  call: async (context) => {
+    const load = () => Promise.all([import("../open-session.ts"), import("../../backup/repository/plan-backup.ts")]);
+    const repository = await openRepository(flags, { meanwhile: load });
+    const [, { planBackup }] = await load();
+    const { source, unreachable, shown } = await openAccounts(context);
+    const plan = await planBackup(repository, source, { ...selection, unreachable, signal: context.signal });
+    await warnOfSlips(flags, plan);
+    return { plan, accounts: shown };
+  },
+  exitCode: ({ plan, accounts: { isSite } }) =>
+    exitCodeOfRun({ ...plan, isSite, hasLoss: Boolean(flags.failUntilReleased) && plan.losses.length > 0 }),
+  renderer: backupPlanRenderer,
+});
+
+/** It ends with 0 when it is stopped. */
+const following = (
+  selection: Selection,
+  flags: Flags,
+): CommandDefinition<RepositoryBackup, FollowEvent | FollowedSnapshot> => ({
+  stopping: "storing the last changes",
+  storesAtStop: true,
+  call: async ({ command, signal, onEvent, use }) => {
+    const loading = Promise.all([
+      import("../../backup/follow/follow-streams.ts"),
+      import("../../backup/follow/reconnecting-accounts.ts"),
+      import("../../jetstream/accounts/kept-sessions.ts"),
+      import("../open-session.ts"),
+      import("../open-site.ts"),
+    ]);
+    const repository = await openRepository(flags);
+    const [{ followStreams }, { ReconnectingAccounts }, { KeptSessions }, { openAccountSessions }, { openSite }] =
+      await loading;
+    const accounts = use(new ReconnectingAccounts((connecting) => openAccountSessions(command, connecting)));
+    const site = usesSite(command) ? use(new KeptSessions(use(await openSite(command, signal)))) : undefined;
+    return await followStreams(repository, {
+      ...selection,
+      tool,
+      signal,
+      compareWithinMs: flags.compareWithin,
+      snapshotEveryMs: flags.snapshotEvery,
+      connect: async () => site ?? (await accounts.connect(signal)),
+      onEvent,
+      onSnapshot: (backup) => onEvent({ backup }),
+    });
+  },
+  renderer: followRenderer,
+});
+
+interface OpenedAccounts {
+  readonly source: SiteAccess | readonly Session[];
+  readonly unreachable: AccountSessions["unreachable"];
+  readonly shown: ShownAccounts;
+}
+
+async function openAccounts({ command, signal, use }: CommandContext): Promise<OpenedAccounts> {
+  const { openAccountSessions } = await import("../open-session.ts");
+  const site = usesSite(command) ? use(await (await import("../open-site.ts")).openSite(command, signal)) : undefined;
+  const accounts = site ? undefined : use(await openAccountSessions(command, signal));
+  const { sessions = [], unreachable = [] } = accounts ?? {};
+  const isSite = site !== undefined;
+  const several = isSite || sessions.length + unreachable.length > 1;
+  const nameOf: ShownAccounts["nameOf"] = ({ account, stream }) => (several ? `${account}/${stream}` : stream);
+  return {
+    source: site ?? sessions,
+    unreachable,
+    shown: { isSite, nameOf, connections: () => connectionsOf(accounts) },
+  };
 }
 
 async function warnOfSlips(
@@ -201,63 +212,10 @@ async function warnOfSlips(
     printMessage(`warning: --expect-purges: ${text}\n`);
 }
 
-/** `withHints`: each cure is printed once, after all failures. */
-function printFailedAccounts(failed: BackupPlan["failedAccounts"], withHints: boolean): void {
-  for (const { account, error } of failed) printText(`FAILED  ${account}: ${error.message}\n`);
-  for (const hint of new Set(withHints ? failed.map(({ error }) => error.hint) : [])) {
-    if (hint) printText(`        ${suggest(hint)}\n`);
-  }
-}
-
 /** The flags of each further account, by its name. */
 async function connectionsOf(accounts: AccountSessions | undefined): Promise<ConnectionOf> {
   const { accountName } = await import("../../backup/repository/account-name.ts");
   const words = new Map<string, readonly string[]>();
   for (const [{ api }, flags] of accounts?.further ?? []) words.set(await accountName(api).catch(() => "*"), flags);
   return (account) => words.get(account);
-}
-
-/** Prints what a backup would do; returns the exit code that it would have. */
-function printBackupPlan(
-  plan: BackupPlan,
-  nameOf: (stream: Pick<StreamInRun, "account" | "stream">) => string,
-  {
-    json,
-    failUntilReleased,
-    connectionOf,
-    isSite,
-  }: Flags & { readonly connectionOf: ConnectionOf; readonly isSite: boolean },
-): ExitCode {
-  const { results, unexpected, failedAccounts, losses } = plan;
-  const exitCode = exitCodeOfRun({ ...plan, isSite, hasLoss: Boolean(failUntilReleased) && losses.length > 0 });
-  if (json) {
-    const failed = failedAccounts.map(({ account, error }) => {
-      return { account, stream: "*", code: "failed", text: error.message } as const;
-    });
-    for (const one of results) printJson({ type: "result", ...runResultJson(one) });
-    printSummary("backup", exitCode, {
-      dry_run: true,
-      streams: results.map(runResultJson),
-      unexpected: [...failed, ...unexpected],
-      account_names: shownNames().byKey,
-    });
-    return exitCode;
-  }
-  for (const one of results) {
-    if (one.status === "failed") printText(`FAILED  ${nameOf(one)}: ${one.error.message}\n`);
-    else if (one.how === "whole") printText(`all     ${nameOf(one)}: ${countText(one.newMessages, "message")}\n`);
-    else if (one.how === "continued") {
-      const messages = one.newMessages === 0 ? "no messages" : `about ${countText(one.newMessages, "message")}`;
-      printText(`new     ${nameOf(one)}: ${messages}\n`);
-    }
-  }
-  printFailedAccounts(failedAccounts, isSite);
-  for (const one of unexpected) printText(`NOTE    ${nameOf(one)}: ${one.text}\n`);
-  printUnreleasedLosses(losses, connectionOf);
-  const planned = results.filter(({ status }) => status === "planned");
-  const unchanged = planned.filter((one) => one.status === "planned" && one.how === "unchanged").length;
-  printText(
-    `Would back up ${countText(planned.length, "stream")}, ${groupDigits(unchanged)} unchanged. Nothing was stored.\n`,
-  );
-  return exitCode;
 }

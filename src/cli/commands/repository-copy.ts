@@ -1,15 +1,19 @@
 import type { Command } from "commander";
+import type { CopiedSnapshot, CopyResult } from "../../maintenance/copy/copy-snapshots.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { addressForms } from "../../repository/store/store-kinds.ts";
-import { exitCodeOf } from "../../results/exit-code-of.ts";
+import { errorsOf, exitCodeOf } from "../../results/exit-code-of.ts";
 import { copiedSnapshotJson } from "../../results/repository-json.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import { snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { dryRunOption, jsonLinesOption, progressOption } from "../options/shared-options.ts";
 import { addTargetStoreOptions, targetStoreSettings } from "../options/store-options.ts";
 import { collect } from "../options/values.ts";
 import { printJson, printSummary, printText } from "../output/print-text.ts";
-import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
+import type { Renderer } from "../output/renderer.ts";
+import { performCommand } from "../perform-command.ts";
+import type { DryRunFlags, ProgressFlags } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 type Flags = RepositoryFlags & TargetFlags & ProgressFlags & DryRunFlags;
@@ -30,48 +34,55 @@ export function registerCopy(parent: Command): void {
         ),
     ),
   )
-    .option("--dry-run", "say what would be copied; change nothing")
-    .option("--no-progress", "log lines instead of a progress bar")
-    .option("--json", "JSON lines on stdout, the last one a summary")
+    .addOption(dryRunOption("say what would be copied; change nothing"))
+    .addOption(progressOption())
+    .addOption(jsonLinesOption())
     .addHelpText(
       "after",
       `${examples("copy -r /backups/nats --to s3://vault/nats", "copy latest --to /mnt/offsite --to-password-file offsite.txt")}` +
         "\nExit codes: 0 all copied, 3 some are damaged, 1 all are damaged, 12 wrong password, 10 no repository, 130 cancelled.\n",
     );
-  command.action(async (snapshots: readonly string[], flags: Flags) => {
-    await runCommand(command, {}, async ({ signal }) => {
-      const { copySnapshots } = await import("../../maintenance/copy/copy-snapshots.ts");
-      const { dryRun = false, json = false } = flags;
-      const [source, target] = [await openRepository(flags), await openTarget(flags)];
-      using progress = showProgress(flags);
-      const { results, there } = await copySnapshots(source, target, {
-        snapshots: snapshots.length > 0 ? snapshots : undefined,
-        tool,
-        dryRun,
-        signal,
-        onBytes: ({ id, done, total }) => progress.update({ label: id, phase: "copying", done, total }),
-        onResult: (result) => {
-          progress.clear();
-          if (json) printJson({ type: "result", ...copiedSnapshotJson(result) });
-          else if (result.status === "failed") printText(`FAILED  ${result.id}: ${result.error.message}\n`);
-          else {
-            const what = `${countText(result.streams, "stream")}, ${formatBytes(result.bytes)}`;
-            printText(`${dryRun ? "would copy" : "copied"}  ${result.id}: ${what}\n`);
-          }
-        },
-      });
-      const errors = results.flatMap((result) => (result.status === "failed" ? [result.error] : []));
-      const exitCode = exitCodeOf(errors, results.length);
-      if (json) {
-        const documents = results.map(copiedSnapshotJson);
-        printSummary("copy", exitCode, { dry_run: dryRun, snapshots: documents, there });
-        return exitCode;
-      }
-      const copied = countText(results.length - errors.length, "snapshot");
-      printText(`${copied} ${dryRun ? "to copy" : "copied"} to ${target.store.address}, ${there} there already\n`);
-      return exitCode;
+  command.action((snapshots: readonly string[], flags: Flags) => {
+    const { dryRun = false } = flags;
+    return performCommand(command, {
+      call: async ({ signal, onEvent, showProgress }) => {
+        const { copySnapshots } = await import("../../maintenance/copy/copy-snapshots.ts");
+        const [source, target] = [await openRepository(flags), await openTarget(flags)];
+        const progress = showProgress();
+        const copy = await copySnapshots(source, target, {
+          snapshots: snapshots.length > 0 ? snapshots : undefined,
+          tool,
+          dryRun,
+          signal,
+          onBytes: ({ id, done, total }) => progress.update({ label: id, phase: "copying", done, total }),
+          onResult: onEvent,
+        });
+        return { ...copy, address: target.store.address };
+      },
+      exitCode: ({ results }) => exitCodeOf(errorsOf(results), results.length),
+      renderer: copyRenderer(dryRun),
     });
   });
+}
+
+function copyRenderer(dryRun: boolean): Renderer<CopyResult & { readonly address: string }, CopiedSnapshot> {
+  return {
+    eventText: (result) => {
+      if (result.status === "failed") {
+        printText(`FAILED  ${result.id}: ${result.error.message}\n`);
+        return;
+      }
+      const what = `${countText(result.streams, "stream")}, ${formatBytes(result.bytes)}`;
+      printText(`${dryRun ? "would copy" : "copied"}  ${result.id}: ${what}\n`);
+    },
+    eventJson: (result) => printJson({ type: "result", ...copiedSnapshotJson(result) }),
+    text: ({ results, there, address }) => {
+      const copied = countText(results.length - errorsOf(results).length, "snapshot");
+      printText(`${copied} ${dryRun ? "to copy" : "copied"} to ${address}, ${there} there already\n`);
+    },
+    json: ({ results, there }, exitCode) =>
+      printSummary("copy", exitCode, { dry_run: dryRun, snapshots: results.map(copiedSnapshotJson), there }),
+  };
 }
 
 interface TargetFlags {

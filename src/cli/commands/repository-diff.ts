@@ -1,6 +1,4 @@
 import type { Command } from "commander";
-import type { ArchivedMessage } from "../../archive/read/message-source.ts";
-import { ExitCode } from "../../errors.ts";
 import type { EntryDifference } from "../../maintenance/inspect/compare-buckets.ts";
 import type { StreamDifference } from "../../maintenance/inspect/diff-streams.ts";
 import { type BucketEntryJson, bucketEntryJson } from "../../results/message-json.ts";
@@ -9,15 +7,18 @@ import { countText } from "../../text/text.ts";
 import { visibleJson } from "../../text/visible-text.ts";
 import { snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { jsonLinesOption } from "../options/shared-options.ts";
 import { streamInRepository } from "../options/values.ts";
 import { entryLine, messageLine } from "../output/message-lines.ts";
+import type { Listing } from "../output/print-content.ts";
+import { ContentPrinter, contentOf, printContentJson } from "../output/print-content.ts";
 import { printSummary, printText, printWarnings, writeEach } from "../output/print-text.ts";
-import { printMessages } from "../print-messages.ts";
-import { runCommand } from "../run-command.ts";
+import type { Renderer } from "../output/renderer.ts";
+import type { CommandContext } from "../perform-command.ts";
+import { performCommand } from "../perform-command.ts";
 
 interface Flags extends RepositoryFlags {
   readonly messages?: boolean;
-  readonly json?: boolean;
 }
 
 const signs = { added: "+", removed: "-", changed: "M", replaced: "M" } as const;
@@ -35,7 +36,7 @@ export function registerRepositoryDiff(parent: Command): void {
           "streams, it also lists the messages, keys or objects that differ.",
       )
       .option("--messages", "list the messages of a bucket, not its keys or objects")
-      .option("--json", "JSON lines on stdout, the last one a summary"),
+      .addOption(jsonLinesOption()),
   );
   command.addHelpText(
     "after",
@@ -44,30 +45,84 @@ export function registerRepositoryDiff(parent: Command): void {
       "diff 2026-12-18T03:00:00Z 2026-12-18T04:00:00Z KV_users",
     )}\n+ added, - removed, M changed. The exit code is 0 also when there are differences.\n`,
   );
-  command.action(async (a: string, b: string, names: readonly string[], flags: Flags) => {
-    await runCommand(command, { endsWithReader: true }, async ({ signal }) => {
-      const { diffStreams } = await import("../../maintenance/inspect/diff-streams.ts");
-      const repository = await openRepository(flags);
-      const streams: Summary<"diff">["streams"][number][] = [];
-      const warnings: StreamWarning[] = [];
-      const warn = (stream: string, text: string): void => void warnings.push({ stream, text });
-      for await (const difference of diffStreams(repository, [a, b], names, warn)) {
-        signal.throwIfAborted();
-        const { stream, change, added, removed, config, consumers } = difference;
-        streams.push({ stream, change, added: added.count, removed: removed.count, config, consumers });
-        if (!flags.json) printText(differenceLines(difference));
-        if (names.length > 0) await printContent(difference, flags, signal);
-      }
-      if (flags.json) printSummary("diff", ExitCode.ok, { streams, warnings });
-      else {
-        if (streams.length === 0)
-          printText(`Nothing differs${warnings.length > 0 ? " as far as the backups show" : ""}.\n`);
-        printWarnings(warnings);
-      }
-      return ExitCode.ok;
-    });
-  });
+  command.action((a: string, b: string, names: readonly string[], flags: Flags) =>
+    performCommand<Differences, DiffEvent>(command, {
+      endsWithReader: true,
+      call: async (context) => {
+        const { diffStreams } = await import("../../maintenance/inspect/diff-streams.ts");
+        const repository = await openRepository(flags);
+        const streams: Differences["streams"][number][] = [];
+        const warnings: StreamWarning[] = [];
+        const warn = (stream: string, text: string): void => void warnings.push({ stream, text });
+        for await (const difference of diffStreams(repository, [a, b], names, warn)) {
+          context.signal.throwIfAborted();
+          const { stream, change, added, removed, config, consumers } = difference;
+          streams.push({ stream, change, added: added.count, removed: removed.count, config, consumers });
+          context.onEvent({ kind: "stream", difference });
+          if (names.length > 0) await listDifference(context, difference, flags);
+        }
+        return { streams, warnings };
+      },
+      renderer: diffRenderer,
+    }),
+  );
 }
+
+type Differences = { readonly streams: Summary<"diff">["streams"]; readonly warnings: readonly StreamWarning[] };
+
+type DiffEvent =
+  | { readonly kind: "stream"; readonly difference: StreamDifference }
+  | { readonly kind: "entries"; readonly stream: string; readonly entries: Iterable<EntryDifference> }
+  | ({ readonly kind: "messages"; readonly change: "added" | "removed" } & Listing);
+
+/** Lists the messages, keys or objects that differ. */
+async function listDifference(
+  context: CommandContext<DiffEvent>,
+  difference: StreamDifference,
+  flags: Flags,
+): Promise<void> {
+  const { sourceOf } = await import("../../source/repository-source.ts");
+  const { bucketKind } = await import("../../archive/read/bucket-content.ts");
+  const { stream, before, after, added, removed } = difference;
+  const { config } = (after ?? before)?.record ?? {};
+  if (config && bucketKind(config) && !flags.messages) {
+    const { compareBuckets } = await import("../../maintenance/inspect/compare-buckets.ts");
+    const entries = await compareBuckets(before && sourceOf(before), after && sourceOf(after), context.signal);
+    await context.onEvent({ kind: "entries", stream, entries });
+    return;
+  }
+  for (const [change, reader, only] of [
+    ["removed", before, removed],
+    ["added", after, added],
+  ] as const) {
+    if (!reader || only.count === 0) continue;
+    const content = contentOf(context, { source: sourceOf(reader, only) });
+    await context.onEvent({ kind: "messages", change, content, fields: { stream, change } });
+  }
+}
+
+const diffRenderer: Renderer<Differences, DiffEvent> = {
+  eventText: (event) => {
+    switch (event.kind) {
+      case "stream":
+        return printText(differenceLines(event.difference));
+      case "entries":
+        return writeEach(entryLines(event.entries));
+      case "messages":
+        return new ContentPrinter().text(event, (one) => `   ${signs[event.change]} ${messageLine(one)}`);
+    }
+  },
+  eventJson: (event) => {
+    if (event.kind === "stream") return;
+    return event.kind === "messages" ? printContentJson(event) : writeEach(entryDocuments(event.stream, event.entries));
+  },
+  text: ({ streams, warnings }) => {
+    if (streams.length === 0)
+      printText(`Nothing differs${warnings.length > 0 ? " as far as the backups show" : ""}.\n`);
+    printWarnings(warnings);
+  },
+  json: (differences, exitCode) => printSummary("diff", exitCode, differences),
+};
 
 function differenceLines({ stream, change, added, removed, config, consumers }: StreamDifference): string {
   const facts = [
@@ -79,35 +134,12 @@ function differenceLines({ stream, change, added, removed, config, consumers }: 
   return `${signs[change]}  ${stream}${facts.length > 0 ? `: ${facts.join(", ")}` : ""}\n${lines.join("")}`;
 }
 
-/** Lists the messages, keys or objects that differ. */
-async function printContent(difference: StreamDifference, flags: Flags, signal: AbortSignal): Promise<void> {
-  const { sourceOf } = await import("../../source/repository-source.ts");
-  const { bucketKind } = await import("../../archive/read/bucket-content.ts");
-  const { stream, before, after, added, removed } = difference;
-  const { config } = (after ?? before)?.record ?? {};
-  if (config && bucketKind(config) && !flags.messages) {
-    const { compareBuckets } = await import("../../maintenance/inspect/compare-buckets.ts");
-    const entries = await compareBuckets(before && sourceOf(before), after && sourceOf(after), signal);
-    await writeEach(entryLines(stream, entries, flags.json ?? false));
-    return;
-  }
-  for (const [change, reader, only] of [
-    ["removed", before, removed],
-    ["added", after, added],
-  ] as const) {
-    if (!reader || only.count === 0) continue;
-    const text = (message: ArchivedMessage): string => `   ${signs[change]} ${messageLine(message)}`;
-    await printMessages(
-      sourceOf(reader, only),
-      { json: flags.json ?? false },
-      { text, fields: { stream, change }, signal },
-    );
-  }
+function* entryLines(entries: Iterable<EntryDifference>): Generator<string> {
+  for (const { change, entry } of entries) yield `   ${signs[change]} ${entryLine(entry)}`;
 }
 
-function* entryLines(stream: string, entries: Iterable<EntryDifference>, json: boolean): Generator<string> {
+function* entryDocuments(stream: string, entries: Iterable<EntryDifference>): Generator<string> {
   for (const { change, entry } of entries) {
-    if (json) yield `${visibleJson({ stream, change, ...bucketEntryJson(entry) } satisfies BucketEntryJson)}\n`;
-    else yield `   ${signs[change]} ${entryLine(entry)}`;
+    yield `${visibleJson({ stream, change, ...bucketEntryJson(entry) } satisfies BucketEntryJson)}\n`;
   }
 }

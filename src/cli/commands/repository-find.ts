@@ -11,11 +11,15 @@ import { beginsWithDate } from "../../time/moment.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
 import { parseMoment, snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository } from "../options/repository-options.ts";
+import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { parsePositive, streamInRepository } from "../options/values.ts";
 import { messageDetails } from "../output/message-lines.ts";
+import { printNothingFound } from "../output/print-content.ts";
 import { printMessage, terminalWidth, writeStdout } from "../output/print-text.ts";
+import type { Renderer } from "../output/renderer.ts";
 import { shownNames } from "../output/shown-names.ts";
-import { runCommand, showProgress } from "../run-command.ts";
+import type { CommandContext } from "../perform-command.ts";
+import { performCommand } from "../perform-command.ts";
 import { printStreams, type RepositoryMessageFlags } from "./repository-messages.ts";
 
 interface Flags extends RepositoryMessageFlags {
@@ -35,8 +39,8 @@ export function registerRepositoryFind(parent: Command): void {
     .option("--snapshot <id>", "search only this snapshot", snapshotName)
     .option("--at <time>", "search only the messages that existed at this time", parseMoment)
     .option("--limit <n>", "stop after this many messages", parsePositive)
-    .option("--no-progress", "log lines instead of a progress bar")
-    .option("--json", "JSON lines");
+    .addOption(progressOption())
+    .addOption(jsonOption("JSON lines"));
   addRepositoryOptions(addSelectOptions(command)).addHelpText(
     "after",
     examples(
@@ -45,43 +49,65 @@ export function registerRepositoryFind(parent: Command): void {
       "find --payload-match refund --after 24h --snapshot latest",
     ),
   );
-  command.action(async (streams: readonly string[], flags: Flags) => {
+  command.action((streams: readonly string[], flags: Flags) => {
     if (flags.snapshot !== undefined || flags.at !== undefined) {
-      const { snapshot = "latest" } = flags;
-      await printStreams(command, { snapshot, streams }, flags, { text: messageDetails });
-      return;
+      return printStreams(command, { snapshot: flags.snapshot ?? "latest", streams }, flags, { line: messageDetails });
     }
-    const validate = (): void => refuseEmptyRange(selectionOf(flags) ?? {});
-    await runCommand(command, { validate, endsWithReader: true }, async ({ signal }) => {
-      const { findEverywhere } = await import("../../maintenance/inspect/find-everywhere.ts");
-      const repository = await openRepository(flags);
-      const { json = false, limit = Number.POSITIVE_INFINITY } = flags;
-      using progress = showProgress(flags);
-      const onRead = (label: string, done: number, total: number): void =>
-        progress.update({ label, phase: "reading", done, total });
-      let exitCode: ExitCode = ExitCode.ok;
-      const onDamaged = (id: string): void => {
-        exitCode = ExitCode.damaged;
-        printMessage(`${id.includes("/") ? id : `snapshot ${id}`} is damaged, and was not searched\n`);
-      };
-      const search = { streams, select: selectionOf(flags), signal, onRead, onDamaged };
-      let last = "";
-      let count = 0;
-      for await (const found of findEverywhere(repository, search)) {
-        progress.clear();
-        const { stream, snapshots, message } = found;
-        const heading = stream === last ? "" : `${last && "\n"}${shownNames().inText(stream)}\n`;
-        const document: MessageJson = { stream, snapshots, ...messageJson(message, false) };
-        if (json) await writeStdout(`${visibleJson(document)}\n`);
-        else await writeStdout(heading + details(found), terminalWidth());
-        last = stream;
-        if (++count >= limit) break;
-      }
-      progress.clear();
-      if (count === 0 && !json) printMessage("no message was found\n");
-      return exitCode;
+    return performCommand(command, {
+      endsWithReader: true,
+      validate: () => refuseEmptyRange(selectionOf(flags) ?? {}),
+      call: (context) => search(context, streams, flags),
+      exitCode: ({ isDamaged }) => (isDamaged ? ExitCode.damaged : ExitCode.ok),
+      renderer: foundRenderer(),
     });
   });
+}
+
+interface Searched {
+  readonly count: number;
+  readonly isDamaged: boolean;
+}
+
+async function search(
+  { signal, onEvent, showProgress }: CommandContext<FoundMessage>,
+  streams: readonly string[],
+  flags: Flags,
+): Promise<Searched> {
+  const { findEverywhere } = await import("../../maintenance/inspect/find-everywhere.ts");
+  const repository = await openRepository(flags);
+  const progress = showProgress();
+  const searched = { count: 0, isDamaged: false };
+  const messages = findEverywhere(repository, {
+    streams,
+    select: selectionOf(flags),
+    signal,
+    onRead: (label, done, total) => progress.update({ label, phase: "reading", done, total }),
+    onDamaged: (id) => {
+      searched.isDamaged = true;
+      printMessage(`${id.includes("/") ? id : `snapshot ${id}`} is damaged, and was not searched\n`);
+    },
+  });
+  for await (const found of messages) {
+    await onEvent(found);
+    if (++searched.count === flags.limit) break;
+  }
+  return searched;
+}
+
+function foundRenderer(): Renderer<Searched, FoundMessage> {
+  let last = "";
+  return {
+    eventText: (found) => {
+      const heading = found.stream === last ? "" : `${last && "\n"}${shownNames().inText(found.stream)}\n`;
+      last = found.stream;
+      return writeStdout(heading + details(found), terminalWidth());
+    },
+    eventJson: ({ stream, snapshots, message }) =>
+      writeStdout(`${visibleJson({ stream, snapshots, ...messageJson(message, false) } satisfies MessageJson)}\n`),
+    text: ({ count }) => {
+      if (count === 0) printNothingFound();
+    },
+  };
 }
 
 function details({ message, snapshots: { count, first, last } }: FoundMessage): string {

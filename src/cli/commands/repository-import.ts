@@ -1,10 +1,13 @@
 import type { Command } from "commander";
+import type { ImportedSet } from "../../backup/import/import-backups.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { importedSetJson } from "../../results/repository-json.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { dryRunOption, jsonLinesOption, progressOption } from "../options/shared-options.ts";
 import { printJson, printSummary, printText } from "../output/print-text.ts";
-import { type DryRunFlags, type ProgressFlags, runCommand, showProgress } from "../run-command.ts";
+import { performCommand } from "../perform-command.ts";
+import type { DryRunFlags, ProgressFlags } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 interface Flags extends RepositoryFlags, ProgressFlags, DryRunFlags {
@@ -23,45 +26,51 @@ export function registerImport(parent: Command): void {
       ),
   )
     .option("--account <name>", "account of the streams (default: the only one in the repository, else $G)")
-    .option("--dry-run", "say what would be imported; change nothing")
-    .option("--no-progress", "log lines instead of a progress bar")
-    .option("--json", "JSON lines on stdout, the last one a summary")
+    .addOption(dryRunOption("say what would be imported; change nothing"))
+    .addOption(progressOption())
+    .addOption(jsonLinesOption())
     .addHelpText(
       "after",
       `${examples("import ./orders-backup -r /backups/nats", "import /old-backups --account APP")}` +
         "\nExit codes: 0 all imported, 3 some could not be read, 1 none could, 12 wrong password, 10 no repository.\n",
     );
-  command.action(async (directories: readonly string[], flags: Flags) => {
-    const { dryRun = false, json } = flags;
-    await runCommand(command, {}, async ({ signal }) => {
-      const { importBackups } = await import("../../backup/import/import-backups.ts");
-      const repository = await openRepository(flags);
-      using progress = showProgress(flags);
-      const results = await importBackups(repository, directories, {
-        account: flags.account,
-        tool,
-        dryRun,
-        signal,
-        onProgress: ({ stream, ...state }) => progress.update({ label: stream, ...state }),
-        onResult: (result) => {
-          progress.clear();
-          if (json) return printJson({ type: "result", ...importedSetJson(result) });
-          const { path, status, snapshot, streams, addedBytes, failures } = result;
-          for (const { error } of failures) printText(`FAILED  ${error.message}\n`);
-          const what = {
-            imported: `${formatBytes(addedBytes)} added`,
-            planned: "would be imported",
-            there: "is there already",
-          };
-          if (status !== "failed")
-            printText(`${path}: snapshot ${snapshot}, ${countText(streams.length, "stream")}, ${what[status]}\n`);
-        },
-      });
-      const errors = results.flatMap(({ failures }) => failures.map(({ error }) => error));
-      const read = results.reduce((sum, { streams }) => sum + streams.length, 0);
-      const exitCode = exitCodeOf(errors, read + errors.length);
-      if (json) printSummary("import", exitCode, { dry_run: dryRun, directories: results.map(importedSetJson) });
-      return exitCode;
-    });
-  });
+  command.action((directories: readonly string[], { dryRun = false, ...flags }: Flags) =>
+    performCommand<readonly ImportedSet[], ImportedSet>(command, {
+      call: async ({ signal, onEvent, showProgress }) => {
+        const { importBackups } = await import("../../backup/import/import-backups.ts");
+        const repository = await openRepository(flags);
+        const progress = showProgress();
+        return await importBackups(repository, directories, {
+          account: flags.account,
+          tool,
+          dryRun,
+          signal,
+          onProgress: ({ stream, ...state }) => progress.update({ label: stream, ...state }),
+          onResult: onEvent,
+        });
+      },
+      exitCode: (results) => {
+        const errors = results.flatMap(({ failures }) => failures.map(({ error }) => error));
+        const read = results.reduce((sum, { streams }) => sum + streams.length, 0);
+        return exitCodeOf(errors, read + errors.length);
+      },
+      renderer: {
+        eventText: printImported,
+        eventJson: (result) => printJson({ type: "result", ...importedSetJson(result) }),
+        json: (results, exitCode) =>
+          printSummary("import", exitCode, { dry_run: dryRun, directories: results.map(importedSetJson) }),
+      },
+    }),
+  );
+}
+
+function printImported({ path, status, snapshot, streams, addedBytes, failures }: ImportedSet): void {
+  for (const { error } of failures) printText(`FAILED  ${error.message}\n`);
+  const what = {
+    imported: `${formatBytes(addedBytes)} added`,
+    planned: "would be imported",
+    there: "is there already",
+  };
+  if (status !== "failed")
+    printText(`${path}: snapshot ${snapshot}, ${countText(streams.length, "stream")}, ${what[status]}\n`);
 }

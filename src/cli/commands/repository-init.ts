@@ -1,7 +1,8 @@
 import { type Command, InvalidArgumentError } from "commander";
-import { ExitCode, isRelightError } from "../../errors.ts";
+import { ignoring } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import type { KeyHolder } from "../../repository/packs/keys.ts";
-import type { Repository } from "../../repository/repository.ts";
 import { isConfigured } from "../options/configured-options.ts";
 import {
   addRepositoryOptions,
@@ -12,11 +13,13 @@ import {
   sameHolder,
   storeOf,
 } from "../options/repository-options.ts";
+import { dryRunOption, jsonOption } from "../options/shared-options.ts";
 import { collect } from "../options/values.ts";
 import { printMessage, printSummary, printText } from "../output/print-text.ts";
 import { suggest } from "../output/suggest.ts";
 import { renderTable } from "../output/table.ts";
-import { type DryRunFlags, runCommand } from "../run-command.ts";
+import { performCommand } from "../perform-command.ts";
+import type { DryRunFlags } from "../run-command.ts";
 import { registerKeyRotate } from "./repository-key-rotate.ts";
 
 export function registerInit(parent: Command): void {
@@ -32,8 +35,8 @@ export function registerInit(parent: Command): void {
     .option("--recipient <key>", "public age key whose owner can open the repository, instead of a password", collect)
     .option("--no-encryption", "let anybody with access to the store read the messages")
     .option("--if-missing", "succeed if there is a repository already that the key opens")
-    .option("--dry-run", "say whether a repository can be made there; change nothing")
-    .option("--json", "one JSON document on stdout")
+    .addOption(dryRunOption("say whether a repository can be made there; change nothing"))
+    .addOption(jsonOption())
     .addHelpText(
       "after",
       "\nExamples:\n  relight init /backups/nats\n  relight init -r /backups/nats --recipient age1...\n",
@@ -44,56 +47,54 @@ export function registerInit(parent: Command): void {
       throw new InvalidArgumentError("-r names another place.");
     command.setOptionValueWithSource("repository", place, "cli");
   });
-  command.action(async (_place: unknown, flags: InitFlags) => {
-    await runCommand(command, {}, async () => {
-      const { Repository } = await import("../../repository/repository.ts");
-      const store = await storeOf(flags);
-      const { dryRun = false } = flags;
-      const found = flags.ifMissing ? await openIfThere(flags) : undefined;
-      if (found) {
-        const { id } = found.config;
-        if (flags.json) printSummary("init", ExitCode.ok, { dry_run: dryRun, repository: store.address, id });
-        else printText(`Repository ${store.address} is there already\n`);
-        return ExitCode.ok;
-      }
-      await Repository.refuseUsed(store);
-      if (dryRun) {
-        if (flags.json) printSummary("init", ExitCode.ok, { dry_run: true, repository: store.address, id: null });
-        else printText(`Would make repository ${store.address}\n`);
-        return ExitCode.ok;
-      }
-      if (flags.encryption) {
-        const secret = flags.recipient?.length || isConfigured(command, "identity") ? "secret key" : "password";
-        printMessage(
-          `warning: if the ${secret} is lost, every backup is lost. Keep a copy that survives a disaster.\n`,
-        );
-      }
-      const holder = flags.encryption ? await holderOf(command, flags) : undefined;
-      const { config } = await Repository.init(store, holder, () => {
-        printMessage(
-          "note: this store has no conditional writes. Relight works without them, but the agents of earlier releases do\n" +
-            "not: two of those could work at once.\n",
-        );
-      });
-      if (flags.json) printSummary("init", ExitCode.ok, { dry_run: false, repository: store.address, id: config.id });
-      else printText(suggest(`Made repository ${store.address}\nBack up with: relight backup\n`));
-      return ExitCode.ok;
-    });
+  command.action((_place: unknown, flags: InitFlags) =>
+    performCommand(command, {
+      call: () => init(command, flags),
+      renderer: {
+        text: ({ address, id, wasThere }) => {
+          if (wasThere) printText(`Repository ${address} is there already\n`);
+          else if (id === null) printText(`Would make repository ${address}\n`);
+          else printText(suggest(hintWith`Made repository ${address}\nBack up with: ${suggested`relight backup`}\n`));
+        },
+        json: ({ address, id }, exitCode) =>
+          printSummary("init", exitCode, { dry_run: flags.dryRun ?? false, repository: address, id }),
+      },
+    }),
+  );
+}
+
+interface Initialized {
+  readonly address: string;
+  /** Null if a dry run would have made the repository. */
+  readonly id: string | null;
+  readonly wasThere: boolean;
+}
+
+async function init(command: Command, flags: InitFlags): Promise<Initialized> {
+  const { Repository } = await import("../../repository/repository.ts");
+  const store = await storeOf(flags);
+  const { address } = store;
+  const found = flags.ifMissing ? await openRepository(flags).catch(ignoring("REPOSITORY_NOT_FOUND")) : undefined;
+  if (found) return { address, id: found.config.id, wasThere: true };
+  await Repository.refuseUsed(store);
+  if (flags.dryRun) return { address, id: null, wasThere: false };
+  if (flags.encryption) {
+    const secret = flags.recipient?.length || isConfigured(command, "identity") ? "secret key" : "password";
+    printMessage(`warning: if the ${secret} is lost, every backup is lost. Keep a copy that survives a disaster.\n`);
+  }
+  const holder = flags.encryption ? await holderOf(command, flags) : undefined;
+  const { config } = await Repository.init(store, holder, () => {
+    printMessage(
+      "note: this store has no conditional writes. Relight works without them, but the agents of earlier releases do\n" +
+        "not: two of those could work at once.\n",
+    );
   });
+  return { address, id: config.id, wasThere: false };
 }
 
 interface InitFlags extends KeyFlags {
   readonly encryption: boolean;
   readonly ifMissing?: boolean;
-}
-
-async function openIfThere(flags: InitFlags): Promise<Repository | undefined> {
-  try {
-    return await openRepository(flags);
-  } catch (error) {
-    if (isRelightError(error, "REPOSITORY_NOT_FOUND")) return undefined;
-    throw error;
-  }
 }
 
 async function holderOf(command: Command, flags: KeyFlags): Promise<KeyHolder> {
@@ -114,64 +115,68 @@ export function registerKey(parent: Command): void {
     .option("--new-password-file <file>", "file with the new key's password (default: ask)")
     .option("--recipient <key>", "public age key whose owner can open the repository", collect)
     .option("--write-only", "the new key can write and list backups, but read no messages")
-    .option("--dry-run", "check the new key; add nothing")
-    .option("--json", "one JSON document on stdout");
+    .addOption(dryRunOption("check the new key; add nothing"))
+    .addOption(jsonOption());
   add.addHelpText(
     "after",
     examples("key add -r /backups/nats", "key add -r /backups/nats --recipient age1... --write-only"),
   );
-  add.action(async (flags: KeyFlags) => {
-    await runCommand(add, {}, async () => {
-      const { dryRun = false } = flags;
-      const { keyRing } = await openRepository(flags);
-      const holder = flags.recipient?.length
-        ? { recipients: flags.recipient }
-        : await newPassword({ passwordFile: flags.newPasswordFile });
-      const { encrypterFor } = await import("../../repository/packs/keys.ts");
-      await encrypterFor(holder);
-      const id = dryRun ? null : await keyRing.add(holder, { messages: !flags.writeOnly });
-      if (flags.json) printSummary("key add", ExitCode.ok, { dry_run: dryRun, id });
-      else printText(id === null ? "Would add a key\n" : `Added key ${id}\n`);
-      return ExitCode.ok;
-    });
-  });
-  const list = addRepositoryOptions(key.command("list").summary("list the keys")).option(
-    "--json",
-    "one JSON document on stdout",
+  add.action(({ dryRun = false, ...flags }: KeyFlags) =>
+    performCommand(add, {
+      call: async () => {
+        const { keyRing } = await openRepository(flags);
+        const holder = flags.recipient?.length
+          ? { recipients: flags.recipient }
+          : await newPassword({ passwordFile: flags.newPasswordFile });
+        const { encrypterFor } = await import("../../repository/packs/keys.ts");
+        await encrypterFor(holder);
+        return dryRun ? null : await keyRing.add(holder, { messages: !flags.writeOnly });
+      },
+      renderer: {
+        text: (id) => printText(id === null ? "Would add a key\n" : `Added key ${id}\n`),
+        json: (id, exitCode) => printSummary("key add", exitCode, { dry_run: dryRun, id }),
+      },
+    }),
   );
+
+  const list = addRepositoryOptions(key.command("list").summary("list the keys")).addOption(jsonOption());
   list.addHelpText("after", examples("key list -r /backups/nats"));
-  list.action(async (flags: KeyFlags) => {
-    await runCommand(list, {}, async () => {
-      const { listKeys } = await import("../../repository/keys/key-ring.ts");
-      const keys = await listKeys(await storeOf(flags));
-      if (flags.json) printSummary("key list", ExitCode.ok, { keys });
-      else
-        printText(
-          renderTable(
-            ["Key", "Opens with", "Added"],
-            keys.map(({ id, opens, added }) => [id, opens, added.slice(0, 19)]),
-          ),
-        );
-      return ExitCode.ok;
-    });
-  });
+  list.action((flags: KeyFlags) =>
+    performCommand(list, {
+      call: async () => {
+        const { listKeys } = await import("../../repository/keys/key-ring.ts");
+        return await listKeys(await storeOf(flags));
+      },
+      renderer: {
+        text: (keys) => {
+          const rows = keys.map(({ id, opens, added }) => [id, opens, added.slice(0, 19)]);
+          printText(renderTable(["Key", "Opens with", "Added"], rows));
+        },
+        json: (keys, exitCode) => printSummary("key list", exitCode, { keys }),
+      },
+    }),
+  );
+
   const remove = addRepositoryOptions(
     key.command("remove <id>").summary("remove a key; earlier copies of it still work"),
   )
-    .option("--dry-run", "say whether the key can be removed; change nothing")
-    .option("--json", "one JSON document on stdout");
+    .addOption(dryRunOption("say whether the key can be removed; change nothing"))
+    .addOption(jsonOption());
   remove.addHelpText("after", examples("key remove 1a2b3c4d -r /backups/nats"));
-  remove.action(async (id: string, flags: KeyFlags) => {
-    await runCommand(remove, {}, async () => {
-      const { dryRun = false } = flags;
-      const { refuseLosingKeys } = await import("../../repository/keys/key-ring.ts");
-      const repository = await openRepository(flags);
-      await refuseLosingKeys(repository);
-      await repository.keyRing.remove(id, { dryRun });
-      if (flags.json) printSummary("key remove", ExitCode.ok, { dry_run: dryRun, id });
-      else printText(`${dryRun ? "Would remove" : "Removed"} key ${id}\n`);
-      return ExitCode.ok;
-    });
-  });
+  remove.action((id: string, { dryRun = false, ...flags }: KeyFlags) =>
+    performCommand(remove, {
+      call: async () => {
+        const { refuseLosingKeys } = await import("../../repository/keys/key-ring.ts");
+        const repository = await openRepository(flags);
+        await refuseLosingKeys(repository);
+        await repository.keyRing.remove(id, { dryRun });
+      },
+      renderer: {
+        text: () => printText(`${dryRun ? "Would remove" : "Removed"} key ${id}\n`),
+        json: (_removed, exitCode) => printSummary("key remove", exitCode, { dry_run: dryRun, id }),
+      },
+    }),
+  );
+
   registerKeyRotate(key);
 }

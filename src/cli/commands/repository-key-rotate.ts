@@ -1,6 +1,4 @@
 import type { Command } from "commander";
-import { ExitCode, RelightError } from "../../errors.ts";
-import { countText } from "../../text/text.ts";
 import {
   addRepositoryOptions,
   examples,
@@ -9,9 +7,11 @@ import {
   type RepositoryFlags,
   sameHolder,
 } from "../options/repository-options.ts";
+import { dryRunOption, jsonOption } from "../options/shared-options.ts";
 import { collect } from "../options/values.ts";
 import { printSummary, printText } from "../output/print-text.ts";
-import { type DryRunFlags, runCommand } from "../run-command.ts";
+import { performCommand } from "../perform-command.ts";
+import type { DryRunFlags } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags, DryRunFlags {
   readonly newPasswordFile?: string;
@@ -32,42 +32,29 @@ export function registerKeyRotate(parent: Command): void {
     .option("--new-password-file <file>", "file with the new password (default: keep the current one)")
     .option("--recipient <key>", "public age key whose owner can open the repository from now on", collect)
     .option("--remove-others", "remove all other keys, because they cannot open future backups")
-    .option("--dry-run", "say which keys would be removed; change nothing")
-    .option("--json", "one JSON document on stdout")
+    .addOption(dryRunOption("say which keys would be removed; change nothing"))
+    .addOption(jsonOption())
     .addHelpText(
       "after",
       examples("key rotate -r /backups/nats", "key rotate --new-password-file new.txt --remove-others"),
     );
-  command.action(async ({ dryRun = false, ...flags }: Flags) => {
-    await runCommand(command, {}, async () => {
-      const repository = await openRepository(flags);
-      const { config, keyRing, store } = repository;
-      if (config.encryption === "none") {
-        throw new RelightError("USAGE", `${store.address} is not encrypted`, {
-          hint: "Make a repository with a password, and use relight copy.",
-        });
-      }
-      keyRing.checkReads();
-      const { refuseLosingKeys } = await import("../../repository/keys/key-ring.ts");
-      await refuseLosingKeys(repository);
-      const others = await keyRing.others();
-      if (others.length > 0 && !flags.removeOthers && !dryRun) {
-        const message = `${countText(others.length, "other key")} would not open future backups: ${others.join(", ")}`;
-        throw new RelightError("USAGE", message, {
-          hint: "Pass --remove-others, then give their owners new keys with relight key add.",
-        });
-      }
-      const id = dryRun ? null : await keyRing.rotate(await holderOf(flags));
-      if (flags.json) printSummary("key rotate", ExitCode.ok, { dry_run: dryRun, id, removed: others });
-      else {
-        const lost = others.length > 0 ? `${dryRun ? "Would remove" : "Removed"} ${others.join(", ")}. ` : "";
-        printText(
-          `${lost}${id === null ? "New keys would be made.\n" : `New keys are in use. The only key is ${id}.\n`}`,
-        );
-      }
-      return ExitCode.ok;
-    });
-  });
+  command.action(({ dryRun = false, removeOthers = false, ...flags }: Flags) =>
+    performCommand(command, {
+      call: async () => {
+        const { rotateKeys } = await import("../../maintenance/rotate-keys.ts");
+        return await rotateKeys(await openRepository(flags), { dryRun, removeOthers, holder: () => holderOf(flags) });
+      },
+      renderer: {
+        text: ({ id, removed }) => {
+          const lost = removed.length > 0 ? `${dryRun ? "Would remove" : "Removed"} ${removed.join(", ")}. ` : "";
+          printText(
+            `${lost}${id === null ? "New keys would be made.\n" : `New keys are in use. The only key is ${id}.\n`}`,
+          );
+        },
+        json: (rotation, exitCode) => printSummary("key rotate", exitCode, { dry_run: dryRun, ...rotation }),
+      },
+    }),
+  );
 }
 
 async function holderOf(flags: Flags): ReturnType<typeof newPassword> {

@@ -1,25 +1,18 @@
 import type { Command } from "commander";
-import { ExitCode } from "../../errors.ts";
-import type { Repository } from "../../repository/repository.ts";
 import type { ContextJson } from "../../results/message-json.ts";
 import type { StreamSource } from "../../source/repository-source.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
+import { keyHelp, type MessageFlags, wantedValue } from "../options/message-options.ts";
 import { parseMoment, snapshotName } from "../options/moments.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { jsonOption } from "../options/shared-options.ts";
 import { parsePositive, streamInRepository } from "../options/values.ts";
 import { messageLine } from "../output/message-lines.ts";
-import { printMessage, printWarnings, warningsOf } from "../output/print-text.ts";
-import { shownNames } from "../output/shown-names.ts";
-import { printEntries } from "../output/stream-entries.ts";
-import {
-  keyHelp,
-  type MessageFlags,
-  type PrintOptions,
-  printMessages,
-  printValue,
-  wantedValue,
-} from "../print-messages.ts";
-import { runCommand } from "../run-command.ts";
+import type { FoundValue, Listing, ListStyle } from "../output/print-content.ts";
+import { contentOf, listingRenderer, valueRenderer } from "../output/print-content.ts";
+import { printWarnings, warningsOf } from "../output/print-text.ts";
+import { printEntries, printEntriesJson, warnOfOtherTimes } from "../output/stream-entries.ts";
+import { performCommand } from "../perform-command.ts";
 
 export interface RepositoryMessageFlags extends MessageFlags, RepositoryFlags {
   readonly at?: Date;
@@ -35,7 +28,7 @@ export function registerRepositoryList(parent: Command): void {
     )
     .option("--messages", "list the messages of a bucket too")
     .option("--limit <n>", "stop after this many messages of each stream", parsePositive)
-    .option("--json", "JSON lines");
+    .addOption(jsonOption("JSON lines"));
   addRepositoryOptions(addSelectOptions(command)).addHelpText(
     "after",
     examples(
@@ -44,15 +37,17 @@ export function registerRepositoryList(parent: Command): void {
       "ls latest KV_users --at 2026-12-18T03:10:00Z",
     ),
   );
-  command.action(async (snapshot: string, streams: readonly string[], flags: RepositoryMessageFlags) => {
+  command.action((snapshot: string, streams: readonly string[], flags: RepositoryMessageFlags) => {
     if (streams.length > 0) {
-      await printStreams(command, { snapshot, streams }, flags, { bucket: !flags.messages, text: messageLine });
-      return;
+      return printStreams(command, { snapshot, streams }, flags, { bucket: !flags.messages, line: messageLine });
     }
-    await runCommand(command, { endsWithReader: true }, async () => {
-      const { statesOf } = await import("../../source/choose-state.ts");
-      const states = await statesOf(await openRepository(flags), { snapshot, at: flags.at });
-      return printEntries("ls", [...states.values()], flags.json ?? false);
+    return performCommand(command, {
+      endsWithReader: true,
+      call: async () => {
+        const { statesOf } = await import("../../source/choose-state.ts");
+        return [...(await statesOf(await openRepository(flags), { snapshot, at: flags.at })).values()];
+      },
+      renderer: { text: printEntries, json: (states) => printEntriesJson("ls", states), remarks: warnOfOtherTimes },
     });
   });
 }
@@ -65,13 +60,13 @@ export function registerRepositoryExport(parent: Command): void {
         "data_base64. If you name no stream, it exports all streams.",
     )
     .option("--base64", "encode every payload as base64")
-    .option("--json", "has no effect: the output is always JSON lines");
+    .addOption(jsonOption("has no effect: the output is always JSON lines"));
   addRepositoryOptions(addSelectOptions(command)).addHelpText(
     "after",
     examples("export latest ORDERS --after 24h | jq -r .data", "export latest -r /backups/nats > all.jsonl"),
   );
   command.action((snapshot: string, streams: readonly string[], flags: RepositoryMessageFlags) =>
-    printStreams(command, { snapshot, streams }, { ...flags, json: true }, { text: messageLine }),
+    printStreams(command, { snapshot, streams }, flags, { line: messageLine, json: true }),
   );
 }
 
@@ -89,7 +84,7 @@ export function registerRepositoryCat(parent: Command): void {
       )
       .option("--at <time>", "use this time instead of the snapshot's", parseMoment)
       .option("--key", keyHelp)
-      .option("--json", "the whole message as one JSON document"),
+      .addOption(jsonOption("the whole message as one JSON document")),
   );
   command.addHelpText(
     "after",
@@ -99,20 +94,24 @@ export function registerRepositoryCat(parent: Command): void {
       "cat latest OBJ_reports june.pdf > june.pdf",
     ),
   );
-  command.action(async (snapshot: string, stream: string, text: string, flags: RepositoryMessageFlags) => {
-    await runCommand(command, { endsWithReader: true }, async ({ signal }) => {
-      const { selectStreams } = await import("../../source/select-streams.ts");
-      const { streamSource } = await import("../../source/repository-source.ts");
-      const repository = await openRepository(flags);
-      for (const state of await selectStreams(repository, { snapshot, at: flags.at, streams: [stream] })) {
-        const source = await streamSource(repository, state);
-        printWarnings(warningsOf(source.name, source.warnings));
-        const fields = { ...fieldsOf(source), ...(source.warnings.length > 0 ? { warnings: source.warnings } : {}) };
-        await printValue(source, wantedValue(text, flags), { json: flags.json, fields, signal });
-      }
-      return ExitCode.ok;
-    });
-  });
+  command.action((snapshot: string, stream: string, text: string, flags: RepositoryMessageFlags) =>
+    performCommand<void, FoundValue>(command, {
+      endsWithReader: true,
+      call: async (context) => {
+        const { selectStreams } = await import("../../source/select-streams.ts");
+        const { streamSource } = await import("../../source/repository-source.ts");
+        const { readValue } = await import("../../archive/read/read-value.ts");
+        const repository = await openRepository(flags);
+        for (const state of await selectStreams(repository, { snapshot, at: flags.at, streams: [stream] })) {
+          const source = await streamSource(repository, state);
+          printWarnings(warningsOf(source.name, source.warnings));
+          const fields = { ...fieldsOf(source), ...(source.warnings.length > 0 ? { warnings: source.warnings } : {}) };
+          await context.onEvent({ ...(await readValue(context, source, wantedValue(text, flags))), fields });
+        }
+      },
+      renderer: valueRenderer,
+    }),
+  );
 }
 
 const addSnapshotArguments = (command: Command): Command =>
@@ -122,37 +121,36 @@ const addSnapshotArguments = (command: Command): Command =>
     .option("--at <time>", "use this time instead of the snapshot's", parseMoment);
 
 /** Prints messages of streams at one moment, with the stream's name above them if there can be several. */
-export async function printStreams(
+export function printStreams(
   command: Command,
   { snapshot, streams }: { readonly snapshot: string; readonly streams: readonly string[] },
   flags: RepositoryMessageFlags,
-  options: Omit<PrintOptions, "signal" | "fields" | "heading">,
+  { bucket, line, ...settings }: ListStyle,
 ): Promise<void> {
-  const { json = false } = flags;
-  const validate = (): void => refuseEmptyRange(selectionOf(flags) ?? {});
-  await runCommand(command, { json, validate, endsWithReader: true }, async ({ signal }) => {
-    const repository = await openRepository(flags);
-    let count = 0;
-    for await (const source of sourcesOf(repository, { snapshot, at: flags.at, streams })) {
-      const heading =
-        streams.length === 1 ? undefined : `${count > 0 ? "\n" : ""}${shownNames().inText(source.name)}\n`;
-      printWarnings(warningsOf(source.name, source.warnings));
-      count += await printMessages(source, flags, { ...options, heading, fields: fieldsOf(source), signal });
-    }
-    if (count === 0 && !json) printMessage("no message was found\n");
-    return ExitCode.ok;
+  return performCommand<void, Listing>(command, {
+    ...settings,
+    endsWithReader: true,
+    validate: () => refuseEmptyRange(selectionOf(flags) ?? {}),
+    call: async (context) => {
+      const repository = await openRepository(flags);
+      const { findStreams } = await import("../../source/select-streams.ts");
+      const { streamSource } = await import("../../source/repository-source.ts");
+      const wanted = { select: selectionOf(flags), limit: flags.limit, bucket };
+      for (const state of await findStreams(repository, { snapshot, at: flags.at, streams })) {
+        const source = await streamSource(repository, state);
+        const heading = streams.length === 1 ? undefined : source.name;
+        printWarnings(warningsOf(source.name, source.warnings));
+        await context.onEvent({
+          content: contentOf(context, { source, ...wanted }),
+          heading,
+          fields: fieldsOf(source),
+        });
+      }
+    },
+    renderer: listingRenderer(line, flags.base64),
   });
 }
 
 /** What each JSON document says of its stream. */
 const fieldsOf = ({ name, warnings }: StreamSource): ContextJson =>
   warnings.length > 0 ? { stream: name, exact: false } : { stream: name };
-
-async function* sourcesOf(
-  repository: Repository,
-  selection: { readonly snapshot: string; readonly at: Date | undefined; readonly streams: readonly string[] },
-): AsyncGenerator<StreamSource> {
-  const { findStreams } = await import("../../source/select-streams.ts");
-  const { streamSource } = await import("../../source/repository-source.ts");
-  for (const state of await findStreams(repository, selection)) yield await streamSource(repository, state);
-}

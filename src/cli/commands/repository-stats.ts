@@ -1,18 +1,17 @@
 import type { Command } from "commander";
-import { ExitCode } from "../../errors.ts";
 import type { RepositoryStats } from "../../maintenance/inspect/repository-stats.ts";
 import { statsJson } from "../../results/repository-json.ts";
 import { countText, formatBytes, groupDigits } from "../../text/text.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { jsonOption } from "../options/shared-options.ts";
 import { parsePositive } from "../options/values.ts";
 import { printSummary, printText } from "../output/print-text.ts";
 import { renderSections } from "../output/stream-details.ts";
 import { renderTable } from "../output/table.ts";
-import { runCommand } from "../run-command.ts";
+import { performCommand } from "../perform-command.ts";
 
 interface Flags extends RepositoryFlags {
   readonly limit: number;
-  readonly json?: boolean;
 }
 
 export function registerRepositoryStats(parent: Command): void {
@@ -25,19 +24,23 @@ export function registerRepositoryStats(parent: Command): void {
           "largest streams. The messages themselves are not read.",
       )
       .option("--limit <n>", "show this many streams", parsePositive, 10)
-      .option("--json", "one JSON document on stdout, with all streams"),
+      .addOption(jsonOption("one JSON document on stdout, with all streams")),
   );
   command.addHelpText("after", examples("stats -r /backups/nats"));
-  command.action(async (flags: Flags) => {
-    await runCommand(command, { endsWithReader: true }, async ({ signal }) => {
-      const { repositoryStats } = await import("../../maintenance/inspect/repository-stats.ts");
-      const repository = await openRepository(flags);
-      const stats = await repositoryStats(repository, signal);
-      if (flags.json) printSummary("stats", ExitCode.ok, statsJson(stats));
-      else printText(renderStats(repository.store.address, stats, flags.limit));
-      return ExitCode.ok;
-    });
-  });
+  command.action((flags: Flags) =>
+    performCommand(command, {
+      endsWithReader: true,
+      call: async ({ signal }) => {
+        const { repositoryStats } = await import("../../maintenance/inspect/repository-stats.ts");
+        const repository = await openRepository(flags);
+        return { address: repository.store.address, stats: await repositoryStats(repository, signal) };
+      },
+      renderer: {
+        text: ({ address, stats }) => printText(renderStats(address, stats, flags.limit)),
+        json: ({ stats }, exitCode) => printSummary("stats", exitCode, statsJson(stats)),
+      },
+    }),
+  );
 }
 
 function renderStats(address: string, stats: RepositoryStats, limit: number): string {

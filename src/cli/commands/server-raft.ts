@@ -4,10 +4,11 @@ import type { ClusterSession } from "../../cluster/apply/cluster-session.ts";
 import { RelightError } from "../../errors.ts";
 import { addClusterOptions } from "../options/connection-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/recovery-options.ts";
+import { dryRunOption, yesOption } from "../options/shared-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";
 import { streamNames } from "../options/values.ts";
-import { addChangeOutputOptions, type ChangeFlags, runChange } from "../run-change.ts";
 import { tool } from "../version.ts";
+import { addChangeOutputOptions, type ChangeFlags, performChange } from "./cluster-change.ts";
 
 interface RemoveFlags extends ChangeFlags, BackupSourceFlags {
   readonly release?: readonly string[];
@@ -38,8 +39,8 @@ export function registerServerRaft(parent: Command): void {
     )
     .option("--without-spare", "remove the server even if streams have fewer replicas then")
     .option("-f, --force <server>", "remove the server in spite of all reasons against it; repeat its name")
-    .option("--yes", "do not ask")
-    .option("--dry-run", "say what would happen to its streams and what is against it; change nothing");
+    .addOption(yesOption())
+    .addOption(dryRunOption("say what would happen to its streams and what is against it; change nothing"));
   addChangeOutputOptions(addRepositorySource(command)).addHelpText(
     "after",
     "\nExamples:\n" +
@@ -49,7 +50,7 @@ export function registerServerRaft(parent: Command): void {
       "1 failed; 11 a recovery of this cluster is running; 130 cancelled.\n",
   );
   addSiteOptions(addClusterOptions(command)).action((server: string, flags: RemoveFlags) =>
-    runChange(command, flags, {
+    performChange(command, flags, {
       server,
       asksBefore: "a server is removed",
       noCluster: "there is none to remove a server from",

@@ -1,9 +1,14 @@
 import type { Command } from "commander";
+import type { StreamBackupEvent } from "../../backup/stream/backup-events.ts";
+import type { StreamBackupResult } from "../../backup/stream/backup-stream.ts";
+import { ExitCode } from "../../errors.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
+import { jsonLinesOption, progressOption } from "../options/shared-options.ts";
 import { parseSize, streamName } from "../options/values.ts";
-import { backupExitCode, backupReporter, renderBackup } from "../output/backup-report.ts";
+import { backupEvents, renderBackup } from "../output/backup-report.ts";
 import { printSummary, printText } from "../output/print-text.ts";
-import { type ProgressFlags, runWithSession, showProgress } from "../run-command.ts";
+import { performCommand } from "../perform-command.ts";
+import { type ProgressFlags, withSession } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 export interface BackupFlags extends ProgressFlags {
@@ -33,8 +38,8 @@ export function registerStreamBackup(parent: Command): void {
       "how much the server may send ahead, e.g. 4M (nats-server 2.12.5 and newer)",
       parseSize,
     )
-    .option("--no-progress", "log lines instead of a progress bar")
-    .option("--json", "JSON lines on stdout, the last one a summary")
+    .addOption(progressOption())
+    .addOption(jsonLinesOption())
     .option("-f, --force", "replace an existing backup in the directory once the new one is proven")
     .addHelpText(
       "after",
@@ -44,32 +49,40 @@ export function registerStreamBackup(parent: Command): void {
         "  relight stream backup ORDERS ./orders --force --json | tail -1 | jq .ok\n" +
         "\nExit codes: 0 backed up and proven, 1 failed, 14 server or stream unreachable, 130 cancelled.\n",
     );
-  addConnectionOptions(command).action(async (stream: string, directory: string, flags: BackupFlags) => {
-    const { json = false, check, chunkSize, windowSize, force } = flags;
+  addConnectionOptions(command).action((stream: string, directory: string, flags: BackupFlags) => {
+    const { consumers, check, chunkSize, windowSize, force } = flags;
     prepareCheck();
-    await runWithSession(command, {}, async ({ session, signal, pending }) => {
-      const { backupStream } = await import("../../backup/stream/backup-stream.ts");
-      using progress = showProgress(flags);
-      const backup = await backupStream(session, {
-        stream,
-        directory,
-        consumers: flags.consumers,
-        tool,
-        signal,
-        onEvent: backupReporter(progress, json),
-        check,
-        chunkSize,
-        windowSize,
-        force,
-      });
-      progress.clear();
-      const halfMade = backup.halfMade || pending.found.some(({ restore }) => restore.stream === stream);
-      const exitCode = backupExitCode({ ...backup, halfMade });
-      const { manifest } = backup;
-      const result = { ok: true as const, stream: manifest.stream, directory: backup.directory, manifest };
-      if (json) printSummary("stream backup", exitCode, result);
-      else printText(renderBackup(backup));
-      return exitCode;
+    return performCommand<StreamBackupResult, StreamBackupEvent>(command, {
+      call: (context) =>
+        withSession(context, {}, async ({ session, pending }) => {
+          const { backupStream } = await import("../../backup/stream/backup-stream.ts");
+          const { signal, onEvent } = context;
+          context.showProgress();
+          const backup = await backupStream(session, {
+            stream,
+            directory,
+            consumers,
+            tool,
+            signal,
+            onEvent,
+            check,
+            chunkSize,
+            windowSize,
+            force,
+          });
+          return {
+            ...backup,
+            halfMade: backup.halfMade || pending.found.some(({ restore }) => restore.stream === stream),
+          };
+        }),
+      // A stream that a killed restore left incomplete makes the backup incomplete too.
+      exitCode: ({ halfMade }) => (halfMade ? ExitCode.incomplete : ExitCode.ok),
+      renderer: {
+        ...backupEvents(),
+        text: (backup) => printText(renderBackup(backup)),
+        json: ({ manifest, directory }, exitCode) =>
+          printSummary("stream backup", exitCode, { ok: true, stream: manifest.stream, directory, manifest }),
+      },
     });
   });
 }

@@ -5,8 +5,9 @@ import { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { shownName } from "../../text/visible-text.ts";
 import { addConnectionOptions, addSystemOptions } from "../options/connection-options.ts";
-import { addChangeOutputOptions, type ChangeFlags, runChange } from "../run-change.ts";
+import { dryRunOption, yesOption } from "../options/shared-options.ts";
 import { tool } from "../version.ts";
+import { addChangeOutputOptions, type ChangeFlags, performChange } from "./cluster-change.ts";
 
 interface StreamChangeFlags extends ChangeFlags {
   readonly preferred?: string;
@@ -40,7 +41,7 @@ function registerPeerRemove(parent: Command): void {
         "when its replicas differ. Afterwards it waits until all replicas are current.",
     )
     .option("--force <server>", "remove the replica in spite of all reasons against it; repeat the server's name")
-    .option("--yes", "do not ask");
+    .addOption(yesOption());
   addChangeOptions(command).addHelpText(
     "after",
     "\nExamples:\n" +
@@ -94,13 +95,13 @@ function registerMove(parent: Command): void {
 }
 
 function addChangeOptions(command: Command): Command {
-  command.option("--dry-run", "say what it would do and what is against it; change nothing");
+  command.addOption(dryRunOption("say what it would do and what is against it; change nothing"));
   return addConnectionOptions(addSystemOptions(addChangeOutputOptions(command)));
 }
 
 async function changeStream(command: Command, flags: ChangeFlags, change: StreamChange): Promise<void> {
   const removes = change.verb === "peer-remove";
-  await runChange(command, flags, {
+  await performChange(command, flags, {
     server: removes ? change.server : undefined,
     asksBefore: removes ? "a replica is deleted" : undefined,
     noCluster: "a stream has one replica there",

@@ -1,13 +1,17 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
+import type { StreamList } from "../../jetstream/jetstream-api.ts";
+import type { Session } from "../../jetstream/session.ts";
 import { formatBytes, groupDigits, shortNameList } from "../../text/text.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
+import { shortJsonOption } from "../options/shared-options.ts";
 import { streamName } from "../options/values.ts";
 import type { Column } from "../output/fit-columns.ts";
 import { printJson, printMessage, printText, writeStdout } from "../output/print-text.ts";
 import { renderStreamInfo } from "../output/stream-details.ts";
 import { renderTable } from "../output/table.ts";
-import { runWithSession } from "../run-command.ts";
+import { performCommand } from "../perform-command.ts";
+import { withSession } from "../run-command.ts";
 
 const columns: readonly Column[] = [
   { title: "Name" },
@@ -25,48 +29,54 @@ export function registerStreamList(parent: Command): void {
     .aliases(["list", "l"])
     .summary("list the streams of the account")
     .description("Lists the streams of the account. Exit code 3: some of them do not answer.")
-    .option("-j, --json", "one JSON document on stdout")
+    .addOption(shortJsonOption())
     .option("-n, --names", "names only, one a line")
     .addHelpText(
       "after",
       "\nExamples:\n  relight stream ls\n  relight stream ls --context prod --json | jq '.streams[].config.name'\n",
     );
-  addConnectionOptions(command).action(async (flags: { json?: boolean; names?: boolean }) => {
-    await runWithSession(command, {}, async ({ session }) => {
-      const { streams, missing, offline } = await session.api.streams();
-      const names = [...streams.map((info) => info.config.name), ...missing];
-      streams.sort((a, b) => a.config.name.localeCompare(b.config.name));
-      if (flags.json) printJson({ streams, missing, offline });
-      else if (flags.names)
-        await writeStdout(
-          names
-            .sort()
-            .map((name) => `${name}\n`)
-            .join(""),
-        );
-      else if (names.length === 0) {
-        const { connectedAs, connectedAsText } = await import("../../jetstream/connected-as.ts");
-        printMessage(`The account has no streams (${connectedAsText(await connectedAs(session.api))}).\n`);
-      } else {
-        const rows = streams.map(({ config, state }) => [
-          config.name,
-          config.storage ?? "file",
-          String(config.num_replicas ?? 1),
-          groupDigits(state.consumer_count),
-          groupDigits(state.messages),
-          formatBytes(state.bytes),
-          groupDigits(state.last_seq),
-        ]);
-        for (const name of missing) rows.push([name, "", "", "", "", "", "", "does not answer"]);
-        await writeStdout(renderTable(missing.length > 0 ? [...columns, "State"] : columns, rows));
-        for (const reason of new Set(Object.values(offline))) {
-          const unavailable = missing.filter((name) => offline[name] === reason);
-          printMessage(`${shortNameList(unavailable)}: ${reason}\n`);
-        }
-      }
-      return missing.length > 0 ? ExitCode.incomplete : ExitCode.ok;
-    });
-  });
+  addConnectionOptions(command).action((flags: { readonly names?: boolean }) =>
+    performCommand(command, {
+      call: (context) =>
+        withSession(context, {}, async ({ session }) => {
+          const { streams, missing, offline } = await session.api.streams();
+          streams.sort((a, b) => a.config.name.localeCompare(b.config.name));
+          return { list: { streams, missing, offline }, session };
+        }),
+      exitCode: ({ list }) => (list.missing.length > 0 ? ExitCode.incomplete : ExitCode.ok),
+      renderer: {
+        text: ({ list, session }) => (flags.names ? printNames(list) : printStreams(list, session)),
+        json: ({ list }) => printJson(list),
+      },
+    }),
+  );
+}
+
+function printNames({ streams, missing }: StreamList): Promise<void> {
+  const names = [...streams.map(({ config }) => config.name), ...missing].sort();
+  return writeStdout(names.map((name) => `${name}\n`).join(""));
+}
+
+async function printStreams({ streams, missing, offline }: StreamList, { api }: Session): Promise<void> {
+  if (streams.length + missing.length === 0) {
+    const { connectedAs, connectedAsText } = await import("../../jetstream/connected-as.ts");
+    return printMessage(`The account has no streams (${connectedAsText(await connectedAs(api))}).\n`);
+  }
+  const rows = streams.map(({ config, state }) => [
+    config.name,
+    config.storage ?? "file",
+    String(config.num_replicas ?? 1),
+    groupDigits(state.consumer_count),
+    groupDigits(state.messages),
+    formatBytes(state.bytes),
+    groupDigits(state.last_seq),
+  ]);
+  for (const name of missing) rows.push([name, "", "", "", "", "", "", "does not answer"]);
+  await writeStdout(renderTable(missing.length > 0 ? [...columns, "State"] : columns, rows));
+  for (const reason of new Set(Object.values(offline))) {
+    const unavailable = missing.filter((name) => offline[name] === reason);
+    printMessage(`${shortNameList(unavailable)}: ${reason}\n`);
+  }
 }
 
 export function registerStreamInfo(parent: Command): void {
@@ -76,17 +86,15 @@ export function registerStreamInfo(parent: Command): void {
     .aliases(["i", "nfo"])
     .summary("show a stream's configuration and state")
     .description("Shows a stream's configuration, state and replicas.")
-    .option("-j, --json", "one JSON document on stdout")
+    .addOption(shortJsonOption())
     .addHelpText(
       "after",
       "\nExamples:\n  relight stream info ORDERS\n  relight stream info ORDERS --json | jq .config\n",
     );
-  addConnectionOptions(command).action(async (stream: string, flags: { json?: boolean }) => {
-    await runWithSession(command, {}, async ({ session }) => {
-      const info = await session.api.streamInfo(stream);
-      if (flags.json) printJson(info);
-      else printText(renderStreamInfo(info));
-      return ExitCode.ok;
-    });
-  });
+  addConnectionOptions(command).action((stream: string) =>
+    performCommand(command, {
+      call: (context) => withSession(context, {}, ({ session }) => session.api.streamInfo(stream)),
+      renderer: { text: (info) => printText(renderStreamInfo(info)), json: (info) => printJson(info) },
+    }),
+  );
 }

@@ -1,6 +1,7 @@
 import { type Command, Option } from "commander";
 import type { IfExists, RestoreOptions } from "../../restore/plan/restore-plan.ts";
 import { addCutOptions, type CutFlags, cutSpec, isEmpty } from "./edit-options.ts";
+import { jsonLinesOption, progressOption, yesOption } from "./shared-options.ts";
 import { collect, parsePositive } from "./values.ts";
 
 /** The flags that every restore has. */
@@ -50,7 +51,7 @@ export function addRestoreOptions(command: Command, names: RestoredNames): Comma
       "--safety-dir <dir>",
       `directory for safety backups of replaced streams (default: ${names.safety ?? "beside the backup"})`,
     )
-    .option("--yes", names.yes ?? "with --if-exists merge: do not ask")
+    .addOption(yesOption(names.yes ?? "with --if-exists merge: do not ask"))
     .option("--lift-max-age", "restore without max_age, so that the server does not remove old messages")
     .option(
       "--lift-inactive-threshold",
@@ -58,8 +59,8 @@ export function addRestoreOptions(command: Command, names: RestoredNames): Comma
     )
     .option("--parallel <n>", "streams to restore at once (default: 8 small or 2 large ones)", parsePositive)
     .option("--first <pattern>", "bring these streams back before the others; may be repeated", collect)
-    .option("--no-progress", "log lines instead of a progress bar")
-    .option("--json", "JSON lines on stdout, the last one a summary");
+    .addOption(progressOption())
+    .addOption(jsonLinesOption());
 }
 
 /** The flags as a restore takes them. */

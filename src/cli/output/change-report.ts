@@ -1,6 +1,6 @@
 import type { ChangeOutcome } from "../../cluster/change/change-outcome.ts";
 import { ExitCode } from "../../errors.ts";
-import { paint, printJson, printText, useColor } from "./print-text.ts";
+import { paint } from "./print-text.ts";
 import { readableTimes } from "./step-names.ts";
 
 const ends = {
@@ -17,14 +17,8 @@ const ends = {
 export const changeExitCode = ({ status, left }: ChangeOutcome): ExitCode =>
   status === "done" && left.length > 0 ? ExitCode.incomplete : ends[status][2];
 
-/** Prints the result of a change. */
-export function reportChange(outcome: ChangeOutcome, json: boolean): void {
-  if (json) printJson(outcome);
-  else printText(renderChange(outcome, useColor()));
-}
-
 /** The result of a change as text: what was done, or why it was refused and what to do about it. */
-function renderChange(outcome: ChangeOutcome, color: boolean): string {
+export function renderChange(outcome: ChangeOutcome, color: boolean): string {
   const { status, summary, step, blockers, forced, record, left, audit } = outcome;
   const [mark, markColor] = ends[status];
   const lines = [`${paint(markColor, mark, color)}  ${readableTimes(summary)}`];

@@ -1,17 +1,18 @@
 import type { ConvertedStream } from "../../archive/edit/convert-account.ts";
 import type { EditResult } from "../../archive/edit/edit-archive.ts";
 import type { StoredStream } from "../../archive/read-backup.ts";
-import { ExitCode, RelightError } from "../../errors.ts";
+import { RelightError } from "../../errors.ts";
 import type { DropReason } from "../../formats/directory/manifest.ts";
 import type { SalvageReport } from "../../formats/salvage/salvage-report.ts";
 import type { ExtractReport } from "../../restore/extract/extract-archive.ts";
 import type { ExtractedStream } from "../../restore/extract/extract-streams.ts";
 import { convertedStreamJson, editResultJson, extractedStreamJson } from "../../results/edit-result-json.ts";
-import { exitCodeOf } from "../../results/exit-code-of.ts";
-import { isIncomplete, salvageJson } from "../../results/salvage-json.ts";
+import { errorsOf } from "../../results/exit-code-of.ts";
+import { salvageJson } from "../../results/salvage-json.ts";
 import { countText, formatBytes, groupDigits } from "../../text/text.ts";
 import { printJson, printSummary, printText, reportError } from "./print-text.ts";
 import type { ProgressLine } from "./progress-line.ts";
+import type { Renderer } from "./renderer.ts";
 
 const reasons: Readonly<Record<DropReason, string>> = {
   sequence: "by sequence",
@@ -32,28 +33,26 @@ export function readingProgress(
     progress.update({ label: stream, phase: "reading", done: Math.min(bytes, archiveBytes), total: archiveBytes });
 }
 
-export interface PrintEditOptions {
-  /** The command's name in the JSON summary. */
-  readonly command: "archive edit" | "archive convert";
+/** The result of `archive edit` or `archive convert` for one stream. */
+export interface EditedBackup {
+  readonly result: EditResult;
   /** The stream that the backup was made of. */
   readonly source: string;
   /** How a damaged source was read. */
   readonly salvage: SalvageReport | undefined;
-  readonly json: boolean;
 }
 
-/** Prints the result of `archive edit` or `archive convert`; returns the exit code. */
-export function printEdit(result: EditResult, { command, source, salvage, json }: PrintEditOptions): ExitCode {
-  const exitCode = salvage && isIncomplete(salvage) ? ExitCode.incomplete : ExitCode.ok;
-  if (json) {
+export const editRenderer = (
+  command: "archive edit" | "archive convert",
+): Required<Pick<Renderer<EditedBackup>, "text" | "json">> => ({
+  text: ({ result, source }) => printText(renderEdit(result, source)),
+  json: ({ result, source, salvage }, exitCode) =>
     printSummary(command, exitCode, {
       ok: true,
       ...editResultJson(result, source),
       salvage: salvage && salvageJson(salvage),
-    });
-  } else printText(renderEdit(result, source));
-  return exitCode;
-}
+    }),
+});
 
 function renderEdit({ report, plan, directory, keyFile, notes }: EditResult, source: string): string {
   const { messages, lastSequence, lastMessage, consumers } = report;
@@ -78,9 +77,8 @@ function renderEdit({ report, plan, directory, keyFile, notes }: EditResult, sou
 }
 
 /** Prints one converted stream of an account's backup. */
-export function printConverted(converted: ConvertedStream, json: boolean): void {
-  if (json) printJson({ type: "result", ...convertedStreamJson(converted) });
-  else if (converted.status === "failed") {
+function printConverted(converted: ConvertedStream): void {
+  if (converted.status === "failed") {
     const { code, message, hint } = converted.error;
     reportError(new RelightError(code, `${converted.stream}: ${message}`, { hint }));
   } else {
@@ -94,31 +92,34 @@ export function printConverted(converted: ConvertedStream, json: boolean): void 
   }
 }
 
-/** Prints the summary; returns the exit code. */
-export function printConvertedSummary(
-  results: readonly ConvertedStream[],
-  notes: readonly string[],
-  { json, dryRun }: { readonly json: boolean; readonly dryRun: boolean },
-): ExitCode {
-  const errors = results.flatMap((one) => (one.status === "failed" ? [one.error] : []));
-  const isSalvaged = results.some((one) => one.status === "converted" && one.salvage && isIncomplete(one.salvage));
-  const failed = exitCodeOf(errors, results.length);
-  const code = failed === ExitCode.ok && isSalvaged ? ExitCode.incomplete : failed;
-  if (json) {
-    const ok = failed === ExitCode.ok;
-    printSummary("archive convert", code, { ok, streams: results.map(convertedStreamJson), notes });
-    return code;
-  }
-  const total = countText(results.length, "stream");
-  const converted = `${results.length - errors.length} of ${total} ${dryRun ? "would be converted" : "converted"}`;
-  printText(
-    `${converted}${errors.length > 0 ? `, ${errors.length} FAILED` : ""}\n${dryRun ? "Nothing was written\n" : ""}`,
-  );
-  return code;
+/** A backup is of one stream, or of an account. */
+export type Converted =
+  | EditedBackup
+  | { readonly streams: readonly ConvertedStream[]; readonly notes: readonly string[] };
+
+export function convertRenderer(dryRun: boolean): Renderer<Converted, ConvertedStream> {
+  const single = editRenderer("archive convert");
+  return {
+    eventText: printConverted,
+    eventJson: (converted) => printJson({ type: "result", ...convertedStreamJson(converted) }),
+    text: (converted) => {
+      if (!("streams" in converted)) return single.text(converted);
+      const { length } = converted.streams;
+      const failed = errorsOf(converted.streams).length;
+      const done = `${length - failed} of ${countText(length, "stream")} ${dryRun ? "would be converted" : "converted"}`;
+      return printText(`${done}${failed > 0 ? `, ${failed} FAILED` : ""}\n${dryRun ? "Nothing was written\n" : ""}`);
+    },
+    json: (converted, exitCode) => {
+      if (!("streams" in converted)) return single.json(converted, exitCode);
+      const { streams, notes } = converted;
+      const ok = errorsOf(streams).length === 0;
+      return printSummary("archive convert", exitCode, { ok, streams: streams.map(convertedStreamJson), notes });
+    },
+  };
 }
 
 /** One extracted stream as text, or with `--dry-run` what would be extracted. */
-export function renderExtracted(report: ExtractReport, salvaged: boolean): string {
+function renderExtracted(report: ExtractReport, salvaged: boolean): string {
   const { status, stream, account, path, messages, firstSequence, lastSequence, consumers, bytes = 0 } = report;
   const content =
     countText(messages, "message") +
@@ -138,9 +139,8 @@ export function renderExtracted(report: ExtractReport, salvaged: boolean): strin
 }
 
 /** Prints one extracted stream of an account's backup. */
-export function printExtracted(extracted: ExtractedStream, json: boolean): void {
-  if (json) printJson({ type: "result", ...extractedStreamJson(extracted) });
-  else if (extracted.status === "failed") {
+function printExtracted(extracted: ExtractedStream): void {
+  if (extracted.status === "failed") {
     const { code, message, hint } = extracted.error;
     reportError(new RelightError(code, `${extracted.stream}: ${message}`, { hint }));
   } else {
@@ -152,16 +152,36 @@ export function printExtracted(extracted: ExtractedStream, json: boolean): void 
   }
 }
 
-/** Prints the summary; returns the exit code. */
-export function printExtractedSummary(results: readonly ExtractedStream[], dryRun: boolean, json: boolean): ExitCode {
-  const errors = results.flatMap((one) => (one.status === "failed" ? [one.error] : []));
-  const code = exitCodeOf(errors, results.length);
-  if (json) return printSummary("archive extract", code, { streams: results.map(extractedStreamJson) });
-  const good = results.length - errors.length;
+/** A backup is of one stream, or of an account. */
+export type Extracted =
+  | { readonly report: ExtractReport; readonly salvage: SalvageReport | undefined }
+  | { readonly streams: readonly ExtractedStream[] };
+
+export const extractRenderer = (dryRun: boolean): Renderer<Extracted, ExtractedStream> => ({
+  eventText: printExtracted,
+  eventJson: (extracted) => printJson({ type: "result", ...extractedStreamJson(extracted) }),
+  text: (extracted) =>
+    printText(
+      "streams" in extracted
+        ? renderExtractedCount(extracted.streams, dryRun)
+        : renderExtracted(extracted.report, extracted.salvage !== undefined),
+    ),
+  json: (extracted, exitCode) =>
+    printSummary(
+      "archive extract",
+      exitCode,
+      "streams" in extracted
+        ? { streams: extracted.streams.map(extractedStreamJson) }
+        : { ok: true, ...extracted.report, salvage: extracted.salvage && salvageJson(extracted.salvage) },
+    ),
+});
+
+function renderExtractedCount(streams: readonly ExtractedStream[], dryRun: boolean): string {
+  const errors = errorsOf(streams);
+  const good = streams.length - errors.length;
   const failed = errors.length > 0 ? `, ${errors.length} FAILED` : "";
-  printText(
-    `${good} of ${countText(results.length, "stream")} ${dryRun ? "would be extracted" : "extracted"}${failed}\n` +
-      (dryRun ? "Nothing was changed.\n" : good > 0 ? "A server that starts on this store loads them.\n" : ""),
+  return (
+    `${good} of ${countText(streams.length, "stream")} ${dryRun ? "would be extracted" : "extracted"}${failed}\n` +
+    (dryRun ? "Nothing was changed.\n" : good > 0 ? "A server that starts on this store loads them.\n" : "")
   );
-  return code;
 }

@@ -2,6 +2,8 @@ import type { ApplyStart } from "../../cluster/apply/apply-recovery.ts";
 import type { RecoveryEvent } from "../../cluster/apply/recovery-request.ts";
 import type { ClusterPlan, PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { clusterStateOf } from "../../cluster/state/cluster-state.ts";
+import type { Clock } from "../../system/clock.ts";
+import { systemClock } from "../../system/clock.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import { formatSeconds } from "../../time/duration.ts";
@@ -23,12 +25,14 @@ const logEveryMs = 5_000;
 export class RecoveryProgress implements Disposable {
   readonly #target: NodeJS.WriteStream;
   readonly #redraws: boolean;
+  readonly #clock: Clock;
   #drawn = false;
-  #lastLog = 0;
+  #lastLog = Number.NEGATIVE_INFINITY;
   #planShown = false;
   readonly #knownSteps = new Set<string>();
 
-  constructor(target: NodeJS.WriteStream, redraw: boolean) {
+  constructor(target: NodeJS.WriteStream, redraw: boolean, clock = systemClock) {
+    this.#clock = clock;
     this.#target = target;
     this.#redraws = redraw && target.isTTY === true && process.env.TERM !== "dumb";
   }
@@ -45,13 +49,13 @@ export class RecoveryProgress implements Disposable {
         const { step, giveUpMs } = event;
         if (step.until === null && step.verify.giveUpMs <= shortWaitMs && !this.#redraws) return;
         const limit = `up to ${formatSeconds(Math.ceil(giveUpMs / 1000))}`;
-        const until = step.until === null ? limit : `until ${clock(step.until)}, ${limit}`;
+        const until = step.until === null ? limit : `until ${timeOfDay(step.until)}, ${limit}`;
         this.#line(`waiting ${until}: ${readableTimes(step.why)}`);
         return;
       }
       case "step-begun":
         this.#line(`${stepName(event.step)} ...`);
-        this.#lastLog = Date.now();
+        this.#lastLog = this.#clock.monotonic();
         return;
       case "progress":
         this.#progress(visibleText(`${stepName(event.step)}, ${formatSeconds(event.seconds)}: ${event.text}`));
@@ -93,7 +97,10 @@ export class RecoveryProgress implements Disposable {
   #line(text: string): void {
     this.clear();
     this.#target.write(
-      terminalText(`${clock(new Date().toISOString())}  ${shownNames().inText(text)}\n`, terminalWidth(this.#target)),
+      terminalText(
+        `${timeOfDay(new Date(this.#clock.now()).toISOString())}  ${shownNames().inText(text)}\n`,
+        terminalWidth(this.#target),
+      ),
     );
   }
 
@@ -103,9 +110,9 @@ export class RecoveryProgress implements Disposable {
       const width = Math.max(20, (this.#target.columns ?? 80) - 1);
       this.#target.write(`\r\x1b[K${text.length > width ? `${text.slice(0, width - 1)}…` : text}`);
       this.#drawn = true;
-    } else if (Date.now() - this.#lastLog > logEveryMs) {
+    } else if (this.#clock.monotonic() - this.#lastLog > logEveryMs) {
       this.#line(text);
-      this.#lastLog = Date.now();
+      this.#lastLog = this.#clock.monotonic();
     }
   }
 }
@@ -117,7 +124,7 @@ function listSteps(steps: readonly PlanStep[]): string {
 }
 
 /** The time of day, in UTC like all times: "10:42:07". */
-const clock = (time: string): string => time.slice(11, 19);
+const timeOfDay = (time: string): string => time.slice(11, 19);
 
 /**
  * Prints the plans of a recovery: the situation at the start, then in full the first plan with more than a wait. Later

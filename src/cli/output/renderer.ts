@@ -1,11 +1,13 @@
 import type { ExitCode } from "../../errors.ts";
-import type { ProgressLine } from "./progress-line.ts";
+import type { ProgressLine, ProgressState } from "./progress-line.ts";
 
 /**
  * How a command shows its work. `performCommand` calls either the functions for text or those for JSON, so none of
  * them asks for `--json`. Each one prints, and may return a promise.
  */
 export interface Renderer<Result, Event = never> {
+  /** Without `--json`, an event for which this gives a state only moves the progress line. */
+  progressOf?(event: Event): ProgressState | undefined;
   eventText?(event: Event, screen: Screen): unknown;
   eventJson?(event: Event): unknown;
   text?(result: Result): unknown;

@@ -1,6 +1,7 @@
 import { ExitCode } from "../../errors.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
+import type { StreamEntryJson } from "../../results/repository-json.ts";
 import { restoreRecordJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { groupDigits } from "../../text/text.ts";
@@ -8,14 +9,44 @@ import { printMessage, printSummary, printText } from "./print-text.ts";
 import { shownNames } from "./shown-names.ts";
 import { renderTable } from "./table.ts";
 
-/** Prints which streams a snapshot has; returns the exit code. `restores`: those since then. */
-export function printEntries(
+/** Prints which streams a snapshot has. */
+export function printEntries(states: readonly StreamState[]): void {
+  const streams = entriesOf(states);
+  const rows = streams.map(({ account, stream, messages, taken_at, vanished_at, compared_at }) => {
+    const times = [taken_at.slice(0, 19), compared_at?.slice(0, 16) ?? "never"];
+    return [`${account}/${stream}`, groupDigits(messages), ...times, vanished_at ? "gone" : ""];
+  });
+  rows.sort(([a = ""], [b = ""]) => (shownNames().inText(a) < shownNames().inText(b) ? -1 : 1));
+  printText(renderTable(["Stream", "Messages", "As of (UTC)", "Compared in full", ""], rows));
+  for (const { account, stream, differences } of streams) {
+    for (const text of differences)
+      printText(`DIFFERS ${account}/${stream}: this is not what the server had; ${text}\n`);
+  }
+}
+
+/** `restores`: those since the snapshot. */
+export function printEntriesJson(
   command: "show" | "ls",
   states: readonly StreamState[],
-  json: boolean,
   restores: readonly RestoreRecord[] = [],
-): ExitCode {
-  const streams = states.map(({ entry, differences = [] }) => {
+): void {
+  const entries = states.map(({ entry }) => entry);
+  printSummary(command, ExitCode.ok, {
+    streams: entriesOf(states),
+    account_names: shownNames().byKey,
+    unreleased_losses: unreleasedLosses(entries, restores).map(unreleasedLossJson),
+    restores: restores.map(restoreRecordJson),
+  });
+}
+
+export function warnOfOtherTimes(states: readonly StreamState[]): void {
+  if (states.some(({ until }) => until !== undefined)) {
+    printMessage("warning: these numbers are those of each stream's backup, not those of the time that you named\n");
+  }
+}
+
+function entriesOf(states: readonly StreamState[]): readonly StreamEntryJson[] {
+  return states.map(({ entry, differences = [] }) => {
     const { account, stream, messages, lastSequence, takenAt, vanishedAt, compared } = entry;
     return {
       account,
@@ -28,31 +59,4 @@ export function printEntries(
       differences: differences.map(({ text }) => text),
     };
   });
-  const losses = unreleasedLosses(
-    states.map(({ entry }) => entry),
-    restores,
-  );
-  if (json)
-    printSummary(command, ExitCode.ok, {
-      streams,
-      account_names: shownNames().byKey,
-      unreleased_losses: losses.map(unreleasedLossJson),
-      restores: restores.map(restoreRecordJson),
-    });
-  else {
-    const rows = streams.map(({ account, stream, messages, taken_at, vanished_at, compared_at }) => {
-      const times = [taken_at.slice(0, 19), compared_at?.slice(0, 16) ?? "never"];
-      return [`${account}/${stream}`, groupDigits(messages), ...times, vanished_at ? "gone" : ""];
-    });
-    rows.sort(([a = ""], [b = ""]) => (shownNames().inText(a) < shownNames().inText(b) ? -1 : 1));
-    printText(renderTable(["Stream", "Messages", "As of (UTC)", "Compared in full", ""], rows));
-    for (const { account, stream, differences } of streams) {
-      for (const text of differences)
-        printText(`DIFFERS ${account}/${stream}: this is not what the server had; ${text}\n`);
-    }
-  }
-  if (states.some(({ until }) => until !== undefined)) {
-    printMessage("warning: these numbers are those of each stream's backup, not those of the time that you named\n");
-  }
-  return ExitCode.ok;
 }

@@ -1,5 +1,7 @@
 import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
 import type { WatchedChange } from "../../cluster/watch/watched-things.ts";
+import type { Clock } from "../../system/clock.ts";
+import { systemClock } from "../../system/clock.ts";
 import { countText } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { lightMarks } from "./cluster-status.ts";
@@ -14,9 +16,11 @@ export class WatchLines {
   #view: ProposalView;
   #started = false;
   #proposed = false;
-  #lastProgress = 0;
+  #lastProgress = Number.NEGATIVE_INFINITY;
+  readonly #clock: Clock;
 
-  constructor(view: ProposalView) {
+  constructor(view: ProposalView, clock = systemClock) {
+    this.#clock = clock;
     this.#view = view;
   }
 
@@ -75,7 +79,7 @@ export class WatchLines {
   #recovery(event: Extract<WatchEvent, { kind: "recovery" }>["event"]): readonly string[] {
     switch (event.kind) {
       case "step-begun":
-        this.#lastProgress = Date.now();
+        this.#lastProgress = this.#clock.monotonic();
         return [`      ${event.step.kind} ${targetOf(event.step)} ...`];
       case "step-ended": {
         const { kind, state, seconds, error } = event.step;
@@ -83,8 +87,8 @@ export class WatchLines {
         return [`      ${kind} ${targetOf(event.step)}: ${end} (${formatSeconds(seconds)})`];
       }
       case "progress":
-        if (Date.now() - this.#lastProgress < progressEveryMs) return [];
-        this.#lastProgress = Date.now();
+        if (this.#clock.monotonic() - this.#lastProgress < progressEveryMs) return [];
+        this.#lastProgress = this.#clock.monotonic();
         return [`      ${event.step.kind} ${targetOf(event.step)}: ${event.text}`];
       case "changed":
         return [`      looking again: ${event.changes.join("; ")}`];

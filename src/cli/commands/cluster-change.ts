@@ -1,13 +1,17 @@
 import type { Command } from "commander";
-import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
-import type { RecoveryOptions } from "../cluster/apply/recovery-request.ts";
-import type { ChangeOutcome } from "../cluster/change/change-outcome.ts";
-import type { LedgerChoice } from "../cluster/ledger/open-ledger.ts";
-import type { PlanStep } from "../cluster/plan/cluster-plan.ts";
-import { RelightError } from "../errors.ts";
-import { shellCommand } from "../hints/shell-command.ts";
-import { addLedgerOptions } from "./options/connection-options.ts";
-import { connectCluster, runCommand } from "./run-command.ts";
+import type { ClusterSession } from "../../cluster/apply/cluster-session.ts";
+import type { RecoveryOptions } from "../../cluster/apply/recovery-request.ts";
+import type { ChangeOutcome } from "../../cluster/change/change-outcome.ts";
+import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
+import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
+import { RelightError } from "../../errors.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import { addLedgerOptions } from "../options/connection-options.ts";
+import { jsonOption, progressOption } from "../options/shared-options.ts";
+import { printJson, printText, useColor } from "../output/print-text.ts";
+import type { CommandContext } from "../perform-command.ts";
+import { performCommand } from "../perform-command.ts";
+import { connectCluster, redraws } from "../run-command.ts";
 
 /** The flags of every command that changes a Raft group. */
 export interface ChangeFlags {
@@ -52,8 +56,8 @@ export interface ChangeRun<Connection> {
 /** Adds the options that come last in all of these commands. */
 export function addChangeOutputOptions(command: Command): Command {
   command
-    .option("--no-progress", "log lines instead of a line that is redrawn")
-    .option("--json", "one JSON document on stdout: schemas/cluster-change.json");
+    .addOption(progressOption("log lines instead of a line that is redrawn"))
+    .addOption(jsonOption("one JSON document on stdout: schemas/cluster-change.json"));
   return addLedgerOptions(command, { required: true }).option(
     "--audit <file>",
     "file that records what was done (default: beside the ledger)",
@@ -61,12 +65,11 @@ export function addChangeOutputOptions(command: Command): Command {
 }
 
 /** Checks the flags, connects, makes one change and reports it. */
-export async function runChange<Connection>(
+export async function performChange<Connection>(
   command: Command,
   flags: ChangeFlags,
   { server, asksBefore, noCluster, connection, change }: ChangeCommand<Connection>,
 ): Promise<void> {
-  const json = flags.json ?? false;
   const asks = asksBefore !== undefined && !flags.yes && !flags.dryRun && flags.force === undefined;
   const validate = (): void => {
     if (flags.force !== undefined && server !== undefined && flags.force !== server) {
@@ -77,18 +80,19 @@ export async function runChange<Connection>(
       hint: "See what it would do with --dry-run, then pass --yes.",
     });
   };
-  await runCommand(command, { validate }, async ({ signal }) => {
-    const { checkLedger, openLedger } = await import("../cluster/ledger/open-ledger.ts");
-    const { confirmStep } = await import("./confirm.ts");
-    const { changeExitCode, reportChange } = await import("./output/change-report.ts");
-    const { RecoveryProgress } = await import("./output/recovery-progress.ts");
+  const { changeExitCode, renderChange } = await import("../output/change-report.ts");
+  const call = async ({ signal, use }: CommandContext): Promise<ChangeOutcome> => {
+    const { checkLedger, openLedger } = await import("../../cluster/ledger/open-ledger.ts");
+    const { confirmStep } = await import("../confirm.ts");
+
+    const { RecoveryProgress } = await import("../output/recovery-progress.ts");
     await checkLedger(flags.ledger);
-    await using session = await connectCluster(command, signal);
+    const session = use(await connectCluster(command, signal));
     const needed = connection(session);
     const { path } = await openLedger(flags.ledger, session.system ?? session.account?.connection);
     if (path === null) throw new RelightError("USAGE", `this server belongs to no cluster: ${noCluster}`);
-    using progress = new RecoveryProgress(process.stderr, flags.progress && !json);
-    const outcome = await change({
+    using progress = new RecoveryProgress(process.stderr, redraws(flags));
+    return await change({
       connection: needed,
       session,
       request: {
@@ -100,8 +104,14 @@ export async function runChange<Connection>(
       confirm: asks ? (step) => confirmStep(step, signal) : undefined,
       options: { signal, onEvent: (event) => progress.take(event) },
     });
-    progress.clear();
-    reportChange(outcome, json);
-    return changeExitCode(outcome);
+  };
+  await performCommand(command, {
+    validate,
+    call,
+    exitCode: changeExitCode,
+    renderer: {
+      text: (outcome) => printText(renderChange(outcome, useColor())),
+      json: (outcome) => printJson(outcome),
+    },
   });
 }

@@ -1,0 +1,17 @@
+import type { Context } from "../../system/context.ts";
+import type { ArchivedMessage, MessageSource } from "./message-source.ts";
+import type { WantedValue } from "./stored-value.ts";
+import { findValue, objectContent } from "./stored-value.ts";
+
+export interface StoredValue {
+  readonly message: ArchivedMessage;
+  /** The payload, or the parts of an object. An object is read only when this is. */
+  readonly content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+}
+
+/** Finds a payload, the newest value of a key, or an object. Throws what {@link findValue} throws. */
+export async function readValue({ signal }: Context, source: MessageSource, wanted: WantedValue): Promise<StoredValue> {
+  const message = await findValue(source, wanted, signal);
+  const isObject = "name" in wanted && message.subject.startsWith("$O.");
+  return { message, content: isObject ? objectContent(source, message, signal) : [message.payload] };
+}

@@ -1,0 +1,43 @@
+import { followText } from "../../backup/follow/follow-text.ts";
+import type { FollowEvent } from "../../backup/follow/follower.ts";
+import type { RepositoryBackup } from "../../backup/repository/backup-to-repository.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { isLoss } from "../../repository/snapshots/snapshot.ts";
+import { followEventJson, followedSnapshotJson } from "../../results/follow-event-json.ts";
+import { runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
+import { countText, formatBytes } from "../../text/text.ts";
+import { printUndoCommands } from "./losses.ts";
+import { printJson, printMessage, printSummary, printText } from "./print-text.ts";
+import type { Renderer } from "./renderer.ts";
+
+export interface FollowedSnapshot {
+  readonly backup: RepositoryBackup;
+}
+
+/** For `relight backup --follow`. The result is the last snapshot. */
+export const followRenderer: Renderer<RepositoryBackup, FollowEvent | FollowedSnapshot> = {
+  eventText: (event) => {
+    if ("backup" in event) printSnapshot(event.backup);
+    else (event.kind === "trouble" ? printMessage : printText)(`${followText(event)}\n`);
+  },
+  eventJson: (event) => printJson("backup" in event ? followedSnapshotJson(event.backup) : followEventJson(event)),
+  json: ({ snapshot: { id, addedBytes, unexpected }, results, losses }, exitCode) =>
+    printSummary("backup", exitCode, {
+      snapshot: id,
+      added_bytes: addedBytes,
+      streams: results.map(runResultJson),
+      unexpected,
+      unreleased_losses: losses.map(unreleasedLossJson),
+    }),
+};
+
+function printSnapshot({ snapshot: { id, addedBytes, unexpected }, results, clockWarning }: RepositoryBackup): void {
+  if (clockWarning !== undefined) printMessage(`warning: ${clockWarning}\n`);
+  for (const one of unexpected)
+    printText(
+      `${one.code === "failed" ? "FAILED" : "NOTE  "}  ${one.stream === "*" ? one.account : keyOf(one)}: ${one.text}\n`,
+    );
+  printUndoCommands(unexpected.filter(isLoss), undefined);
+  const stored = results.filter(({ status }) => status === "stored").length;
+  printText(`Snapshot ${id}: ${countText(stored, "stream")}, ${formatBytes(addedBytes)} added\n`);
+}

@@ -1,0 +1,143 @@
+import type { RepositoryBackup } from "../../backup/repository/backup-to-repository.ts";
+import type { BackupPlan } from "../../backup/repository/plan-backup.ts";
+import type { StreamInRun } from "../../backup/repository/store-account.ts";
+import { splitIdentity } from "../../jetstream/accounts/site.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { isLoss } from "../../repository/snapshots/snapshot.ts";
+import { runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
+import { countText, formatBytes, groupDigits } from "../../text/text.ts";
+import { formatSeconds } from "../../time/duration.ts";
+import { ofShard } from "./late-shards.ts";
+import type { ConnectionOf } from "./losses.ts";
+import { printUndoCommands, printUnreleasedLosses } from "./losses.ts";
+import { printJson, printMessage, printSummary, printText } from "./print-text.ts";
+import type { Renderer } from "./renderer.ts";
+import { shownNames } from "./shown-names.ts";
+import { suggest } from "./suggest.ts";
+
+/** How the accounts of a backup appear in its report. */
+export interface ShownAccounts {
+  readonly isSite: boolean;
+  readonly nameOf: (stream: Pick<StreamInRun, "account" | "stream">) => string;
+  /** Asks the servers for the names of further accounts. */
+  readonly connections: () => Promise<ConnectionOf>;
+}
+
+export interface ShownBackup {
+  readonly backup: RepositoryBackup;
+  readonly accounts: ShownAccounts;
+  readonly seconds: number;
+}
+
+export interface NamedResult {
+  readonly result: StreamInRun;
+  readonly name: string;
+}
+
+export const backupRenderer: Renderer<ShownBackup, NamedResult> = {
+  eventText: ({ result, name }) => {
+    if (result.status === "failed") printText(`FAILED  ${name}: ${result.error.message}\n`);
+    else if (result.how !== "unchanged") {
+      const word = result.unexpected.some(({ code }) => code === "incomplete") ? "PARTIAL" : "ok     ";
+      printText(`${word} ${name}: ${countText(result.entry.messages, "message")}\n`);
+    }
+  },
+  eventJson: ({ result }) => printJson({ type: "result", ...runResultJson(result) }),
+  text: printBackup,
+  json: ({ backup }, exitCode) => {
+    const { snapshot, results, blocked, postponed, losses } = backup;
+    printBackupWarnings(backup);
+    printSummary("backup", exitCode, {
+      snapshot: snapshot.id,
+      added_bytes: snapshot.addedBytes,
+      streams: results.map(runResultJson),
+      unexpected: snapshot.unexpected,
+      blocked: blocked.map(keyOf),
+      postponed: postponed.map(keyOf),
+      account_names: shownNames().byKey,
+      unreleased_losses: losses.map(unreleasedLossJson),
+    });
+  },
+};
+
+async function printBackup({ backup, accounts: { isSite, nameOf, connections }, seconds }: ShownBackup): Promise<void> {
+  const { snapshot, results, failedAccounts, losses, postponed, blocked } = backup;
+  const { id, addedBytes, unexpected } = snapshot;
+  printFailedAccounts(failedAccounts, isSite);
+  printBackupWarnings(backup);
+  for (const one of unexpected) if (one.code !== "failed") printText(`NOTE    ${nameOf(one)}: ${one.text}\n`);
+  for (const one of postponed)
+    printText(`NOTE    ${nameOf(one)}: a restore is changing it, so it keeps its last backup\n`);
+  for (const one of blocked) printText(`NOTE    ${nameOf(one)}: it takes no messages, because a merge has not ended\n`);
+  const lost = [...unexpected.filter(isLoss), ...blocked];
+  const found = new Set(lost.map(keyOf));
+  const connectionOf = lost.length + losses.length > 0 ? await connections() : undefined;
+  printUndoCommands(lost, connectionOf, backup.goneAccounts);
+  printUnreleasedLosses(
+    losses.filter((one) => !found.has(keyOf(one))),
+    connectionOf,
+  );
+  const stored = results.filter((one) => one.status === "stored");
+  const unchanged = stored.filter(({ how }) => how === "unchanged").length;
+  const where = isSite
+    ? ` in ${countText(new Set(stored.map((one) => splitIdentity(one.account).account)).size, "account")}`
+    : "";
+  const covered = countText(stored.length, "stream") + where + (unchanged > 0 ? `, ${unchanged} unchanged` : "");
+  printText(
+    `Snapshot ${id}: ${ofShard(snapshot.shard)}${covered}, ${formatBytes(addedBytes)} added in ${formatSeconds(seconds)}\n`,
+  );
+}
+
+function printBackupWarnings({ clockWarning, archiveWarning }: RepositoryBackup): void {
+  if (clockWarning !== undefined) printMessage(`warning: ${clockWarning}\n`);
+  if (archiveWarning !== undefined) printMessage(`warning: ${suggest(archiveWarning)}\n`);
+}
+
+/** `withHints`: each hint is printed once, after all failures. */
+function printFailedAccounts(failed: BackupPlan["failedAccounts"], withHints: boolean): void {
+  for (const { account, error } of failed) printText(`FAILED  ${account}: ${error.message}\n`);
+  for (const hint of new Set(withHints ? failed.map(({ error }) => error.hint) : [])) {
+    if (hint) printText(`        ${suggest(hint)}\n`);
+  }
+}
+
+export interface ShownPlan {
+  readonly plan: BackupPlan;
+  readonly accounts: ShownAccounts;
+}
+
+export const backupPlanRenderer: Renderer<ShownPlan> = {
+  text: printBackupPlan,
+  json: ({ plan: { results, unexpected, failedAccounts } }, exitCode) => {
+    const failed = failedAccounts.map(({ account, error }) => {
+      return { account, stream: "*", code: "failed", text: error.message } as const;
+    });
+    for (const one of results) printJson({ type: "result", ...runResultJson(one) });
+    printSummary("backup", exitCode, {
+      dry_run: true,
+      streams: results.map(runResultJson),
+      unexpected: [...failed, ...unexpected],
+      account_names: shownNames().byKey,
+    });
+  },
+};
+
+async function printBackupPlan({ plan, accounts: { isSite, nameOf, connections } }: ShownPlan): Promise<void> {
+  const { results, unexpected, failedAccounts, losses } = plan;
+  for (const one of results) {
+    if (one.status === "failed") printText(`FAILED  ${nameOf(one)}: ${one.error.message}\n`);
+    else if (one.how === "whole") printText(`all     ${nameOf(one)}: ${countText(one.newMessages, "message")}\n`);
+    else if (one.how === "continued") {
+      const messages = one.newMessages === 0 ? "no messages" : `about ${countText(one.newMessages, "message")}`;
+      printText(`new     ${nameOf(one)}: ${messages}\n`);
+    }
+  }
+  printFailedAccounts(failedAccounts, isSite);
+  for (const one of unexpected) printText(`NOTE    ${nameOf(one)}: ${one.text}\n`);
+  printUnreleasedLosses(losses, await connections());
+  const planned = results.filter(({ status }) => status === "planned");
+  const unchanged = planned.filter((one) => one.status === "planned" && one.how === "unchanged").length;
+  printText(
+    `Would back up ${countText(planned.length, "stream")}, ${groupDigits(unchanged)} unchanged. Nothing was stored.\n`,
+  );
+}

@@ -1,0 +1,78 @@
+import { ignoring, RelightError } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
+import { AccountNames } from "../../jetstream/accounts/account-names.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
+import { readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
+import type { SiteRecord } from "../../repository/sites/site-records.ts";
+import { readSiteRecord } from "../../repository/sites/site-records.ts";
+import { findSnapshot } from "../../repository/snapshots/find-snapshot.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { timeIn } from "../../repository/snapshots/times.ts";
+import { statesOf } from "../../source/choose-state.ts";
+import type { StreamState } from "../../source/stream-state.ts";
+import { didYouMean } from "../../text/nearest-name.ts";
+
+/** A snapshot's name, or a time that takes its place. */
+interface Wanted {
+  readonly snapshot: string;
+  readonly at: Date | undefined;
+}
+
+export interface SnapshotDescription {
+  readonly states: readonly StreamState[];
+  /** Undefined also if the record cannot be read. */
+  readonly site: SiteRecord | undefined;
+  readonly isLatest: boolean;
+  /** Those since the last backups. Only for `latest`: an older snapshot does not know what was released since. */
+  readonly restores: readonly RestoreRecord[];
+}
+
+/** Throws SNAPSHOT_NOT_FOUND. */
+export async function describeSnapshot(repository: Repository, wanted: Wanted): Promise<SnapshotDescription> {
+  const states = [...(await statesOf(repository, wanted)).values()];
+  const entries = states.map(({ entry }) => entry);
+  const site = await siteAt(repository, wanted).catch(
+    ignoring("REPOSITORY_DAMAGED", "OBJECT_MISSING", "FILE_SYSTEM", "STORE_DENIED"),
+  );
+  const isLatest = wanted.snapshot === "latest" && !wanted.at;
+  const restores = isLatest ? entries.flatMap(restoresSince(await readRestores(repository, { after: entries }))) : [];
+  return { states, site, isLatest, restores };
+}
+
+/** Throws SNAPSHOT_NOT_FOUND, USAGE if there is no record of the site, and what reading one throws. */
+export async function describeSite(
+  repository: Repository,
+  wanted: Wanted,
+): Promise<{ readonly site: SiteRecord; readonly entries: readonly StreamEntry[] }> {
+  const entries = [...(await statesOf(repository, wanted)).values()].map(({ entry }) => entry);
+  const site = await siteAt(repository, wanted);
+  if (site) return { site, entries };
+  throw new RelightError("USAGE", "the repository has no record of the site", {
+    hint: "Only a backup with --all-accounts makes one.",
+  });
+}
+
+/** The site record that goes with a snapshot or a time. Throws SNAPSHOT_NOT_FOUND, and what reading it throws. */
+async function siteAt(repository: Repository, { snapshot, at }: Wanted): Promise<SiteRecord | undefined> {
+  const time = at ?? timeIn(snapshot);
+  if (time !== undefined || snapshot === "latest") return await readSiteRecord(repository, { at: time });
+  const name = await findSnapshot(repository, snapshot);
+  return await readSiteRecord(repository, { at: name.time, id: (await repository.readSnapshot(name)).siteRecord });
+}
+
+/** Throws USAGE if the site has no such account, or the account has no JWT. */
+export function accountJwtOf({ accounts }: SiteRecord, typed: string): string {
+  const names = new AccountNames(accounts);
+  const found = accounts.find(({ id }) => id === names.identityOf(typed));
+  if (found?.jwt) return found.jwt;
+  const meant = didYouMean(
+    typed,
+    accounts.map(({ id }) => ({ stream: names.nameOf(id) })),
+  );
+  const message = found ? `the account ${typed} has no JWT` : `the site has no account ${typed}${meant}`;
+  throw new RelightError("USAGE", message, {
+    hint: hintWith`List its accounts with: ${suggested`relight show latest --site`}`,
+  });
+}

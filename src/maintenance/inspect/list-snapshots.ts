@@ -1,0 +1,51 @@
+import { logExtent } from "../../repository/log/log-names.ts";
+import { readDifferences } from "../../repository/reports/differences.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
+import { readRestores } from "../../repository/restores/restore-records.ts";
+import type { UnreleasedLoss } from "../../repository/retention/unreleased-losses.ts";
+import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
+import type { LateShard } from "../../repository/runs/late-shards.ts";
+import { lateShards } from "../../repository/runs/late-shards.ts";
+import { keyOf, latestEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
+import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
+
+export interface ListedSnapshot extends Pick<Snapshot, "id" | "shard" | "finished" | "addedBytes" | "unexpected"> {
+  readonly streams: number;
+  /** The streams whose backup differs from what the server had, as a later backup found. */
+  readonly differing: readonly string[];
+}
+
+export interface SnapshotList {
+  readonly snapshots: readonly ListedSnapshot[];
+  /** The ids of snapshots that cannot be read. */
+  readonly damaged: readonly string[];
+  readonly restores: readonly RestoreRecord[];
+  readonly losses: readonly UnreleasedLoss[];
+  readonly late: readonly LateShard[];
+  readonly log: Awaited<ReturnType<typeof logExtent>>;
+}
+
+/** Lists the backup runs of a repository, with what else has happened to its streams. */
+export async function listSnapshots(repository: Repository): Promise<SnapshotList> {
+  const differencesOf = await readDifferences(repository);
+  const snapshots: ListedSnapshot[] = [];
+  const damaged: string[] = [];
+  const reading = readableSnapshots(repository, await repository.snapshots(), ({ id }) => damaged.push(id));
+  for await (const { id, shard, finished, streams, addedBytes, unexpected } of reading) {
+    const differing = streams.filter((entry) => differencesOf(entry).length > 0).map(keyOf);
+    snapshots.push({
+      id,
+      ...(shard && { shard }),
+      finished,
+      streams: streams.length,
+      addedBytes,
+      unexpected,
+      differing,
+    });
+  }
+  const restores = await readRestores(repository);
+  const losses = unreleasedLosses([...(await latestEntries(repository)).values()], restores);
+  const late = await lateShards(repository);
+  return { snapshots, damaged, restores, losses, late, log: await logExtent(repository.store) };
+}
