@@ -3,7 +3,6 @@ import { ExitCode, type RelightError } from "../errors.ts";
 import { siteOf } from "../jetstream/site-of.ts";
 import { readPriorities } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
-import { readRestores, restoresSince } from "../repository/restores/restore-records.ts";
 import { type LateShard, lateShards, shardsLateFor } from "../repository/runs/late-shards.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import type { Shard } from "../repository/snapshots/shard.ts";
@@ -19,7 +18,6 @@ import { latestTime } from "../source/latest-time.ts";
 import { repositorySources } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
 import type { LostMessages } from "../source/stream-reader.ts";
-import { nameList } from "../text/text.ts";
 import { type OneStreamFlags, oneStreamOptions } from "./options/one-stream-options.ts";
 import type { RestoreFlags } from "./options/restore-options.ts";
 import type { RestoreShardFlags } from "./options/shard-option.ts";
@@ -155,15 +153,15 @@ const isLatestMerge = (job: Job, times: Times): boolean => job.flags.ifExists ==
 async function select(job: Job, times: Times, onGone = printGone): Promise<readonly StreamState[]> {
   const { repository, flags, snapshot, streams, account } = job;
   times.at ??= (flags.at ?? timeIn(snapshot))?.toISOString();
-  times.latestAt ??= (await latestTime(repository, flags.ifExists === "merge"))?.toISOString();
+  times.latestAt ??= (await latestTime(repository))?.toISOString();
   const [at, latestAt] = [times.at, times.latestAt].map((time) => (time ? new Date(time) : undefined));
   const selection = { snapshot, at, latestAt, streams, account };
   const states = await selectStreams(repository, {
     ...selection,
     onGone,
     withGone: isLatestMerge(job, times),
+    withSafety: flags.ifExists === "merge",
   });
-  if (isLatest(job, times) && !isLatestMerge(job, times)) await printMergedSince(repository, states);
   if (!at && streams.length === 0) await printShardOnly(repository, snapshot);
   return states;
 }
@@ -200,16 +198,4 @@ async function restoreStates(
     sources: repositorySources(repository, merged, flags.salvage ? (one) => lost.push(one) : undefined),
     priority: ({ stream }) => priorityOf(entries.get(stream) ?? { account, stream }),
   });
-}
-
-/** The last backup of such a stream is the safety snapshot, which lacks what the merge has brought back. */
-async function printMergedSince(repository: Repository, states: readonly StreamState[]): Promise<void> {
-  const entries = states.map(({ entry }) => entry);
-  const since = restoresSince(await readRestores(repository, { after: entries }));
-  const merged = entries.filter((entry) => since(entry).some(({ action, safety }) => action === "merge" && safety));
-  if (merged.length === 0) return;
-  const names = nameList(merged.map(({ stream }) => stream));
-  printMessage(
-    `The last backup of ${names} lacks what a merge has brought back since. To get that too, pass --if-exists merge.\n`,
-  );
 }

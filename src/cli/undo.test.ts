@@ -54,8 +54,8 @@ describe("relight undo", () => {
     const json = checkedJson(story.server.directory, () => "undo");
     await json(0, "undo", "ORDERS", "--yes", ...flags);
     assert.deepEqual([await scene.texts(), (await json(0, "undo", ...flags)).accidents], [texts, []]);
-    const { stderr } = await run("restore", "latest", "ORDERS", "--as", "COPY", "--dry-run", ...flags);
-    assert.match(stderr, /last backup of ORDERS lacks what a merge has brought back/);
+    const { stdout } = await run("restore", "latest", "ORDERS", "--as", "COPY", "--dry-run", ...flags);
+    assert.match(stdout, /30 messages[\s\S]*from before the merge of .* --if-exists merge gets that too/);
   });
 
   it("says which limit to raise if the stream has no room for what it has lost", async () => {

@@ -102,7 +102,7 @@ export class BackupRepository {
   async streams(at: Moment = "latest"): Promise<readonly StreamBackup[]> {
     const states = await statesOf(this.#repository, momentOf(at));
     return [...states.values()].map(
-      ({ entry: { record: _record, packs: _packs, beforeLosses: _losses, ...entry } }) => entry,
+      ({ entry: { record: _record, packs: _packs, beforeLosses: _losses, isSafety: _safety, ...entry } }) => entry,
     );
   }
 

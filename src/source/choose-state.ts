@@ -1,12 +1,16 @@
 import { latestStates } from "../repository/log/latest-followed.ts";
 import { readDifferences } from "../repository/reports/differences.ts";
+import { listReports, type ReportName } from "../repository/reports/reports.ts";
 import type { Repository } from "../repository/repository.ts";
+import { inEffect, readRestores, restoresSince } from "../repository/restores/restore-records.ts";
 import { findSnapshot } from "../repository/snapshots/find-snapshot.ts";
+import { readLastBackups } from "../repository/snapshots/last-backups.ts";
 import { exactEntries, keyOf } from "../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../repository/snapshots/shard.ts";
 import { ShardCover } from "../repository/snapshots/shard-cover.ts";
-import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import { isSafetySnapshot, type StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { timeIn } from "../repository/snapshots/times.ts";
+import { timeText } from "../text/text.ts";
 import { followedAt } from "./followed-moments.ts";
 import type { StreamState } from "./stream-state.ts";
 
@@ -19,34 +23,43 @@ export interface Moment {
   readonly at?: Date | undefined;
   /** "latest" leaves out the snapshots after this time. */
   readonly latestAt?: Date | undefined;
+  /** Safety snapshots count as backups. Only a merge wants that: it must find every message, and it drops none. */
+  readonly withSafety?: boolean | undefined;
 }
 
 /** Throws SNAPSHOT_NOT_FOUND. */
-export async function statesOf(
-  repository: Repository,
-  { snapshot, at = timeIn(snapshot), latestAt }: Moment,
-): Promise<ReadonlyMap<string, StreamState>> {
-  const states: readonly (readonly [string, StreamState])[] = at
-    ? [...(await statesAt(repository, at))]
-    : await statesOfSnapshot(repository, snapshot, latestAt);
-  const differencesOf = await readDifferences(repository);
+export async function statesOf(repository: Repository, moment: Moment): Promise<ReadonlyMap<string, StreamState>> {
+  const { snapshot, at = timeIn(snapshot), withSafety } = moment;
+  const states = at ? [...(await statesAt(repository, at, moment))] : await statesOfSnapshot(repository, moment);
+  const reports = await listReports(repository);
+  const differencesOf = await readDifferences(repository, reports);
+  const isLastBackup = snapshot === "latest" && !at && !withSafety;
   return new Map(
-    states.map(([key, state]) => {
+    (isLastBackup ? await warnOfMerges(repository, states, reports) : states).map(([key, state]) => {
       const differences = [...new Set([state.entry, state.next ?? state.entry].flatMap(differencesOf))];
       return [key, differences.length > 0 ? { ...state, differences } : state];
     }),
   );
 }
 
+type States = readonly (readonly [string, StreamState])[];
+
+/** No backup has the result of a merge until the next one. */
+async function warnOfMerges(repository: Repository, states: States, reports: readonly ReportName[]): Promise<States> {
+  const since = restoresSince(await readRestores(repository, { after: states.map(([, { entry }]) => entry), reports }));
+  return states.map(([key, state]) => {
+    const merge = inEffect(since(state.entry)).findLast(({ action, safety }) => action === "merge" && safety);
+    if (!merge) return [key, state];
+    const warning = `this backup is from before the merge of ${timeText(merge.at)}, and may lack what that kept or brought back; --if-exists merge gets that too`;
+    return [key, { ...state, warnings: [...(state.warnings ?? []), warning] }];
+  });
+}
+
 /** "latest" includes what a follower has stored since the last snapshot. */
-async function statesOfSnapshot(
-  repository: Repository,
-  snapshot: string,
-  latestAt: Date | undefined,
-): Promise<readonly (readonly [string, StreamState])[]> {
-  const entries = await entriesOf(repository, snapshot, latestAt);
-  if (snapshot !== "latest") return [...entries].map(([key, entry]) => [key, { entry }]);
-  const states = [...(await latestStates(repository, entries, { areLast: latestAt === undefined }))];
+async function statesOfSnapshot(repository: Repository, moment: Moment): Promise<States> {
+  const { entries, areLast } = await readEntries(repository, moment);
+  if (moment.snapshot !== "latest") return [...entries].map(([key, entry]) => [key, { entry }]);
+  const states = [...(await latestStates(repository, entries, { areLast }))];
   return states.map(([key, { entry, warnings }]) => [key, warnings.length > 0 ? { entry, warnings } : { entry }]);
 }
 
@@ -54,18 +67,38 @@ async function statesOfSnapshot(
  * Finds the state of each stream at a given time. Between two backups or followed states, new messages are exact,
  * because the later one has them. Deletions are those that the earlier one knows.
  */
-export function statesAt(repository: Repository, at: Date): Promise<ReadonlyMap<string, StreamState>> {
-  return followedAt(repository, at, (time) => backupsAt(repository, time));
+export function statesAt(
+  repository: Repository,
+  at: Date,
+  { withSafety = false }: Pick<Moment, "withSafety"> = {},
+): Promise<ReadonlyMap<string, StreamState>> {
+  return followedAt(repository, at, (time) => backupsAt(repository, time, withSafety));
 }
 
-async function backupsAt(repository: Repository, at: Date): Promise<ReadonlyMap<string, StreamState>> {
+/** The last backups up to a time. The exact time of a safety snapshot names it, as its id does. */
+async function lastBackupsAt(repository: Repository, at: Date): Promise<Map<string, StreamEntry>> {
+  const { entries, saved } = await readLastBackups(repository, { until: at, isExact: true });
+  if (saved.size === 0) return new Map(entries);
+  const name = (await repository.snapshots()).find(({ time }) => time.getTime() === at.getTime());
+  const snapshot = name && (await repository.readSnapshot(name));
+  const from = snapshot && isSafetySnapshot(snapshot) ? snapshot.started : at.toISOString();
+  return new Map([...entries, ...[...saved].filter(([, { takenAt }]) => takenAt >= from)]);
+}
+
+async function backupsAt(
+  repository: Repository,
+  at: Date,
+  withSafety: boolean,
+): Promise<ReadonlyMap<string, StreamState>> {
   const moment = at.toISOString();
-  const earlier = await exactEntries(repository, at);
+  const earlier = await (withSafety ? exactEntries(repository, at) : lastBackupsAt(repository, at));
   const later = new Map<string, StreamEntry>();
   const withEarlier = new Set<string>();
   // A run takes a while: it may have looked at some streams before the moment, and at others after it.
   const place = (entry: StreamEntry): void => {
     const key = keyOf(entry);
+    // A safety snapshot shows what came before it, and nothing of the time after it.
+    if (entry.isSafety && !withSafety && entry.takenAt < moment) return;
     if (entry.takenAt > moment) later.set(key, later.get(key) ?? entry);
     else if ((earlier.get(key)?.takenAt ?? "") < entry.takenAt) earlier.set(key, entry);
   };
@@ -138,22 +171,29 @@ export async function earlierStreams(repository: Repository, entry: StreamEntry)
       lastSequence: through,
       vanishedAt: null,
       beforeLosses: undefined,
+      isSafety: undefined,
     };
   });
   return (await Promise.all(entries)).reverse();
 }
 
 /** `wanted`: "latest", or the id of a snapshot or a part of it. Throws SNAPSHOT_NOT_FOUND. */
-export async function entriesOf(
+export async function entriesOf(repository: Repository, wanted: string): Promise<ReadonlyMap<string, StreamEntry>> {
+  return (await readEntries(repository, { snapshot: wanted })).entries;
+}
+
+/** `areLast`: no snapshot has a newer entry. */
+async function readEntries(
   repository: Repository,
-  wanted: string,
-  latestAt?: Date,
-): Promise<ReadonlyMap<string, StreamEntry>> {
-  if (wanted === "latest") {
-    const entries = await exactEntries(repository, latestAt);
-    if (entries.size > 0) return entries;
+  { snapshot, latestAt: until, withSafety }: Moment,
+): Promise<{ readonly entries: ReadonlyMap<string, StreamEntry>; readonly areLast: boolean }> {
+  if (snapshot === "latest") {
+    const { entries, saved } = withSafety
+      ? { entries: await exactEntries(repository, until), saved: new Map() }
+      : await readLastBackups(repository, { until, isExact: true });
+    if (entries.size > 0) return { entries, areLast: until === undefined && saved.size === 0 };
   }
-  const name = await findSnapshot(repository, wanted);
-  const { streams } = await repository.readSnapshot(name);
-  return new Map(streams.map((entry) => [keyOf(entry), entry]));
+  const { streams } = await repository.readSnapshot(await findSnapshot(repository, snapshot));
+  const meant = streams.filter(({ isSafety }) => snapshot !== "latest" || !isSafety);
+  return { entries: new Map(meant.map((entry) => [keyOf(entry), entry])), areLast: until === undefined };
 }

@@ -13,7 +13,7 @@ export interface StreamSelection extends Moment {
   readonly streams: readonly string[];
   /** Gets the streams that "all streams" leaves out, because they were gone by then. */
   readonly onGone?: ((entries: readonly StreamEntry[]) => void) | undefined;
-  /** "All streams" and patterns include those that are gone, until somebody releases them. */
+  /** "All streams" and patterns include those that are gone, until somebody releases them. It is the default of `withSafety`. */
   readonly withGone?: boolean | undefined;
 }
 
@@ -24,9 +24,9 @@ export interface StreamSelection extends Moment {
  */
 export async function findStreams(
   repository: Repository,
-  { streams: typed, onGone, withGone, ...moment }: StreamSelection,
+  { streams: typed, onGone, withGone, withSafety = withGone, ...moment }: StreamSelection,
 ): Promise<readonly StreamState[]> {
-  const states = [...(await statesOf(repository, moment)).values()];
+  const states = [...(await statesOf(repository, { ...moment, withSafety })).values()];
   const streams = await withAccountKeys(
     repository,
     typed,
@@ -34,6 +34,12 @@ export async function findStreams(
   );
   for (const name of streams) {
     if (states.some(({ entry }) => isNamed(entry, name))) continue;
+    const saved = withSafety ? [] : [...(await statesOf(repository, { ...moment, withSafety: true })).values()];
+    if (saved.some(({ entry }) => isNamed(entry, name))) {
+      throw new RelightError("STREAM_NOT_FOUND", `only a safety snapshot has ${name}, and no backup`, {
+        hint: "Name that snapshot by its id. It is on hold in the list of: relight snapshots",
+      });
+    }
     const meant = didYouMean(
       name,
       states.map(({ entry }) => entry),

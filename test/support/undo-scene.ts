@@ -141,7 +141,10 @@ export class UndoScene {
   }
 
   async #latest(): Promise<StreamState> {
-    return (await selectStreams(this.repository, { snapshot: "latest", streams: [this.name] }))[0] ?? assert.fail();
+    return (
+      (await selectStreams(this.repository, { snapshot: "latest", streams: [this.name], withSafety: true }))[0] ??
+      assert.fail()
+    );
   }
 
   async #merge(states: readonly StreamState[], options: Partial<RestoreStreamsOptions>): Promise<StreamRestoreResult> {

@@ -26,7 +26,9 @@ export type { FailedAccount } from "./named-accounts.ts";
 export type { StreamInRun } from "./store-account.ts";
 
 export interface RepositoryBackupOptions extends Context, BackupSelection, ProgressOptions {
-  /** Marks the snapshot as the safety backup of a replacement. */
+  /** A restore is about to change the streams, so `latest` must not mean what this run stores. */
+  readonly isSafety?: true | undefined;
+  /** That restore is a replacement. */
   readonly beforeReplacing?: true | undefined;
   /** Accounts that could not be connected to. The snapshot says so, and keeps the entries of their streams. */
   readonly unreachable?: readonly FailedAccount[] | undefined;
@@ -112,6 +114,7 @@ export async function backupToRepository(
       started: run.started.toISOString(),
       now,
       restores,
+      isSafety: options.isSafety,
       run,
       progress,
       damaged: outOfReach,

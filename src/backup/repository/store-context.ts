@@ -20,6 +20,8 @@ export interface StoreContext extends Context {
   /** Whether `verify` found a difference between a stream and this backup of it. */
   readonly isSuspect: (entry: StreamEntry) => boolean;
   readonly restores: RestoreWatch;
+  /** For the entries that the run makes: see `StreamEntry.isSafety`. */
+  readonly isSafety?: true | undefined;
   /** Every stored message is compared with the server once in this time. */
   readonly compareWithinMs: number;
   readonly packUsage: PackUsage;

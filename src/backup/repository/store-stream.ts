@@ -39,7 +39,7 @@ export async function storeStream(
   listed: StreamInfo,
   before: StreamEntry | undefined,
 ): Promise<StoredInRun | undefined> {
-  const { session, repository, account } = context;
+  const { session, repository, account, isSafety } = context;
   const { name } = listed.config;
   const intact = before && (await readIntact(repository, before.record, context.damaged));
   const known = intact?.record;
@@ -60,7 +60,7 @@ export async function storeStream(
   const early = last && (await checkBackup(context, last, { info: seen.info, isInDoubt }));
   const isRight = early?.kind === "unread" || (early?.kind === "confirmed" && early.record === known);
   if (before && intact?.isWhole && isUnchanged && isRight && context.restores.since(before).length === 0) {
-    const entry = { ...before, takenAt: context.started, vanishedAt: null, compared: early.compared };
+    const entry = { ...before, takenAt: context.started, vanishedAt: null, compared: early.compared, isSafety };
     return { entry, how: "unchanged", unexpected };
   }
   const exactConsumers = await readConsumerStates(context, seen.info, consumers);
@@ -119,6 +119,7 @@ export async function storeStream(
     messages: exactThrough !== undefined && overwritesMessages(info.config) ? info.state.messages : live.count,
     lastSequence: through,
     compared: merged.differs ? overdue(compared) : compared,
+    isSafety,
   };
   context.progress.finish(entry);
   return { entry, how, unexpected };

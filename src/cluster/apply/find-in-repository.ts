@@ -1,7 +1,9 @@
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
-import { followedBeforeLosses, newestEntries } from "../../repository/log/latest-followed.ts";
+import { followedBeforeLosses, latestStates } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
+import { readLastBackups } from "../../repository/snapshots/last-backups.ts";
 import { isDamage, keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
@@ -18,7 +20,8 @@ export interface RepositoryBackup {
 
 /**
  * The last backup of every stream, and of the earlier streams of its name. Backups go on after a loss, so the last one
- * may be of the empty stream that took the place. Throws what the repository throws, except for damaged records.
+ * may be of the empty stream that took the place. What safety snapshots have saved since is only there to be merged.
+ * Throws what the repository throws, except for damaged records.
  */
 export async function findInRepository(
   repository: Repository,
@@ -32,28 +35,49 @@ export async function findInRepository(
     backups.push({ repository, entry, backup: { ...backup, takenAt: entry.takenAt, role, isListed } });
   };
   const read = async (entry: StreamEntry): Promise<void> => {
-    try {
-      const last = await repository.readRecord(entry.record);
-      add(entry, last, "single", entry.vanishedAt === null);
-      // A recovery does not undo a purge.
-      for (const { record: place, packs, restoredAt } of last.before.filter(({ isContinued }) => !isContinued)) {
-        const record = await repository.readRecord(place);
-        // Only a server or a restore makes a stream begin again under the same creation time.
-        const role = restoredAt === undefined && isAmong(record.created, [last.created]) ? "single" : "superseded";
-        const later = followed.get(keyOf(entry));
-        if (later?.record.pack === place.pack && later.record.offset === place.offset)
-          add(later, await repository.readRecord(later.record), role);
-        else add({ ...entry, record: place, packs, takenAt: record.takenAt, beforeLosses: undefined }, record, role);
-      }
-    } catch (error) {
-      if (!isDamage(error)) throw error;
-      refused.push(`${address} (${keyOf(entry)}): ${error.message}`);
+    const last = await repository.readRecord(entry.record);
+    add(entry, last, "single", entry.vanishedAt === null);
+    // A recovery does not undo a purge.
+    for (const { record: place, packs, restoredAt } of last.before.filter(({ isContinued }) => !isContinued)) {
+      const record = await repository.readRecord(place);
+      // Only a server or a restore makes a stream begin again under the same creation time.
+      const role = restoredAt === undefined && isAmong(record.created, [last.created]) ? "single" : "superseded";
+      const later = followed.get(keyOf(entry));
+      if (later?.record.pack === place.pack && later.record.offset === place.offset)
+        add(later, await repository.readRecord(later.record), role);
+      else add({ ...entry, record: place, packs, takenAt: record.takenAt, beforeLosses: undefined }, record, role);
     }
   };
-  const entries = [...(await newestEntries(repository)).values()];
+  const readSaved = async (entry: StreamEntry): Promise<void> => {
+    const last = await repository.readRecord(entry.record);
+    const backedUp = lastBackups.get(keyOf(entry))?.takenAt ?? "";
+    add(entry, last, "superseded");
+    // A controller may have created the stream several times during a merge.
+    for (const { record: place, packs, takenAt, isContinued } of last.before) {
+      if (isContinued || takenAt <= backedUp) continue;
+      const earlier = { ...entry, record: place, packs, takenAt, beforeLosses: undefined };
+      add(earlier, await repository.readRecord(place), "superseded");
+    }
+  };
+  const unlessDamaged = (work: typeof read) => (entry: StreamEntry) =>
+    work(entry).catch((error: unknown) => {
+      if (!isDamage(error)) throw error;
+      refused.push(`${address} (${keyOf(entry)}): ${error.message}`);
+    });
+  const { entries: lastBackups, saved } = await readLastBackups(repository);
+  const states = await latestStates(repository, lastBackups, { areLast: saved.size === 0 });
+  const entries = [...states.values()].map(({ entry }) => entry);
   const followed = await followedBeforeLosses(repository, entries);
-  await inParallel(entries, atOnce, read);
+  await inParallel(entries, atOnce, unlessDamaged(read));
+  await inParallel(await notReplaced(repository, [...saved.values()]), atOnce, unlessDamaged(readSaved));
   return { backups, refused };
+}
+
+/** Somebody who has replaced a stream does not want its messages back. */
+async function notReplaced(repository: Repository, saved: readonly StreamEntry[]): Promise<readonly StreamEntry[]> {
+  if (saved.length === 0) return [];
+  const since = restoresSince(await readRestores(repository, { after: saved }));
+  return saved.filter((entry) => !since(entry).some(({ action, isElsewhere }) => action === "replace" && !isElsewhere));
 }
 
 /** Records are read one by one, so that a damaged one does not hide the others. So many requests run together. */

@@ -7,7 +7,8 @@ import { Run } from "../../repository/runs/run.ts";
 import { isArchived } from "../../repository/runs/usable-packs.ts";
 import { copySiteRecords } from "../../repository/sites/site-upkeep.ts";
 import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
-import { findSnapshots } from "../../repository/snapshots/find-snapshot.ts";
+import { findSnapshots } from "../../repository/snapshots/find-snapshots.ts";
+import { readLastBackups } from "../../repository/snapshots/last-backups.ts";
 import { isDamage, lastRuns, mergeEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { newestCover, overlaps } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
@@ -187,7 +188,8 @@ async function keptBy(context: Context, policy: ForgetPolicy, source: Repository
     newest.some((one) => overlaps(one.shard, shard) && finished >= one.started);
   const before = clockOf(context).now() - (policy.momentsMs ?? defaultMomentsMs);
   const { needed } = await planExpiry(source, { before, snapshots: all, last: new Map() });
-  return new Set([...kept, ...needed, ...last.filter(counts).map(({ id }) => id)]);
+  const { holders } = await readLastBackups(source);
+  return new Set([...kept, ...needed, ...holders, ...last.filter(counts).map(({ id }) => id)]);
 }
 
 /** Marks a plan's pieces as copied, so that a dry run does not count them again for the next snapshot. */

@@ -36,8 +36,11 @@ export async function markDifference(repository: Reports, difference: Difference
 }
 
 /** Returns a function that gives the differences of a stream's backup. Throws the store's errors. */
-export async function readDifferences(repository: Reports): Promise<(entry: StreamEntry) => readonly Difference[]> {
-  const byStream = Map.groupBy(await readAll<Difference>(repository, differenceKind), keyOf);
+export async function readDifferences(
+  repository: Reports,
+  listed?: readonly ReportName[],
+): Promise<(entry: StreamEntry) => readonly Difference[]> {
+  const byStream = Map.groupBy(await readAll<Difference>(repository, differenceKind, { listed }), keyOf);
   // A time from a clock that was ahead would mark all backups until then.
   const right = (time: string): string => repository.timeline?.corrections.ofTime(time) ?? time;
   return ({ takenAt, lastSequence, ...entry }) =>

@@ -3,6 +3,7 @@ import { defaultMomentsMs, type LogExpiry, planExpiry } from "../log/expire-log.
 import { removeTruncatedObjects } from "../runs/truncated-objects.ts";
 import type { Catalogue, SnapshotName } from "../snapshots/catalogue.ts";
 import { retryIfForgotten } from "../snapshots/find-snapshot.ts";
+import { readLastBackups } from "../snapshots/last-backups.ts";
 import { keyOf, readableSnapshots, readUndamaged } from "../snapshots/latest-entries.ts";
 import type { Shard } from "../snapshots/shard.ts";
 import { newestCover, overlaps, ShardCover, shardKey } from "../snapshots/shard-cover.ts";
@@ -150,6 +151,9 @@ async function decide(catalogue: Catalogue, policy: ForgetPolicy): Promise<Decid
   for (const { id, shard } of policy.only ? [] : newestCover(judged).items)
     if (shard) needed.set(id, "last of a shard");
   for (const { id } of kept) needed.set(id, "last backup of a stream");
+  // A safety snapshot does not take the place of the backup before it.
+  const holders = kept.some(({ entry }) => entry.isSafety) ? (await readLastBackups(catalogue)).holders : [];
+  for (const id of holders) needed.set(id, "last backup of a stream");
   for (const [id, stream] of await lastBeforeLosses(catalogue, names, kept))
     needed.set(id, `before a loss of ${stream}`);
   const decisions = names.map((snapshot) => {

@@ -1,6 +1,7 @@
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
-import { findSnapshot, findSnapshots } from "../snapshots/find-snapshot.ts";
+import { findSnapshot } from "../snapshots/find-snapshot.ts";
+import { findSnapshots } from "../snapshots/find-snapshots.ts";
 import { timeIn } from "../snapshots/times.ts";
 import { listOwn } from "../store/object-names.ts";
 

@@ -1,24 +1,27 @@
-import { isRelightError, RelightError } from "../../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import { emptiedHint } from "../store/store-as-of.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
-import { newestCover } from "./shard-cover.ts";
+import { isSafetySnapshot } from "./snapshot.ts";
 import { timeIn } from "./times.ts";
+
+type Snapshots = Pick<Catalogue, "snapshots"> & Partial<Pick<Catalogue, "store" | "readSnapshot">>;
 
 /**
  * `wanted`: "latest", the id of a snapshot or a unique part of it, or a time. A time means the last snapshot up to then.
- * With `exactTime`, it must be the time of one snapshot, to the second. Throws SNAPSHOT_NOT_FOUND.
+ * With `exactTime`, it must be the time of one snapshot, to the second. Only its id or its own time names a safety
+ * snapshot. Throws SNAPSHOT_NOT_FOUND.
  */
 export async function findSnapshot(
-  catalogue: Pick<Catalogue, "snapshots"> & Partial<Pick<Catalogue, "store">>,
+  catalogue: Snapshots,
   wanted: string,
   { exactTime = false } = {},
 ): Promise<SnapshotName> {
   const all = await catalogue.snapshots({ newest: wanted === "latest" });
   const at = timeIn(wanted);
-  if (at) return snapshotAt(all, at, exactTime);
+  const last = at ? snapshotAt(all, at, exactTime) : wanted === "latest" ? all.at(-1) : undefined;
+  if (last) return at && last.time >= at ? last : await lastBackupUpTo(catalogue, last, wanted);
   const exact = all.filter(({ id }) => id === wanted);
-  const matching =
-    wanted === "latest" ? all.slice(-1) : exact.length > 0 ? exact : all.filter(({ id }) => id.includes(wanted));
+  const matching = exact.length > 0 ? exact : all.filter(({ id }) => id.includes(wanted));
   const [name] = matching;
   if (name !== undefined && matching.length === 1) return name;
   const message =
@@ -27,11 +30,20 @@ export async function findSnapshot(
   throw new RelightError("SNAPSHOT_NOT_FOUND", message, { context: { snapshot: wanted }, hint });
 }
 
-/** Like {@link findSnapshot}, but "latest" and a time mean the last snapshot of each shard. Oldest first. */
-export async function findSnapshots(catalogue: Catalogue, wanted: string): Promise<readonly SnapshotName[]> {
-  const last = await findSnapshot(catalogue, wanted);
-  if (last.shard === undefined || !(wanted === "latest" || timeIn(wanted))) return [last];
-  return newestCover((await catalogue.snapshots()).filter(({ time }) => time <= last.time)).items;
+async function lastBackupUpTo(catalogue: Snapshots, last: SnapshotName, wanted: string): Promise<SnapshotName> {
+  const isSafety = async (name: SnapshotName): Promise<boolean> => {
+    // Whoever needs the snapshot reports that it cannot be read.
+    const snapshot = await catalogue.readSnapshot?.(name).catch(ignoring());
+    return snapshot !== undefined && isSafetySnapshot(snapshot);
+  };
+  if (!(await isSafety(last))) return last;
+  for (const name of (await catalogue.snapshots()).toReversed()) {
+    if (name.time <= last.time && name.id !== last.id && !(await isSafety(name))) return name;
+  }
+  throw new RelightError("SNAPSHOT_NOT_FOUND", `there is no backup "${wanted}", only what restores have saved`, {
+    context: { snapshot: wanted },
+    hint: `Name a safety snapshot by its id. The last one is ${last.id}.`,
+  });
 }
 
 function snapshotAt(all: readonly SnapshotName[], at: Date, isExact: boolean): SnapshotName {

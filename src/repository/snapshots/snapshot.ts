@@ -18,6 +18,8 @@ export interface StreamEntry {
   readonly beforeLosses?: readonly string[] | undefined;
   /** Undefined for imported backups, and for those of versions that did not compare. */
   readonly compared?: Compared | undefined;
+  /** A restore saved this state before it changed the stream. The next backup continues it, but it is never `latest`. */
+  readonly isSafety?: true | undefined;
 }
 
 /** How far the stored messages of a stream have been compared with the server. That goes on in rounds. */
@@ -59,7 +61,7 @@ export interface Snapshot {
   readonly siteRecord?: string | undefined;
   /** Streams whose subjects a merge had set aside. Undefined if the run listed no account. */
   readonly blocked?: readonly Pick<StreamEntry, "account" | "stream">[] | undefined;
-  /** Set if it is the safety backup of a stream that a restore replaces. */
+  /** Set on the safety snapshot of a replacement. It is the only sign of one that bd56c26f reads. */
   readonly beforeReplacing?: true | undefined;
   /** Every stream that the run found, also those that have not changed since the snapshot before. */
   readonly streams: readonly StreamEntry[];
@@ -76,6 +78,8 @@ interface StoredSnapshot extends Omit<Snapshot, "id" | "shard" | "streams"> {
   readonly streams: readonly StoredEntry[];
   /** One element for each stream. */
   readonly compared?: readonly (readonly [at: string | null, since: string, next: number] | null)[];
+  /** The indexes of the streams that have `isSafety`. */
+  readonly safety?: readonly number[] | undefined;
 }
 
 type StoredEntry = readonly [
@@ -95,12 +99,14 @@ export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot
   const packs = [...new Set(streams.flatMap((one) => [one.record.pack, ...one.packs]))];
   const index = new Map(packs.map((name, at) => [name, at]));
   const at = (pack: string): number => index.get(pack) as number;
+  const safety = streams.flatMap(({ isSafety }, index) => (isSafety ? [index] : []));
   const stored: StoredSnapshot = {
     format: "relight-snapshot",
     formatVersion: 1,
     ...rest,
     packs,
     compared: streams.map(({ compared }) => (compared ? [compared.at, compared.since, compared.next] : null)),
+    safety: safety.length > 0 ? safety : undefined,
     streams: streams.map((one) => [
       one.account,
       one.stream,
@@ -124,7 +130,8 @@ const stumblingBlock = [["", "", ["a snapshot of a shard. Upgrade Relight", 0, 0
 
 export function decodeSnapshot(id: string, stored: unknown): Snapshot {
   const { ofShard = stored as StoredSnapshot } = stored as { readonly ofShard?: StoredSnapshot };
-  const { format: _format, formatVersion: _version, packs, streams, compared, ...rest } = ofShard;
+  const { format: _format, formatVersion: _version, packs, streams, compared, safety, ...rest } = ofShard;
+  const saved = new Set(safety ?? savedByOlderRelease(ofShard));
   const shard = shardOfId(id);
   const name = (at: number): string => packs[at] as string;
   const comparedOf = (index: number): Pick<StreamEntry, "compared"> => {
@@ -150,10 +157,26 @@ export function decodeSnapshot(id: string, stored: unknown): Snapshot {
         vanishedAt,
         beforeLosses: before.length > 0 ? before : undefined,
         ...comparedOf(index),
+        ...(saved.has(index) && { isSafety: true as const }),
       }),
     ),
   };
 }
+
+/**
+ * bd56c26f marked no entries. But only its safety snapshots have asked servers and listed no account. The same holds
+ * for its snapshot after writing keys, so a bucket counts only in a replacement.
+ */
+function savedByOlderRelease({ site, blocked, beforeReplacing, started, streams }: StoredSnapshot): readonly number[] {
+  if (!beforeReplacing && (site === undefined || blocked !== undefined)) return [];
+  return streams.flatMap(([, stream, , , , , takenAt], index) =>
+    takenAt >= started && (beforeReplacing || !/^(?:KV|OBJ)_/.test(stream)) ? [index] : [],
+  );
+}
+
+/** Whether a restore made it. Later snapshots repeat its entries until they back up those streams. */
+export const isSafetySnapshot = ({ started, streams }: Snapshot): boolean =>
+  streams.some(({ isSafety, takenAt }) => isSafety && takenAt >= started);
 
 /** A name that sorts by time. `suffix`: see `randomPart`. */
 export function snapshotId(time: Date, suffix = randomPart()): string {

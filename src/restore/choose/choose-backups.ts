@@ -16,7 +16,7 @@ import type { RestoreStreamsOptions } from "../restore-streams.ts";
 import { type Accident, Accidents, isBetweenBackups, withLosses } from "../undo/find-accidents.ts";
 
 /** What somebody wants back from a repository, in one account. */
-export interface BackupRequest extends Moment {
+export interface BackupRequest extends Omit<Moment, "withSafety"> {
   /** `restore` creates or replaces streams. `undo` is the merge of one stream that ends its last loss. */
   readonly purpose: "restore" | "merge" | "undo";
   /** Names such as "ORDERS" or "APP/ORDERS", or patterns. Empty: all streams. */
@@ -82,6 +82,7 @@ export async function selectBackups(repository: Repository, request: BackupReque
     streams,
     account,
     withGone: isLatestMerge(request),
+    withSafety: purpose !== "restore",
     onGone: (entries) => {
       gone = entries;
     },

@@ -7,7 +7,7 @@ import { inParallel } from "../../system/in-parallel.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
 import { executeKeys, keysShortfall } from "../keys/execute-keys.ts";
 import type { KeysOutcome } from "../plan/keys-plan.ts";
-import { takeSafetySnapshot } from "../replace/safety-snapshot.ts";
+import { backUpRestored, takeSafetySnapshot } from "../replace/safety-snapshot.ts";
 import type { LoggedStream } from "../restore-log.ts";
 import { known, type StreamRestoreResult } from "../restore-run.ts";
 import { sourceText } from "../restored-stream.ts";
@@ -27,12 +27,8 @@ export async function writeBuckets(
 ): Promise<void> {
   const { repository, tool, signal, log, onResult } = options;
   if (buckets.length === 0) return;
-  const backUp = async (): Promise<string | undefined> => {
-    if (!repository) return undefined;
-    const live = await Array.fromAsync(buckets, ({ plan }) => session.api.streamInfo(plan.stream));
-    return (await takeSafetySnapshot(repository, session, live, { tool, signal })).id;
-  };
-  const snapshot = await backUp();
+  const live = (): Promise<StreamInfo[]> => Array.fromAsync(buckets, ({ plan }) => session.api.streamInfo(plan.stream));
+  const snapshot = repository && (await takeSafetySnapshot(repository, session, await live(), { tool, signal })).id;
   if (repository && snapshot) await holdSnapshot(repository, snapshot);
   await inParallel(buckets, options.parallel ?? atOnce, async (bucket) => {
     const { plan } = bucket;
@@ -48,11 +44,13 @@ export async function writeBuckets(
   if (signal?.aborted) return;
   // Otherwise the last backup has the values that were undone, and the next restore would bring those back.
   await log.settled();
-  await backUp().catch((error: unknown) => {
+  try {
+    if (repository) await backUpRestored(repository, session, await live(), { tool, signal });
+  } catch (error) {
     options.onUnrecorded?.(
       `no backup has the values that were written, until the next one: ${known(error, signal).message}`,
     );
-  });
+  }
 }
 
 async function writeBucket(

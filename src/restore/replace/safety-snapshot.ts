@@ -6,11 +6,11 @@ import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { type History, openHistory, readOnly } from "../../source/merge/history.ts";
 import { drain } from "../../source/read-edited.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
+import type { Context } from "../../system/context.ts";
 
-export interface SnapshotOptions {
+export interface SnapshotOptions extends Context {
   readonly tool: string;
   readonly beforeReplacing?: true | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /** Live streams in a snapshot. */
@@ -20,14 +20,37 @@ export interface SafetySnapshot {
 }
 
 /**
- * Backs up these streams into the repository, and says nothing of the account's other streams. The caller holds the
- * snapshot. Throws what a backup throws, also if only one stream fails.
+ * Saves streams that a restore is about to change. `latest` does not mean this snapshot, and the caller holds it. Throws
+ * as {@link backUpRestored} does.
  */
-export async function takeSafetySnapshot(
+export function takeSafetySnapshot(
   repository: Repository,
   session: Session,
   listed: readonly StreamInfo[],
   options: SnapshotOptions,
+): Promise<SafetySnapshot> {
+  return backUp(repository, session, listed, { ...options, isSafety: true });
+}
+
+/**
+ * Backs up streams that a restore has changed, so that `latest` has the result. Throws what a backup throws, also if
+ * only one stream fails.
+ */
+export async function backUpRestored(
+  repository: Repository,
+  session: Session,
+  listed: readonly StreamInfo[],
+  options: SnapshotOptions,
+): Promise<void> {
+  await backUp(repository, session, listed, options);
+}
+
+/** It says nothing of the account's other streams. */
+async function backUp(
+  repository: Repository,
+  session: Session,
+  listed: readonly StreamInfo[],
+  options: SnapshotOptions & { readonly isSafety?: true },
 ): Promise<SafetySnapshot> {
   const { snapshot, results } = await backupToRepository(repository, session, { ...options, listed });
   const entries = results.map((result) => {

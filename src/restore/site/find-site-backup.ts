@@ -59,8 +59,15 @@ export async function findSiteBackup(
   const at = dateOf(earlier?.at) ?? request.at ?? timeIn(snapshot);
   const isLatest = snapshot === "latest" && at === undefined;
   const lostAt = isLatest && !earlier ? await timeBeforeLoss(repository) : undefined;
-  const latestAt = dateOf(earlier?.latestAt) ?? (isLatest ? await latestTime(repository, isMerge, lostAt) : undefined);
-  const backup = await selectSite(repository, { snapshot, at, latestAt, streams, withGone: isLatest && isMerge });
+  const latestAt = dateOf(earlier?.latestAt) ?? (isLatest ? await latestTime(repository, lostAt) : undefined);
+  const backup = await selectSite(repository, {
+    snapshot,
+    at,
+    latestAt,
+    streams,
+    withGone: isLatest && isMerge,
+    withSafety: isMerge,
+  });
   const states = isLatest && isMerge ? await withLosses(repository, { api }, backup.states) : backup.states;
   const write = (hasEnded: boolean): Promise<boolean> => {
     const report: RunReport = { ...own, at: at?.toISOString(), latestAt: latestAt?.toISOString(), hasEnded };

@@ -2,7 +2,6 @@ import { asRelightError } from "../../errors.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { restoresSince } from "../../repository/restores/restore-records.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { unlimitedAccount, withStream } from "../plan/account-limits.ts";
 import { unlessCancelled } from "../plan/live-copies.ts";
@@ -137,7 +136,7 @@ async function planStream(
   const starts = (one.states[0]?.config?.sources ?? []).filter(
     (source) => !one.backup?.config.sources?.includes(source),
   );
-  const warnings = [...warningsOf(plan), ...(starts.length > 0 ? [startsText] : []), ...mergedSince(run, one)];
+  const warnings = [...warningsOf(plan), ...(starts.length > 0 ? [startsText] : [])];
   const told = { changes: [...changes, ...plan.changes], warnings, refusals };
   const lacking = Math.max(
     0,
@@ -154,17 +153,6 @@ async function planStream(
         ? undefined
         : { key: one.key, config: plan.config, bytes: lacking, exists: existing !== undefined },
   };
-}
-
-/** The last backup of such a stream is the safety snapshot of that merge. */
-function mergedSince(run: SiteRun, one: SiteStream): string[] {
-  const { entry, until } = one.states[0] as StreamState;
-  const since = restoresSince(run.restoresOf(one))(entry);
-  const isMerged =
-    !until && run.options.ifExists !== "merge" && since.some(({ action, safety }) => action === "merge" && safety);
-  return isMerged
-    ? ["its backup lacks what a merge has brought back since; latest with --if-exists merge gets that too"]
-    : [];
 }
 
 /** That a copy continues needs no warning here: the comparison waits for it. Pure. */

@@ -32,12 +32,13 @@ export interface SiteBackup {
 export interface SiteSelection extends Moment {
   /** Names such as "APP/ORDERS", or patterns. Empty: the whole site. */
   readonly streams: readonly string[];
-  /** Streams that are gone come back too, unless their account is gone. */
+  /** Streams that are gone come back too, unless their account is gone. It is the default of `withSafety`. */
   readonly withGone?: boolean | undefined;
 }
 
 /** Throws SNAPSHOT_NOT_FOUND, STREAM_NOT_FOUND, NO_STREAMS, and the repository's read errors. */
-export async function selectSite(repository: Repository, selection: SiteSelection): Promise<SiteBackup> {
+export async function selectSite(repository: Repository, given: SiteSelection): Promise<SiteBackup> {
+  const selection: SiteSelection = { ...given, withSafety: given.withSafety ?? given.withGone ?? false };
   const { snapshot, streams, withGone = false, latestAt } = selection;
   const all = [...(await statesOf(repository, selection)).values()];
   const at = selection.at ?? timeIn(snapshot) ?? (snapshot === "latest" ? latestAt : lastLook(all));

@@ -31,8 +31,8 @@ export async function selectForShards(
 ): Promise<{ readonly streams: readonly SizedState[]; readonly facts: SiteFacts }> {
   const isLatest = snapshot === "latest" && at === undefined;
   const lostAt = isLatest ? await timeBeforeLoss(repository) : undefined;
-  const latestAt = isLatest ? await latestTime(repository, isMerge, lostAt) : undefined;
-  const selection = { snapshot, at, latestAt, streams, withGone: isLatest && isMerge };
+  const latestAt = isLatest ? await latestTime(repository, lostAt) : undefined;
+  const selection = { snapshot, at, latestAt, streams, withGone: isLatest && isMerge, withSafety: isMerge };
   const { states, others = [], ...backup } = await selectSite(repository, selection);
   const all = [...states, ...others];
   const finder = new OriginFinder(

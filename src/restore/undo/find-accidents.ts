@@ -204,7 +204,7 @@ export class Accidents {
     const later = this.#restores.filter((one) => keyOf(one) === keyOf(last) && one.at > last.takenAt);
     const times = [...new Set(later.flatMap(({ backups }) => backups))].filter((time) => time < last.takenAt).sort();
     const states = await Array.fromAsync(times, async (time) =>
-      (await statesAt(this.#repository, new Date(time))).get(keyOf(last)),
+      (await statesAt(this.#repository, new Date(time), { withSafety: true })).get(keyOf(last)),
     );
     return [...states.filter((state) => state !== undefined), { entry: last }];
   }
