@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ObjectReader } from "../../../src/repository/packs/sealed-object.ts";
 import { Repository } from "../../../src/repository/repository.ts";
-import { S3Store } from "../../../src/repository/store/s3/s3-store.ts";
+import { s3Store } from "../../../src/repository/store/s3/s3-store.ts";
 import { UnrulyS3 } from "../../../test/support/unruly-s3.ts";
 import { type BenchCase, password } from "./bench.ts";
 import { restoreGoals } from "./restores.ts";
@@ -58,7 +58,7 @@ export const noDownload: BenchCase = {
 
 /** The packs that the catalogue's key does not open, with their sizes. */
 async function messagePacks(s3: UnrulyS3): Promise<ReadonlyMap<string, number>> {
-  const { keyRing } = await Repository.open(new S3Store(`s3://${s3.bucket}`, { endpoint: s3.endpoint }), { password });
+  const { keyRing } = await Repository.open(s3Store(`s3://${s3.bucket}`, { endpoint: s3.endpoint }), { password });
   const packs = new Map<string, number>();
   for (const [name, { bytes }] of s3.objects) {
     if (!name.startsWith("packs/")) continue;

@@ -10,7 +10,7 @@ import { SleeplessClock } from "../../../test/support/test-clock.ts";
 import { UnrulyS3 } from "../../../test/support/unruly-s3.ts";
 import { DiskStore } from "./disk/disk-store.ts";
 import { limitedStore } from "./limited-store.ts";
-import { S3Store } from "./s3/s3-store.ts";
+import { s3Store } from "./s3/s3-store.ts";
 import type { Store } from "./store.ts";
 
 const mebibyte = 1024 * 1024;
@@ -42,7 +42,7 @@ describe("a store with limits", () => {
 
   it("transfers at the configured rate, in small parts: a bucket", async () => {
     await using server = await UnrulyS3.start();
-    await takesItsTime(new S3Store(`s3://${server.bucket}`, { endpoint: server.endpoint }));
+    await takesItsTime(s3Store(`s3://${server.bucket}`, { endpoint: server.endpoint }));
   });
 
   const limits = { upload: mebibyte, download: mebibyte };
@@ -59,7 +59,7 @@ describe("a store with limits", () => {
   describe("in a bucket", () => {
     itIsAStore(async () => {
       const server = await UnrulyS3.start();
-      const store = new S3Store(`s3://${server.bucket}/nats`, { endpoint: server.endpoint });
+      const store = s3Store(`s3://${server.bucket}/nats`, { endpoint: server.endpoint });
       return {
         store: limitedStore(store, limits, new SleeplessClock()),
         [Symbol.asyncDispose]: () => server[Symbol.asyncDispose](),

@@ -1,3 +1,4 @@
+import { type Clock, systemClock } from "../../system/clock.ts";
 import { isDated, type StoredObject } from "./store.ts";
 
 export interface ListPage {
@@ -24,17 +25,19 @@ const knownMs = 60_000;
 /** Gives `Store.listEnds` and `Store.lookUp` to a store that lists in pages. */
 export class PagedListing {
   readonly #page: ReadPage;
+  readonly #clock: Clock;
   readonly #known = new Map<string, KnownEnds>();
 
-  constructor(page: ReadPage) {
+  constructor(page: ReadPage, clock = systemClock) {
     this.#page = page;
+    this.#clock = clock;
   }
 
   async ends(prefix: string, count: number): Promise<readonly StoredObject[]> {
     const dated = (objects: readonly StoredObject[]) => objects.filter(({ name }) => isDated(name, prefix));
     const key = `${count} ${prefix}`;
     const known = this.#known.get(key);
-    const isFresh = known !== undefined && performance.now() - known.at < knownMs;
+    const isFresh = known !== undefined && this.#clock.monotonic() - known.at < knownMs;
     const start = isFresh ? { objects: known.first, isLast: false } : await this.#page(prefix, undefined);
     const whole = isFresh ? undefined : await this.#toEnd(prefix, start);
     if (whole) return whole;
@@ -47,7 +50,7 @@ export class PagedListing {
     const after = dated(end)
       .slice(-2 * count)[0]
       ?.name.slice(0, -1);
-    if (after) this.#known.set(key, { first, after, at: isFresh ? known.at : performance.now() });
+    if (after) this.#known.set(key, { first, after, at: isFresh ? known.at : this.#clock.monotonic() });
     return [...first, ...end.filter(({ name }) => name > (first.at(-1)?.name ?? ""))];
   }
 
@@ -55,7 +58,7 @@ export class PagedListing {
   async #search(prefix: string, start: ListPage, count: number): Promise<readonly StoredObject[]> {
     const timesOf = ({ objects }: ListPage) => objects.flatMap(({ name }) => timeIn(name, prefix) ?? []);
     let full = start;
-    let tooLate = Date.now();
+    let tooLate = this.#clock.now();
     let stride: number | undefined;
     while (!isAtEnd(full, prefix)) {
       const times = timesOf(full);

@@ -7,7 +7,7 @@ import { itIsAStore } from "../../../test/support/store-tests.ts";
 import { UnrulyS3 } from "../../../test/support/unruly-s3.ts";
 import { withoutLinks } from "../../../test/support/without-links.ts";
 import { DiskStore } from "./disk/disk-store.ts";
-import { S3Store } from "./s3/s3-store.ts";
+import { s3Store } from "./s3/s3-store.ts";
 
 describe("a directory on a volume without hard links", () => {
   itIsAStore(async () => {
@@ -30,7 +30,7 @@ for (const kind of ["ignores", "refuses"]) {
         delete headers["if-none-match"];
         return undefined;
       };
-      const store = new S3Store(`s3://${server.bucket}/nats`, { endpoint: server.endpoint });
+      const store = s3Store(`s3://${server.bucket}/nats`, { endpoint: server.endpoint });
       return { store, [Symbol.asyncDispose]: () => server[Symbol.asyncDispose]() };
     };
     itIsAStore(open, { hasConditionalWrites: false });

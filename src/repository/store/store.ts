@@ -120,8 +120,8 @@ export const putBrief = (store: Pick<Store, "put" | "putBrief">, name: string, b
 /** Whether a name goes on with a time after the prefix. Such names sort before those of notes. */
 export const isDated = (name: string, prefix: string): boolean => /^\d{8}T\d{6}\./.test(name.slice(prefix.length));
 
-export const objectMissing = ({ address }: Pick<Store, "address">, name: string): RelightError =>
-  new RelightError("OBJECT_MISSING", `${address} has no object ${name}`, { context: { name } });
+export const objectMissing = ({ address }: Pick<Store, "address">, name: string, hint?: string): RelightError =>
+  new RelightError("OBJECT_MISSING", `${address} has no object ${name}`, { context: { name }, hint });
 
 export const objectExists = ({ address }: Pick<Store, "address">, name: string): RelightError =>
   new RelightError("OBJECT_EXISTS", `${address} has an object ${name} already`, { context: { name } });

@@ -1,3 +1,4 @@
+import { systemClock } from "../../../system/clock.ts";
 import { brokenConnection, firstLine, foreignAnswer, networkFailure, type Server } from "../remote/network-failure.ts";
 import { type Reason, RemoteFailure } from "../remote/remote-service.ts";
 import type { AzureAccount } from "./azure-account.ts";
@@ -68,7 +69,8 @@ export function azureFailure(cause: unknown, account: AzureAccount): RemoteFailu
 
 function refusalHint({ key, sas }: AzureAccount, code: string): string {
   const expiry = new Date(new URLSearchParams(sas).get("se") ?? "");
-  if (!key && expiry.getTime() < Date.now()) return `The SAS expired at ${expiry.toISOString()}. Make a new one.`;
+  if (!key && expiry.getTime() < systemClock.now())
+    return `The SAS expired at ${expiry.toISOString()}. Make a new one.`;
   if (code === "KeyBasedAuthenticationNotPermitted") return "The account allows no keys. Use an identity.";
   const what = key ? "the account's key, this host's clock" : sas ? "the SAS" : "the identity's tenant";
   return `Check ${what}, and whether the account's firewall admits this host.`;

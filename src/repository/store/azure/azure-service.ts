@@ -9,8 +9,10 @@ import type {
   Page,
   PageQuery,
   RemoteFailure,
+  RemoteLocks,
   RemoteService,
   Upload,
+  Versioning,
 } from "../remote/remote-service.ts";
 import type { ArchiveState, ByteRange } from "../store.ts";
 import type { AzureAccount } from "./azure-account.ts";
@@ -23,10 +25,17 @@ const fixedLocks = {
   instead: "Migrate the container to version-level immutability, whose locks can be extended.",
 };
 
+const lockHint =
+  "Give this identity the role Storage Blob Data Owner, or the SAS the permission to set immutability policies (i).";
+
 /** A container of Azure Blob Storage. */
 export class AzureService implements RemoteService {
-  readonly lockPermissions =
-    "Give this identity the role Storage Blob Data Owner, or the SAS the permission to set immutability policies (i).";
+  readonly locks: RemoteLocks = {
+    rule: (spareKey, signal) => this.#lockRule(spareKey, signal),
+    ruleHint: lockHint,
+    set: (object, lock, signal) => this.#lock(object, lock, signal),
+    setHint: lockHint,
+  };
   readonly #account: AzureAccount;
   readonly #container: ContainerClient;
 
@@ -75,9 +84,9 @@ export class AzureService implements RemoteService {
     };
   }
 
-  async create(key: string, { body, bytes, md5 }: Upload, abortSignal: AbortSignal): Promise<void> {
+  async create(key: string, { content, body, md5 }: Upload, abortSignal: AbortSignal): Promise<void> {
     const options = { conditions: { ifNoneMatch: "*" }, blobHTTPHeaders: { blobContentMD5: md5 }, abortSignal };
-    const answer = await this.#container.getBlockBlobClient(key).upload(() => body, bytes, options);
+    const answer = await this.#container.getBlockBlobClient(key).upload(body, content.length, options);
     if (answer.requestId === undefined) throw this.#foreign();
   }
 
@@ -86,13 +95,13 @@ export class AzureService implements RemoteService {
   }
 
   /** Only Azure's management API has the setting. */
-  async keepsVersions(prefix: string, abortSignal: AbortSignal): Promise<boolean> {
+  async versioning(prefix: string, abortSignal: AbortSignal): Promise<Versioning> {
     const { objects } = await this.list({ prefix, size: 100, withVersions: true }, abortSignal);
-    return objects.some(({ version }) => version !== undefined);
+    return objects.some(({ version }) => version !== undefined) ? "on" : "off";
   }
 
   /** Only Azure's management API tells the default retention, so this writes a blob and looks at its lock. */
-  async lockRule(spareKey: string, abortSignal: AbortSignal): Promise<LockRule | undefined> {
+  async #lockRule(spareKey: string, abortSignal: AbortSignal): Promise<LockRule | undefined> {
     // A container's SAS cannot read the container's properties.
     const container = await this.#container.getProperties({ abortSignal }).catch((error: unknown) => {
       if ((error as { readonly statusCode?: number }).statusCode !== 403) throw error;
@@ -116,7 +125,7 @@ export class AzureService implements RemoteService {
     return { ms: days * dayMs, isFinal: isLocked(immutabilityPolicyMode) };
   }
 
-  async lock(object: ObjectKey, { until, isFinal }: Lock, abortSignal: AbortSignal): Promise<void> {
+  async #lock(object: ObjectKey, { until, isFinal }: Lock, abortSignal: AbortSignal): Promise<void> {
     const policy = { expiriesOn: until, policyMode: isFinal ? "Locked" : "Unlocked" } as const;
     await this.#blob(object).setImmutabilityPolicy(policy, { abortSignal });
   }
@@ -128,7 +137,7 @@ export class AzureService implements RemoteService {
       return archiveStatus ? "thawing" : "archived";
     },
     /** Azure makes no temporary copy: the blob changes its tier. */
-    thaw: async (object: ObjectKey, abortSignal: AbortSignal): Promise<void> => {
+    thaw: async (object: ObjectKey, _days: number, abortSignal: AbortSignal): Promise<void> => {
       if ((await this.archive.stateOf(object, abortSignal)) !== "archived") return;
       await this.#blob(object).setAccessTier("Hot", { rehydratePriority: "Standard", abortSignal });
     },

@@ -11,8 +11,10 @@ import {
   type Page,
   type PageQuery,
   RemoteFailure,
+  type RemoteLocks,
   type RemoteService,
   type Upload,
+  type Versioning,
 } from "../remote/remote-service.ts";
 import type { ByteRange } from "../store.ts";
 import type { GcsClient } from "./gcs-client.ts";
@@ -28,10 +30,17 @@ interface Listing {
 const listedFields =
   "kind,nextPageToken,items(name,generation,size,md5Hash,timeCreated,timeDeleted,retention,retentionExpirationTime)";
 
+const lockHint =
+  "Allow this account storage.buckets.get, storage.objects.update and storage.objects.setRetention on the bucket.";
+
 /** A bucket of Google Cloud Storage. Objects of every storage class can be read at once, so nothing is archived. */
 export class GcsService implements RemoteService {
-  readonly lockPermissions =
-    "Allow this account storage.buckets.get, storage.objects.update and storage.objects.setRetention on the bucket.";
+  readonly locks: RemoteLocks = {
+    rule: (_spareKey, signal) => this.#lockRule(signal),
+    ruleHint: lockHint,
+    set: (object, lock, signal) => this.#lock(object, lock, signal),
+    setHint: lockHint,
+  };
   readonly #client: GcsClient;
   readonly #path: string;
 
@@ -77,7 +86,7 @@ export class GcsService implements RemoteService {
     return { body: this.#whole(answer.data, answer.headers), isRange: answer.status === 206, version: generation };
   }
 
-  async create(key: string, { body, bytes, md5 }: Upload, signal: AbortSignal): Promise<void> {
+  async create(key: string, { content, body, md5 }: Upload, signal: AbortSignal): Promise<void> {
     // Only an upload in two parts has a place for the hash.
     const boundary = randomBytes(16).toString("hex");
     const part = (type: string): string => `--${boundary}\r\nContent-Type: ${type}\r\n\r\n`;
@@ -86,7 +95,7 @@ export class GcsService implements RemoteService {
     const tail = Buffer.from(`\r\n--${boundary}--\r\n`);
     async function* parts(): AsyncGenerator<Uint8Array> {
       yield head;
-      yield* body;
+      yield* body();
       yield tail;
     }
     const { data } = await this.#client
@@ -95,7 +104,7 @@ export class GcsService implements RemoteService {
         queryParameters: { uploadType: "multipart", name: key, ifGenerationMatch: 0 },
         headers: {
           "Content-Type": `multipart/related; boundary=${boundary}`,
-          "Content-Length": String(head.length + bytes + tail.length),
+          "Content-Length": String(head.length + content.length + tail.length),
         },
         data: Readable.from(parts(), { objectMode: false }),
         signal,
@@ -108,18 +117,18 @@ export class GcsService implements RemoteService {
     await this.#client.request(this.#objectPath(key), { method: "DELETE", signal });
   }
 
-  async keepsVersions(_prefix: string, signal: AbortSignal): Promise<boolean> {
+  async versioning(_prefix: string, signal: AbortSignal): Promise<Versioning> {
     try {
-      return (await this.#settings(signal)).versioning?.enabled === true;
+      return (await this.#settings(signal)).versioning?.enabled === true ? "on" : "off";
     } catch (error) {
       // The usual roles do not show a bucket's settings.
-      if (this.failureOf(error).reason === "permission") return true;
+      if (this.failureOf(error).reason === "permission") return "on";
       throw error;
     }
   }
 
   /** The bucket's retention policy counts from an object's creation. Only an object's own retention can be extended. */
-  async lockRule(_spareKey: string, signal: AbortSignal): Promise<LockRule | undefined> {
+  async #lockRule(signal: AbortSignal): Promise<LockRule | undefined> {
     const data = await this.#settings(signal);
     const seconds = Number(data.retentionPolicy?.retentionPeriod ?? 0);
     if (seconds === 0) return undefined;
@@ -129,7 +138,7 @@ export class GcsService implements RemoteService {
     return { ms: 1000 * seconds, isFinal: data.retentionPolicy?.isLocked === true };
   }
 
-  async lock({ key, version }: ObjectKey, { until, isFinal }: Lock, signal: AbortSignal): Promise<void> {
+  async #lock({ key, version }: ObjectKey, { until, isFinal }: Lock, signal: AbortSignal): Promise<void> {
     const retention = { mode: isFinal ? "Locked" : "Unlocked", retainUntilTime: until.toISOString() };
     const body = JSON.stringify({ retention });
     await this.#client.request(this.#objectPath(key), {

@@ -10,5 +10,6 @@ import type { GcsSettings } from "./gcs-settings.ts";
 export function gcsStore(address: string, options: GcsSettings & RemoteOptions = {}): Store {
   const hint = "A bucket's name has at least 3 small letters, digits, dots, hyphens and underscores.";
   const place = bucketAddress(address, "gs://bucket/prefix", /^[a-z0-9][a-z0-9._-]+[a-z0-9]$/, hint);
-  return new RemoteStore(place, async () => new GcsService(await GcsClient.load(options), place.bucket), options);
+  const connect = async (): Promise<GcsService> => new GcsService(await GcsClient.load(options), place.bucket);
+  return new RemoteStore({ ...place, connect }, options);
 }

@@ -9,14 +9,14 @@ import {
   type Pace,
   type StoredObject,
 } from "../store.ts";
-import type { BucketAddress } from "./bucket-address.ts";
 import { type Attempt, RemoteConnection, type RemoteOptions } from "./remote-connection.ts";
 import {
   type ListedObject,
   type ObjectKey,
+  type Page,
   type Reason,
   RemoteFailure,
-  type RemoteService,
+  type RemotePlace,
   unlessReason,
 } from "./remote-service.ts";
 
@@ -24,19 +24,21 @@ const codes: { readonly [Key in Reason]?: ErrorCode } = {
   "no bucket": "BUCKET_NOT_FOUND",
   "no credentials": "STORE_DENIED",
   credentials: "STORE_DENIED",
+  expired: "STORE_DENIED",
   permission: "STORE_DENIED",
   locked: "STORE_DENIED",
 };
 
-export interface Listing {
-  readonly objects: readonly ListedObject[];
-  /** The service's time when the listing ended. */
-  readonly date: Date | undefined;
-}
+/** All pages of a listing. Its date is that of the last one. */
+export type Listing = Omit<Page, "next">;
+
+/** Names the version to read in place of the one that a download has got. Undefined if that is the right one. */
+export type FindBetter = (version: string | undefined) => Promise<string | undefined>;
 
 export interface Content {
+  /** May be incomplete, unless `better` gives undefined. */
   readonly bytes: Uint8Array;
-  readonly version: string | undefined;
+  readonly better: Promise<string | undefined> | undefined;
 }
 
 /** One prefix of a bucket. Its methods throw a RemoteFailure, which `fail` turns into an error of the catalogue. */
@@ -45,12 +47,14 @@ export class RemoteBucket {
   readonly connection: RemoteConnection;
   readonly #prefix: string;
   readonly #pageSize: number | undefined;
+  readonly #hasUndatedAnswers: boolean;
 
-  constructor({ address, prefix }: BucketAddress, connect: () => Promise<RemoteService>, options: RemoteOptions) {
+  constructor({ address, prefix, connect, hasUndatedAnswers = false }: RemotePlace, options: RemoteOptions) {
     this.address = address;
     this.connection = new RemoteConnection(connect, options);
     this.#prefix = prefix;
     this.#pageSize = options.pageSize;
+    this.#hasUndatedAnswers = hasUndatedAnswers;
   }
 
   at(name: string, version?: string): ObjectKey {
@@ -61,13 +65,15 @@ export class RemoteBucket {
   async list(prefix: string, { withVersions = false, after = "" } = {}): Promise<Listing> {
     const from = after ? this.#prefix + after : undefined;
     const pages: (readonly ListedObject[])[] = [];
+    let isVersioned = false;
     for (let token: string | undefined; ; ) {
       const query = { prefix: this.#prefix + prefix, from, token, size: this.#pageSize, withVersions };
-      const { objects, next, date } = await this.connection.run(({ service, signal }) => service.list(query, signal));
+      const page = await this.connection.run(({ service, signal }) => service.list(query, signal));
       // Consoles make an object for each folder.
-      pages.push(objects.filter(({ key }) => !key.endsWith("/")));
-      if (!next) return { objects: pages.flat(), date };
-      token = next;
+      pages.push(page.objects.filter(({ key }) => !key.endsWith("/")));
+      isVersioned ||= page.isVersioned === true;
+      if (!page.next) return { objects: pages.flat(), date: page.date, isVersioned };
+      token = page.next;
     }
   }
 
@@ -84,12 +90,28 @@ export class RemoteBucket {
     }
   }
 
-  async read(object: ObjectKey, range?: ByteRange, pace?: Pace): Promise<Content> {
+  /** Returns undefined if the object does not exist. */
+  async find(name: string): Promise<StoredObject | undefined> {
+    const { key } = this.at(name);
+    const found = await this.connection.run(async ({ service, signal }) => {
+      if (service.find) return await service.find(key, signal);
+      for (let token: string | undefined; ; ) {
+        const { objects, next } = await service.list({ prefix: key, token, size: this.#pageSize }, signal);
+        if (objects.length > 0 || !next) return objects.find((object) => object.key === key);
+        token = next;
+      }
+    });
+    return found && this.stored(found);
+  }
+
+  /** `findBetter` runs beside the download, and ends it if the version is not wanted: it may be of any size. */
+  async read(object: ObjectKey, range?: ByteRange, pace?: Pace, findBetter?: FindBetter): Promise<Content> {
     const read = async ({ service, signal, moved }: Attempt): Promise<Content> => {
       const { body, isRange, version } = await service.read(object, range, signal);
-      const bytes = await gatherPaced(body, moved);
+      const better = findBetter?.(version);
+      const bytes = await gatherPaced(better ? unlessReplaced(body, better) : body, moved);
       // A server without range support sends the whole object.
-      return { version, bytes: range ? bytes.subarray(isRange ? 0 : range.offset).subarray(0, range.length) : bytes };
+      return { better, bytes: range ? bytes.subarray(isRange ? 0 : range.offset).subarray(0, range.length) : bytes };
     };
     return await this.connection.run(read, pace);
   }
@@ -100,20 +122,40 @@ export class RemoteBucket {
   }
 
   readonly stored = ({ key, bytes, modified, archiveTier }: ListedObject): StoredObject => {
-    // The store's clock is read to the second, and no object may seem younger than that.
-    const second = new Date(modified.getTime() - modified.getUTCMilliseconds());
-    return { name: key.slice(this.#prefix.length), bytes, modified: second, ...(archiveTier && { archiveTier }) };
+    // The date of an answer has whole seconds, and no object may seem younger than that.
+    const time = this.#hasUndatedAnswers ? modified : new Date(modified.getTime() - modified.getUTCMilliseconds());
+    return { name: key.slice(this.#prefix.length), bytes, modified: time, ...(archiveTier && { archiveTier }) };
   };
 
   /** For `catch`. `name` is the object concerned. */
   fail(name?: string): (failure: unknown) => never {
     return (failure) => {
       if (!(failure instanceof RemoteFailure)) throw failure;
-      const { reason, message, hint } = failure;
-      if (name !== undefined && reason === "missing") throw objectMissing(this, name);
+      const { reason, message, hint, cause } = failure;
+      if (name !== undefined && reason === "missing") throw objectMissing(this, name, hint);
       if (name !== undefined && reason === "exists") throw objectExists(this, name);
       if (name !== undefined && reason === "archived") throw objectArchived(this, name, message);
-      throw new RelightError(codes[reason] ?? "STORE_FAILED", `${this.address}: ${message}`, { hint });
+      throw new RelightError(codes[reason] ?? "STORE_FAILED", `${this.address}: ${message}`, { hint, cause });
     };
+  }
+}
+
+/** Ends the body as soon as a better version is found, or the search has failed. */
+async function* unlessReplaced(
+  body: AsyncIterable<Uint8Array>,
+  better: Promise<string | undefined>,
+): AsyncGenerator<Uint8Array> {
+  let isWanted = true;
+  better.then(
+    (version) => {
+      isWanted = version === undefined;
+    },
+    () => {
+      isWanted = false;
+    },
+  );
+  for await (const part of body) {
+    if (!isWanted) return;
+    yield part;
   }
 }

@@ -1,16 +1,16 @@
 import { isRelightError } from "../../../errors.ts";
-import { type Clock, systemClock } from "../../../system/clock.ts";
-import { Backoff, defaultRetryTimeoutMs } from "../backoff.ts";
+import type { Clock } from "../../../system/clock.ts";
+import { type Context, clockOf } from "../../../system/context.ts";
 import type { Pace } from "../store.ts";
 import type { RetryOptions } from "../store-kind.ts";
-import { RemoteFailure, type RemoteService } from "./remote-service.ts";
+import { Backoff, defaultRetryTimeoutMs } from "./backoff.ts";
+import { type Reason, RemoteFailure, type RemoteService } from "./remote-service.ts";
 
-export interface RemoteOptions extends RetryOptions {
+export interface RemoteOptions extends RetryOptions, Pick<Context, "clock"> {
   /** An attempt is given up when nothing has moved for this long. Default: a minute. */
   readonly idleMs?: number | undefined;
   /** How many objects a page of a listing has. Default: the most that the service gives. */
   readonly pageSize?: number | undefined;
-  readonly clock?: Clock | undefined;
 }
 
 export interface Attempt {
@@ -23,6 +23,11 @@ export interface Attempt {
 /** Give up early on a store that has never answered: its address is probably wrong. */
 const firstIdleMs = 20_000;
 
+/** After these, the next attempt gets a new client. A file of credentials may have been renewed since it was read. */
+const needNewClient: readonly Reason[] = ["credentials", "expired", "no credentials", "moved"];
+/** Servers that send a request back and forth must not keep it going for ever. */
+const mostMoves = 3;
+
 /** Makes requests to a service: loads its client on first use, gives stuck attempts up, and retries. */
 export class RemoteConnection {
   readonly #connect: () => Promise<RemoteService>;
@@ -34,46 +39,55 @@ export class RemoteConnection {
 
   /** `connect` reads the credentials anew each time. */
   constructor(connect: () => Promise<RemoteService>, options: RemoteOptions) {
-    const { retryTimeoutMs = defaultRetryTimeoutMs, idleMs = 60_000, clock = systemClock } = options;
+    const { retryTimeoutMs = defaultRetryTimeoutMs, idleMs = 60_000 } = options;
     this.#connect = connect;
     this.#retryTimeoutMs = retryTimeoutMs;
     this.#idleMs = idleMs;
-    this.#clock = clock;
+    this.#clock = clockOf(options);
   }
 
   /** Throws a RemoteFailure, and what `connect` throws. */
   async run<Result>(work: (attempt: Attempt) => Promise<Result>, pace?: Pace): Promise<Result> {
     const backoff = new Backoff(this.#clock, this.#retryTimeoutMs);
     let hasReconnected = false;
-    for (;;) {
-      this.#service ??= this.#connect();
-      const connecting = this.#service;
-      const forget = (): void => {
-        if (this.#service === connecting) this.#service = undefined;
-      };
-      const service = await connecting.catch((error: unknown) => {
-        forget();
-        throw error;
-      });
+    for (let moves = 0; ; ) {
+      const connecting = this.#connected();
+      let service: RemoteService | undefined;
       try {
+        service = await connecting;
         const result = await this.#attempt(service, work, pace);
         this.#hasWorked = true;
         return result;
       } catch (error) {
-        if (isRelightError(error)) throw error;
-        const failure = error instanceof RemoteFailure ? error : service.failureOf(error);
+        const failure = error instanceof RemoteFailure || isRelightError(error) ? error : service?.failureOf(error);
+        const needsClient = !service || (failure instanceof RemoteFailure && needNewClient.includes(failure.reason));
+        // Requests that fail together share the next client.
+        if (needsClient && this.#service === connecting) this.#service = undefined;
+        if (!(failure instanceof RemoteFailure)) throw error;
         const { reason } = failure;
-        // A file of credentials may have been renewed since it was read.
-        if (reason === "credentials" || reason === "no credentials") forget();
-        if (reason === "credentials" && this.#hasWorked && !hasReconnected) {
+        if (reason === "moved" && moves++ < mostMoves) continue;
+        const isRefused = reason === "credentials" || reason === "expired";
+        if (service && isRefused && !hasReconnected && (await this.#mayHaveOtherCredentials(service))) {
           hasReconnected = true;
           continue;
         }
-        // The service that issues tokens has its outages too.
-        const mayPass = reason === "transient" || (reason === "no credentials" && this.#hasWorked);
+        // The service that issues tokens has its outages too, and a file of credentials may be half written.
+        const lostCredentials = this.#hasWorked && (reason === "no credentials" || !service);
+        const mayPass = reason === "transient" || reason === "expired" || lostCredentials;
         if (!mayPass || !(await backoff.pause(this.#hasWorked))) throw failure;
       }
     }
+  }
+
+  #connected(): Promise<RemoteService> {
+    this.#service ??= this.#connect();
+    return this.#service;
+  }
+
+  async #mayHaveOtherCredentials({ fingerprint }: RemoteService): Promise<boolean> {
+    if (fingerprint === undefined) return this.#hasWorked;
+    // The next attempt reports a failure to find any.
+    return (await this.#connected().catch(() => undefined))?.fingerprint !== fingerprint;
   }
 
   async #attempt<Result>(
@@ -84,17 +98,17 @@ export class RemoteConnection {
     const idleMs = this.#hasWorked ? this.#idleMs : Math.min(firstIdleMs, this.#idleMs);
     const abort = new AbortController();
     const stuck = Promise.withResolvers<never>();
-    let isPacing = false;
-    const timer = setTimeout(() => {
-      if (isPacing) return;
+    const giveUp = (): void => {
       const message = `the store has not answered for ${idleMs / 1000} s`;
       stuck.reject(new RemoteFailure("transient", message, "Check the network, and the store's address."));
-    }, idleMs);
+    };
+    let isWatched = !service.hasTimeouts;
+    const watch = (): (() => void) | undefined => (isWatched ? this.#clock.after(idleMs, giveUp) : undefined);
+    let stopWatching = watch();
     const moved: Pace = async (bytes) => {
-      isPacing = true;
+      stopWatching?.();
       await pace?.(bytes);
-      isPacing = false;
-      timer.refresh();
+      stopWatching = watch();
     };
     try {
       // A client does not heed the signal while it fetches a token.
@@ -103,7 +117,8 @@ export class RemoteConnection {
       abort.abort();
       throw error;
     } finally {
-      clearTimeout(timer);
+      isWatched = false;
+      stopWatching?.();
     }
   }
 }

@@ -2,19 +2,21 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { inTemporaryDirectory } from "../../../../test/support/temporary-directory.ts";
 import { SleeplessClock } from "../../../../test/support/test-clock.ts";
 import { s3Error, UnrulyS3 } from "../../../../test/support/unruly-s3.ts";
 import { thawObjects } from "../../verify/archived-objects.ts";
 import { limitedStore } from "../limited-store.ts";
+import type { RemoteStore } from "../remote/remote-store.ts";
 import type { RenewedLocks, Store } from "../store.ts";
 import { emptiedHint, storeAsOf } from "../store-as-of.ts";
 import { md5Of } from "./s3-client.ts";
-import { S3Store } from "./s3-store.ts";
+import { s3Store } from "./s3-store.ts";
 
 const dayMs = 24 * 3_600_000;
-const open = ({ bucket, endpoint }: UnrulyS3): S3Store =>
-  new S3Store(`s3://${bucket}`, { endpoint }, new SleeplessClock());
+const open = ({ bucket, endpoint }: UnrulyS3): RemoteStore =>
+  s3Store(`s3://${bucket}`, { endpoint, clock: new SleeplessClock() });
 const packName = (number: number): string => `packs/${String(number).padStart(32, "0")}`;
 const pack = packName(0);
 const text = async (store: Store, name: string): Promise<string> => Buffer.from(await store.get(name)).toString();
@@ -91,6 +93,21 @@ describe("an S3 store with Amazon's answers", () => {
     );
   });
 
+  it("does not download a large version that lies on top of the original", async () => {
+    await using server = await UnrulyS3.start();
+    server.amazon.isVersioned = true;
+    const store = open(server);
+    await store.put(pack, Buffer.from("the original"));
+    await overwrite(server, pack, "x".repeat(8 << 20));
+    let downloaded = 0;
+    const pace = async (bytes: number): Promise<void> => {
+      downloaded += bytes;
+      await sleep(50);
+    };
+    assert.equal(Buffer.from(await store.get(pack, undefined, pace)).toString(), "the original");
+    assert.ok(downloaded < 8 << 20, `${downloaded} bytes`);
+  });
+
   it("RP-36 shows an emptied bucket as it was, at the time that its hint names, and changes nothing", async () => {
     await using server = await UnrulyS3.start();
     const store = open(server);
@@ -154,7 +171,7 @@ describe("an S3 store with Amazon's answers", () => {
         writeFileSync(file, `[dr]\naws_access_key_id=${id}\naws_secret_access_key=secret\nregion=eu-north-1\n`);
       process.env.AWS_SHARED_CREDENTIALS_FILE = file;
       write("old");
-      const store = new S3Store("s3://backups", { endpoint: server.endpoint, profile: "dr" }, new SleeplessClock());
+      const store = s3Store("s3://backups", { endpoint: server.endpoint, profile: "dr", clock: new SleeplessClock() });
       await store.now();
       let refusals = 0;
       server.fault = ({ headers }) => {
@@ -173,10 +190,13 @@ describe("an S3 store with Amazon's answers", () => {
       };
       await store.now();
       server.fault = () => s3Error(400, "ExpiredToken");
-      await assert.rejects(new S3Store("s3://backups", { endpoint: server.endpoint }, new SleeplessClock()).list(""), {
-        code: "STORE_DENIED",
-        message: /expired/,
-      });
+      await assert.rejects(
+        s3Store("s3://backups", { endpoint: server.endpoint, clock: new SleeplessClock() }).list(""),
+        {
+          code: "STORE_DENIED",
+          message: /expired/,
+        },
+      );
     });
   });
 });

@@ -1,33 +1,25 @@
-import { type ArchiveState, objectMissing, type StoreArchive, type StoredObject } from "../store.ts";
-import type { S3Connection } from "./s3-connection.ts";
-import { headObject } from "./s3-objects.ts";
+import { type ArchivedObject, RemoteFailure } from "../remote/remote-service.ts";
+import type { ArchiveState } from "../store.ts";
+import type { S3Call } from "./s3-client.ts";
+import { headObject } from "./s3-reads.ts";
 
-/** Glacier Flexible Retrieval, Glacier Deep Archive, and the archive tiers of Intelligent-Tiering. */
-export class S3Archive implements StoreArchive {
-  readonly #connection: S3Connection;
+/** For Glacier Flexible Retrieval, Glacier Deep Archive, and the archive tiers of Intelligent-Tiering. */
+export async function archiveState(call: S3Call, object: ArchivedObject): Promise<ArchiveState> {
+  const head = await headObject(call, object);
+  if (head === undefined) throw new RemoteFailure("missing", "there is no such object");
+  if (head.Restore?.includes('ongoing-request="true"')) return "thawing";
+  if (head.ArchiveStatus !== undefined) return "archived";
+  return object.archiveTier?.isCertain && head.Restore === undefined ? "archived" : "readable";
+}
 
-  constructor(connection: S3Connection) {
-    this.#connection = connection;
-  }
-
-  async stateOf({ name, version, archiveTier }: StoredObject): Promise<ArchiveState> {
-    const head = await headObject(this.#connection, name, version);
-    if (head === undefined) throw objectMissing(this.#connection, name);
-    if (head.Restore?.includes('ongoing-request="true"')) return "thawing";
-    if (head.ArchiveStatus !== undefined) return "archived";
-    return archiveTier?.isCertain && head.Restore === undefined ? "archived" : "readable";
-  }
-
-  async thaw({ name, version, archiveTier }: StoredObject, days: number): Promise<void> {
-    // Intelligent-Tiering moves the object back instead of making a copy, and refuses a number of days.
-    const input = {
-      ...this.#connection.at(name, version),
-      RestoreRequest: archiveTier?.isCertain ? { Days: days } : {},
-    };
-    await this.#connection.run(async (sdk, client) => {
-      await client.send(new sdk.RestoreObjectCommand(input)).catch((error: Error) => {
-        if (!["RestoreAlreadyInProgress", "ObjectAlreadyInActiveTierError"].includes(error.name)) throw error;
-      });
-    }, name);
-  }
+export async function thaw(
+  { sdk, send, Bucket }: S3Call,
+  { key, version, archiveTier }: ArchivedObject,
+  days: number,
+): Promise<void> {
+  // Intelligent-Tiering moves the object back instead of making a copy, and refuses a number of days.
+  const input = { Bucket, Key: key, VersionId: version, RestoreRequest: archiveTier?.isCertain ? { Days: days } : {} };
+  await send(new sdk.RestoreObjectCommand(input)).catch((error: Error) => {
+    if (!["RestoreAlreadyInProgress", "ObjectAlreadyInActiveTierError"].includes(error.name)) throw error;
+  });
 }

@@ -2,7 +2,7 @@ import { createHash, X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import type { S3Client, S3ClientConfig } from "@aws-sdk/client-s3";
 import { RelightError } from "../../../errors.ts";
-import { ProxyFailure, proxyFor, proxyHeaders, TunnelAgent } from "../network.ts";
+import { ProxyFailure, proxyFor, proxyHeaders, TunnelAgent } from "./proxies.ts";
 
 export type Sdk = typeof import("@aws-sdk/client-s3");
 
@@ -20,6 +20,14 @@ export interface OpenClient {
   readonly region: string | undefined;
   /** Tells whether a later client has found other credentials. */
   readonly fingerprint: string;
+}
+
+/** What the requests of one attempt need. */
+export interface S3Call {
+  readonly sdk: Sdk;
+  /** Its requests end with the attempt. */
+  readonly send: S3Client["send"];
+  readonly Bucket: string;
 }
 
 /** A request, as the SDK's middleware sees it. */
@@ -57,7 +65,7 @@ export async function openClient({ endpoint, profile }: ClientSettings, region?:
     // Other servers support fewer checksums than Amazon's. The encryption already authenticates packs.
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
-    // `S3Connection` does the retries, because it also handles truncated responses.
+    // `RemoteConnection` does the retries, because it also handles truncated responses.
     maxAttempts: 1,
     requestHandler: {
       connectionTimeout: 5_000,

@@ -3,8 +3,9 @@ import { describe, it } from "node:test";
 import { SleeplessClock } from "../../../../test/support/test-clock.ts";
 import { type S3Fault, s3Error, UnrulyS3 } from "../../../../test/support/unruly-s3.ts";
 import type { ErrorCode, RelightError } from "../../../errors.ts";
-import { storeError } from "./s3-errors.ts";
-import { S3Store } from "./s3-store.ts";
+import { RemoteStore } from "../remote/remote-store.ts";
+import { s3Failure } from "./s3-errors.ts";
+import { s3Store } from "./s3-store.ts";
 
 const address = "s3://backups/nats";
 
@@ -35,7 +36,7 @@ describe("an S3 store that cannot be used", () => {
     it(`fails within seconds, with a hint: ${what}`, async () => {
       await using server = await UnrulyS3.start();
       server.fault = () => fault;
-      const store = new S3Store(address, { endpoint: server.endpoint, retryTimeoutMs: 500 }, new SleeplessClock());
+      const store = s3Store(address, { endpoint: server.endpoint, retryTimeoutMs: 500, clock: new SleeplessClock() });
       for (const request of [() => store.get("config"), () => store.list("")]) {
         await assert.rejects(request, (error: RelightError) => {
           assert.deepEqual(
@@ -58,22 +59,36 @@ describe("an S3 store that cannot be used", () => {
       /eu-west-1/.test(headers.authorization ?? "")
         ? undefined
         : { ...s3Error(301, "PermanentRedirect"), headers: { "x-amz-bucket-region": "eu-west-1" } };
-    const store = new S3Store(address, { endpoint: server.endpoint, retryTimeoutMs: 500 }, new SleeplessClock());
+    const store = s3Store(address, { endpoint: server.endpoint, retryTimeoutMs: 500, clock: new SleeplessClock() });
     await store.put("config", Buffer.from("here"));
     assert.equal(Buffer.from(await store.get("config")).toString(), "here");
     assert.equal(server.requests.length, 4);
   });
 
-  it("gives a hint if the network or the credentials are missing", () => {
-    const system = (code: string): Error => Object.assign(new Error("connect"), { code });
-    const errorText = (error: Error): string => {
-      const { code, message, hint } = storeError(error, address, "http://minio:9000");
-      return `${code}: ${message}. ${hint}`;
+  it("gives up where two regions point to each other", async () => {
+    await using server = await UnrulyS3.start();
+    server.fault = ({ headers }) => {
+      const region = /eu-west-1/.test(headers.authorization ?? "") ? "eu-west-2" : "eu-west-1";
+      return { ...s3Error(301, "PermanentRedirect"), headers: { "x-amz-bucket-region": region } };
     };
-    assert.match(errorText(system("ENOTFOUND")), /STORE_FAILED: .*minio:9000 cannot be reached.*--s3-endpoint/);
-    assert.match(errorText(system("ECONNREFUSED")), /STORE_FAILED: .*minio:9000 cannot be reached.*--s3-endpoint/);
-    assert.match(errorText(system("EPROTO")), /STORE_FAILED: .*does not answer like an S3 server.*https/);
+    await assert.rejects(s3Store(address, { endpoint: server.endpoint }).list(""), { hint: /AWS_REGION=eu-west/ });
+    assert.equal(server.requests.length, 4);
+  });
+
+  it("gives a hint if the network or the credentials are missing", async () => {
+    const system = (code: string): Error => Object.assign(new Error("connect"), { code });
+    const errorText = (error: Error): Promise<string> => {
+      const connect = (): Promise<never> => Promise.reject(s3Failure(error, "http://minio:9000"));
+      const store = new RemoteStore({ address, bucket: "backups", prefix: "", connect }, { retryTimeoutMs: 0 });
+      return store.list("").then(String, ({ code, message, hint }: RelightError) => `${code}: ${message}. ${hint}`);
+    };
+    assert.match(await errorText(system("ENOTFOUND")), /STORE_FAILED: .*minio:9000 cannot be reached.*--s3-endpoint/);
+    assert.match(
+      await errorText(system("ECONNREFUSED")),
+      /STORE_FAILED: .*minio:9000 cannot be reached.*--s3-endpoint/,
+    );
+    assert.match(await errorText(system("EPROTO")), /STORE_FAILED: .*does not answer like an S3 server.*https/);
     const none = Object.assign(new Error("none"), { name: "CredentialsProviderError" });
-    assert.match(errorText(none), /STORE_DENIED: .*no credentials.*AWS_ACCESS_KEY_ID/);
+    assert.match(await errorText(none), /STORE_DENIED: .*no credentials.*AWS_ACCESS_KEY_ID/);
   });
 });

@@ -1,8 +1,7 @@
 import type { S3ServiceException } from "@aws-sdk/client-s3";
-import { RelightError, type RelightErrorOptions } from "../../../errors.ts";
 import { redactUrl } from "../../../text/redact-url.ts";
-import { ProxyFailure } from "../network.ts";
-import { objectArchived, objectExists, objectMissing } from "../store.ts";
+import { type Reason, RemoteFailure } from "../remote/remote-service.ts";
+import { ProxyFailure } from "./proxies.ts";
 
 /** An answer that no S3 server gives. */
 export class NotS3 extends Error {}
@@ -30,7 +29,7 @@ const certificate = /CERT|^UNABLE_TO_(?:VERIFY_LEAF_SIGNATURE|GET_ISSUER)/;
 export const statusOf = (error: unknown): number | undefined => (error as Failure).$metadata?.httpStatusCode;
 
 /** True if a retry may succeed. */
-export function isTransient(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   const { name, code = "", $metadata } = error as Failure;
   const status = $metadata?.httpStatusCode ?? 0;
   if (error instanceof TruncatedBody || name === "TimeoutError" || connection.test(code)) return true;
@@ -46,51 +45,32 @@ export function isTransient(error: unknown): boolean {
 
 const expiredCredentials = ["ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired"];
 const refusedCredentials = [
-  ...[
-    "InvalidAccessKeyId",
-    "SignatureDoesNotMatch",
-    "InvalidToken",
-    "CredentialsProviderError",
-    "InvalidClientTokenId",
-  ],
+  "InvalidAccessKeyId",
+  "SignatureDoesNotMatch",
+  "InvalidToken",
+  "CredentialsProviderError",
+  "InvalidClientTokenId",
   ...expiredCredentials,
 ];
 
-export const isExpired = (error: unknown): boolean => expiredCredentials.includes((error as Failure).name);
-
 export const areCredentialsRefused = (error: unknown): boolean => refusedCredentials.includes((error as Failure).name);
 
+/** The server has understood the request and will not do it. Neither a retry nor another client would change that. */
+export const isDeclined = (error: unknown): boolean =>
+  (statusOf(error) ?? 0) >= 400 &&
+  !(isTransient(error) || areCredentialsRefused(error) || isElsewhere(error as Failure));
+
 /** The credentials are good, but do not permit the request. */
-export const isDenied = (error: unknown): boolean =>
-  statusOf(error) === 403 && !areCredentialsRefused(error) && !isTransient(error);
+export const isDenied = (error: unknown): boolean => statusOf(error) === 403 && isDeclined(error);
 
 /** The server or the bucket lacks the feature that was asked for. Servers say so in many ways. */
 export const isUnsupported = (error: unknown): boolean =>
   [400, 404, 405, 501].includes(statusOf(error) ?? 0) &&
-  !(areCredentialsRefused(error) || isTransient(error) || isElsewhere(error as Failure)) &&
+  isDeclined(error) &&
   (error as Failure).name !== "NoSuchBucket";
 
 /** A key that is disabled or deleted gives 400, and a missing permission 403. */
 const isOfKms = ({ name, message = "" }: Failure): boolean => name.startsWith("KMS.") || /\bkms:[A-Z]/.test(message);
-
-/** A read has failed for a reason that another version of the object may not have. */
-export const isAboutVersion = (error: unknown): boolean =>
-  isDenied(error) || isOfKms(error as Failure) || ["InvalidRange", "InvalidRequest"].includes((error as Failure).name);
-
-/** Converts a failure that tells the state of the object `name`. Returns undefined for other failures. */
-export function objectError(cause: unknown, address: string, name: string): RelightError | undefined {
-  const error = cause as Failure;
-  if (error.name === "NoSuchKey" || error.name === "NoSuchVersion") {
-    const missing = objectMissing({ address }, name);
-    if (headerOf(error, "x-amz-delete-marker") !== "true") return missing;
-    const hint =
-      "It was deleted, but the bucket keeps old versions. To read those, add --as-of with a time before that.";
-    return new RelightError(missing.code, missing.message, { context: missing.context, hint });
-  }
-  if (statusOf(error) === 412) return objectExists({ address }, name);
-  if (error.name !== "InvalidObjectState") return undefined;
-  return objectArchived({ address }, name, error.AccessTier ?? error.StorageClass ?? "a cold storage class");
-}
 
 const headerOf = ({ $response }: Failure, name: string): string | undefined =>
   ($response?.headers as Record<string, string> | undefined)?.[name];
@@ -105,49 +85,66 @@ export function otherRegion(cause: unknown): string | undefined {
   return error.Region ?? headerOf(error, "x-amz-bucket-region");
 }
 
-/** Converts an S3 failure into an error with a hint. `address` is "s3://bucket/prefix". */
-export function storeError(cause: unknown, address: string, server = "Amazon S3"): RelightError {
+/** Says why a request has failed, with a hint. `server` is the endpoint, as it was given. */
+export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
   const endpoint = redactUrl(server);
   const error = cause as Failure;
   const { name, message, code = "", $metadata, $response } = error;
   const status = $metadata?.httpStatusCode;
-  const failed = (text: string, options: RelightErrorOptions = {}): RelightError =>
-    new RelightError("STORE_FAILED", `${address}: ${text}`, { cause, ...options });
-  const denied = (
-    text: string,
-    hint = "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE.",
-  ): RelightError => new RelightError("STORE_DENIED", `${address}: ${text}`, { cause, hint });
+  const failure = (reason: Reason, text: string, hint?: string): RemoteFailure =>
+    new RemoteFailure(isTransient(error) ? "transient" : reason, text, hint, { cause });
+  const checkKeys = "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE.";
 
+  if (name === "NoSuchKey" || name === "NoSuchVersion") {
+    const hint =
+      "It was deleted, but the bucket keeps old versions. To read those, add --as-of with a time before that.";
+    return failure(
+      "missing",
+      `${name}: ${message}`,
+      headerOf(error, "x-amz-delete-marker") === "true" ? hint : undefined,
+    );
+  }
+  if (status === 412) return failure("exists", `${name}: ${message}`);
+  if (status === 416) return failure("past the end", `${name}: ${message}`);
+  if (name === "InvalidObjectState") {
+    return failure("archived", error.AccessTier ?? error.StorageClass ?? "a cold storage class");
+  }
   if (name === "NoSuchBucket") {
     const hint = "Correct the name, or create the bucket. If it exists elsewhere, correct --s3-endpoint.";
-    return new RelightError("BUCKET_NOT_FOUND", `${address}: ${endpoint} has no such bucket`, { cause, hint });
+    return failure("no bucket", `${endpoint} has no such bucket`, hint);
   }
-  if (name === "CredentialsProviderError") return denied("no credentials for it were found");
-  if (isExpired(error)) {
+  if (name === "CredentialsProviderError")
+    return failure("no credentials", "no credentials for it were found", checkKeys);
+  if (expiredCredentials.includes(name)) {
     const hint = "Renew them. Relight reads a credentials file again by itself, but cannot see changed variables.";
-    return denied(`the credentials have expired (${name})`, hint);
+    return failure("expired", `the credentials have expired (${name})`, hint);
   }
-  if (refusedCredentials.includes(name)) return denied(`the credentials are not accepted (${name})`);
+  if (areCredentialsRefused(error))
+    return failure("credentials", `the credentials are not accepted (${name})`, checkKeys);
   if (name === "RequestTimeTooSkewed") {
-    return failed("the clocks of this host and of the store differ too much", { hint: "Set this host's clock." });
+    return failure("unusable", "the clocks of this host and of the store differ too much", "Set this host's clock.");
   }
   if (isElsewhere(error)) {
     const region = otherRegion(error);
     const hint = region ? `Set AWS_REGION=${region}` : "Set AWS_REGION to the bucket's region.";
-    return failed(`the bucket is in ${region ? `the region ${region}` : "another region"}`, { hint });
+    return failure("unusable", `the bucket is in ${region ? `the region ${region}` : "another region"}`, hint);
   }
   if (cause instanceof ProxyFailure) {
     const hint = "Check HTTPS_PROXY or HTTP_PROXY, with its user and password. Or list the store's host in NO_PROXY.";
-    return failed(`${endpoint} cannot be reached: ${message}`, { hint });
+    return failure("unusable", `${endpoint} cannot be reached: ${message}`, hint);
   }
   if (certificate.test(code)) {
     const hint =
       "Check the server's name and certificate. For an authority of your own, set AWS_CA_BUNDLE to its file.";
-    return failed(`the certificate of ${endpoint} is not trusted (${message})`, { hint });
+    return failure("unusable", `the certificate of ${endpoint} is not trusted (${message})`, hint);
   }
   if (isOfKms(error) && !isTransient(error)) {
     const hint = "Check that the bucket's KMS key is enabled, and allow this user kms:Decrypt and kms:GenerateDataKey.";
-    return denied(`the key that the bucket is encrypted with cannot be used (${name}: ${message})`, hint);
+    return failure(
+      "permission",
+      `the key that the bucket is encrypted with cannot be used (${name}: ${message})`,
+      hint,
+    );
   }
   if (status === 403) {
     // Amazon names the permission, but only to users of the bucket's own organisation.
@@ -155,27 +152,29 @@ export function storeError(cause: unknown, address: string, server = "Amazon S3"
     const hint = lacking
       ? `Allow this user ${lacking}.`
       : "Allow this user s3:ListBucket on the bucket, and s3:GetObject, s3:PutObject and s3:DeleteObject in it.";
-    return denied(`the credentials do not permit this (${name}: ${message})`, hint);
+    return failure("permission", `the credentials do not permit this (${name}: ${message})`, hint);
   }
   if (name === "NotImplemented") {
-    return failed(`the server lacks something that a repository needs: ${message}`);
+    return failure("other", `the server lacks something that a repository needs: ${message}`);
   }
   if (connection.test(code) || name === "TimeoutError") {
     const hint = "Check the network, and the address in --s3-endpoint or AWS_ENDPOINT_URL.";
-    return failed(`${endpoint} cannot be reached (${code || message})`, { hint });
+    return failure("unusable", `${endpoint} cannot be reached (${code || message})`, hint);
   }
   if (cause instanceof NotS3 || $response !== undefined ? isForeign(error) : /^(?:HPE_|EPROTO|ERR_SSL)/.test(code)) {
     const hint =
       "Correct --s3-endpoint or AWS_ENDPOINT_URL: the port of the S3 API, and http or https as the server expects.";
-    return failed(`${endpoint} does not answer like an S3 server`, { hint });
+    return failure("unusable", `${endpoint} does not answer like an S3 server`, hint);
   }
   if (isTransient(error)) {
-    return failed(`the store is unavailable or too busy (${name}: ${message})`, {
-      hint: "Run the command again later.",
-    });
+    return failure(
+      "transient",
+      `the store is unavailable or too busy (${name}: ${message})`,
+      "Run the command again later.",
+    );
   }
   const hint = "Check the bucket, the credentials, --s3-endpoint and the network.";
-  return failed(`${name}: ${message?.replaceAll(server, endpoint)}`, { hint });
+  return failure("other", `${name}: ${message?.replaceAll(server, endpoint)}`, hint);
 }
 
 /** S3 servers send their errors as XML with a code. */

@@ -30,7 +30,7 @@ export const s3Kind: StoreKind<S3Settings> = {
     },
   },
   async open(address, { s3Endpoint, s3Profile, retryTimeoutMs }) {
-    const { S3Store } = await import("./s3-store.ts");
-    return new S3Store(address, { endpoint: s3Endpoint, profile: s3Profile, retryTimeoutMs });
+    const { s3Store } = await import("./s3-store.ts");
+    return s3Store(address, { endpoint: s3Endpoint, profile: s3Profile, retryTimeoutMs });
   },
 };

@@ -18,7 +18,7 @@ import { forgetSnapshots } from "../../retention/forget.ts";
 import { pruneRepository } from "../../retention/prune.ts";
 import { packsOf } from "../../snapshots/snapshot.ts";
 import { limitedStore } from "../limited-store.ts";
-import { S3Store } from "./s3-store.ts";
+import { s3Store } from "./s3-store.ts";
 
 const dayMs = 24 * 3_600_000;
 const server = findS3Server();
@@ -28,7 +28,7 @@ describe("a store in an S3 bucket", () => {
 
   itIsAStore(async () => {
     const server = await start();
-    const store = new S3Store(`s3://${await server.makeBucket()}/nats/east`, { endpoint: server.endpoint });
+    const store = s3Store(`s3://${await server.makeBucket()}/nats/east`, { endpoint: server.endpoint });
     return { store, [Symbol.asyncDispose]: () => server[Symbol.asyncDispose]() };
   });
 
@@ -36,7 +36,7 @@ describe("a store in an S3 bucket", () => {
     await using server = await start();
     const limits = { upload: 64 * 1024 * 1024, download: 64 * 1024 * 1024 };
     const bucket = await server.makeBucket();
-    const store = limitedStore(new S3Store(`s3://${bucket}`, { endpoint: server.endpoint }), limits);
+    const store = limitedStore(s3Store(`s3://${bucket}`, { endpoint: server.endpoint }), limits);
     const bytes = randomBytes(5 * 1024 * 1024);
     await store.put("packs/1", bytes);
     assert.ok(bytes.equals(await store.get("packs/1")));
@@ -48,7 +48,7 @@ describe("a store in an S3 bucket", () => {
     await using story = await RepositoryStory.start("2.15");
     const { client, endpoint } = server;
     const Bucket = await server.makeBucket({ lockedDays: 1 });
-    const repository = await story.init(new S3Store(`s3://${Bucket}`, { endpoint }));
+    const repository = await story.init(s3Store(`s3://${Bucket}`, { endpoint }));
     await createStream(story.server.nc, { name: "S", subjects: ["S.>"] });
     for (let run = 0; run < 2; run++) {
       await story.publish("S", 5);
@@ -83,7 +83,7 @@ describe("a store in an S3 bucket", () => {
         await client.send(new DeleteObjectCommand({ Bucket, Key, VersionId }));
       }
     }
-    const again = await story.open(new S3Store(`s3://${Bucket}`, { endpoint }));
+    const again = await story.open(s3Store(`s3://${Bucket}`, { endpoint }));
     assert.equal((await story.restored({}, again)).messages.length, 10);
   });
 
@@ -94,7 +94,7 @@ describe("a store in an S3 bucket", () => {
     await using story = await BucketStory.start(Bucket, endpoint);
     await story.run(0, "init --no-encryption");
     await story.run(0, "backup");
-    const store = new S3Store(`s3://${Bucket}/nats`, { endpoint });
+    const store = s3Store(`s3://${Bucket}/nats`, { endpoint });
     const names = (await store.list("")).map(({ name }) => name);
     for (const name of names) await client.send(new PutObjectCommand({ Bucket, Key: `nats/${name}`, Body: "pay us" }));
     await story.restores();
@@ -143,11 +143,11 @@ describe("a store in an S3 bucket", () => {
     await using server = await start();
     const { endpoint } = server;
     const bucket = await server.makeBucket();
-    await assert.rejects(new S3Store("s3://no-such-bucket", { endpoint }).list(""), { code: "BUCKET_NOT_FOUND" });
-    await assert.rejects(new S3Store("s3://no-such-bucket", { endpoint }).get("config"), { code: "BUCKET_NOT_FOUND" });
+    await assert.rejects(s3Store("s3://no-such-bucket", { endpoint }).list(""), { code: "BUCKET_NOT_FOUND" });
+    await assert.rejects(s3Store("s3://no-such-bucket", { endpoint }).get("config"), { code: "BUCKET_NOT_FOUND" });
     const secret = process.env.AWS_SECRET_ACCESS_KEY;
     context.after(() => Object.assign(process.env, { AWS_SECRET_ACCESS_KEY: secret }));
     process.env.AWS_SECRET_ACCESS_KEY = "another one";
-    await assert.rejects(new S3Store(`s3://${bucket}`, { endpoint }).get("config"), { code: "STORE_DENIED" });
+    await assert.rejects(s3Store(`s3://${bucket}`, { endpoint }).get("config"), { code: "STORE_DENIED" });
   });
 });

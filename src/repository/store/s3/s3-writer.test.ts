@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { s3Error } from "../../../../test/support/amazon-bucket.ts";
-import { TestClock } from "../../../../test/support/test-clock.ts";
+import { SleeplessClock, TestClock } from "../../../../test/support/test-clock.ts";
 import { UnrulyS3 } from "../../../../test/support/unruly-s3.ts";
 import { Lease, renewEveryMs } from "../../leases/lease.ts";
-import { S3Store } from "./s3-store.ts";
+import type { RemoteStore } from "../remote/remote-store.ts";
+import { s3Store } from "./s3-store.ts";
 
 describe("writing to S3", () => {
   for (const kind of ["honours", "ignores", "refuses", "rejects"]) {
@@ -16,7 +17,7 @@ describe("writing to S3", () => {
         if (kind === "ignores") delete headers["if-none-match"];
         return undefined;
       };
-      const open = (): S3Store => new S3Store(`s3://${server.bucket}`, { endpoint: server.endpoint });
+      const open = (): RemoteStore => s3Store(`s3://${server.bucket}`, { endpoint: server.endpoint });
       const store = open();
       await store.put("config", Buffer.from("first"));
       await store.now();
@@ -39,8 +40,19 @@ describe("writing to S3", () => {
     await using server = await UnrulyS3.start();
     server.fault = ({ method, key }) =>
       method !== "PUT" && key !== "" && !server.objects.has(key) ? s3Error(403, "AccessDenied") : undefined;
-    await new S3Store(`s3://${server.bucket}`, { endpoint: server.endpoint }).put("keys/1", Buffer.from("1"));
+    await s3Store(`s3://${server.bucket}`, { endpoint: server.endpoint }).put("keys/1", Buffer.from("1"));
     assert.deepEqual([...server.objects.keys()], ["keys/1"]);
+  });
+
+  it("deletes a brief object by its version, also if the first attempt fails", async () => {
+    await using server = await UnrulyS3.start();
+    server.amazon.isVersioned = true;
+    const store = s3Store(`s3://${server.bucket}`, { endpoint: server.endpoint, clock: new SleeplessClock() });
+    await store.putBrief("leases/1", Buffer.from("1"));
+    let deletions = 0;
+    server.fault = () => (deletions++ === 0 ? "busy" : undefined);
+    await store.delete("leases/1");
+    assert.deepEqual([deletions, server.amazon.versions.size], [2, 0]);
   });
 
   const buckets = [
@@ -60,7 +72,7 @@ describe("writing to S3", () => {
       clock.time = Date.now();
       server.clock = () => new Date(clock.now());
       Object.assign(server.amazon, { isVersioned: true, lockedDays }).denied.add(denied);
-      const store = new S3Store(`s3://${server.bucket}`, { endpoint: server.endpoint }, clock);
+      const store = s3Store(`s3://${server.bucket}`, { endpoint: server.endpoint, clock });
       const lease = new Lease(store, Buffer.from("one"), clock);
       const renew = async (times: number): Promise<number> => {
         for (let done = 0; done < times; done++, clock.time += renewEveryMs) assert.ok(await lease.ask());

@@ -9,7 +9,8 @@ import { SleeplessClock, TestClock } from "../../../../test/support/test-clock.t
 import { type S3Fault, type S3Request, s3Error, UnrulyS3 } from "../../../../test/support/unruly-s3.ts";
 import { forgetSnapshots } from "../../retention/forget.ts";
 import { pruneRepository } from "../../retention/prune.ts";
-import { S3Store } from "./s3-store.ts";
+import type { RemoteStore } from "../remote/remote-store.ts";
+import { s3Store } from "./s3-store.ts";
 
 /** Returns the fault to inject into a request, if any. */
 type Fault = (request: S3Request) => S3Fault | undefined | Promise<S3Fault | undefined>;
@@ -44,7 +45,10 @@ describe("a store in an S3 bucket whose server is busy or slow, and loses or rep
   itIsAStore(async () => {
     const server = await UnrulyS3.start();
     server.fault = inTurn(Object.values(faults));
-    const store = new S3Store(`s3://${server.bucket}/nats/east`, { endpoint: server.endpoint }, new SleeplessClock());
+    const store = s3Store(`s3://${server.bucket}/nats/east`, {
+      endpoint: server.endpoint,
+      clock: new SleeplessClock(),
+    });
     return { store, [Symbol.asyncDispose]: () => server[Symbol.asyncDispose]() };
   });
 
@@ -62,7 +66,7 @@ describe("a store in an S3 bucket whose server is busy or slow, and loses or rep
         const server = resources.use(await UnrulyS3.start());
         server.listedLate = listedLate;
         const clock = new SleeplessClock();
-        const open = (): S3Store => new S3Store(`s3://${server.bucket}/nats`, { endpoint: server.endpoint }, clock);
+        const open = (): RemoteStore => s3Store(`s3://${server.bucket}/nats`, { endpoint: server.endpoint, clock });
         const begin = (): void => {
           server.fault = faultOf(clock);
         };
@@ -98,7 +102,7 @@ describe("a store in an S3 bucket whose server is busy or slow, and loses or rep
   it("reports the server's time with the local fraction of a second, and never goes back", async () => {
     await using server = await UnrulyS3.start();
     const clock = new TestClock();
-    const store = new S3Store(`s3://${server.bucket}`, { endpoint: server.endpoint }, clock);
+    const store = s3Store(`s3://${server.bucket}`, { endpoint: server.endpoint, clock });
     const second = Math.floor(Date.now() / 1000) * 1000;
     server.clock = () => new Date(second + 500);
     const fractions: number[] = [];
@@ -112,7 +116,7 @@ describe("a store in an S3 bucket whose server is busy or slow, and loses or rep
   it("keeps locked objects: forget and prune report them, and a later prune deletes them", async () => {
     await using server = await UnrulyS3.start();
     await using story = await RepositoryStory.start("2.15");
-    const repository = await story.init(new S3Store(`s3://${server.bucket}`, { endpoint: server.endpoint }));
+    const repository = await story.init(s3Store(`s3://${server.bucket}`, { endpoint: server.endpoint }));
     await createStream(story.server.nc, { name: "S", subjects: ["S.>"] });
     const locked = ({ method }: S3Request): S3Fault | undefined =>
       method === "DELETE" ? s3Error(403, "AccessDenied") : undefined;

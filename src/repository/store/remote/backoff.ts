@@ -1,4 +1,4 @@
-import type { Clock } from "../../system/clock.ts";
+import type { Clock } from "../../../system/clock.ts";
 
 /** How long a store that has worked before is retried, unless `RetryOptions` say otherwise. */
 export const defaultRetryTimeoutMs = 120_000;

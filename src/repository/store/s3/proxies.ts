@@ -4,7 +4,7 @@ import { BlockList, isIP } from "node:net";
 import { unescape as unescapeUrl } from "node:querystring";
 import type { Duplex } from "node:stream";
 import { createSecureContext, getCACertificates, type SecureContext } from "node:tls";
-import { RelightError } from "../../errors.ts";
+import { RelightError } from "../../../errors.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 

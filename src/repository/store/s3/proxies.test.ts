@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { proxyFor } from "./network.ts";
+import { proxyFor } from "./proxies.ts";
 
 describe("the proxy of a request", () => {
   const hostFor = (url: string, variables: Record<string, string>): string | undefined =>
