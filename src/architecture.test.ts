@@ -32,6 +32,39 @@ const order: Readonly<Record<string, string>> = {
   "web/ui": "overview backups stream cluster drills parts",
 };
 
+/** The source that the rule about real time does not cover yet, as beginnings of paths. */
+const notOnTheClock: readonly string[] = [
+  "agent/",
+  "backup/repository/",
+  "cli/",
+  "cluster/",
+  "drill/",
+  "hints/",
+  "jetstream/accounts/",
+  "jetstream/stream-lock.ts",
+  "library/",
+  "maintenance/",
+  "repository/restores/",
+  "restore/",
+  "results/",
+  "source/",
+  "text/",
+  "time/",
+  "web/",
+];
+
+/** What may use the real clock and real timers all the same, and why. */
+const realTime: Readonly<Record<string, string>> = {
+  "system/clock.ts": "it is the clock",
+  "formats/": "it lies below system/, and runs in browsers",
+  "web/ui/": "it runs in the browser",
+  "jetstream/wire/wire-connection.ts": "it stands in for the NATS client, and measures round trips",
+};
+
+/** `setImmediate` takes no time, and the `setTimeout` of a socket watches that socket. */
+const usesRealTime =
+  /\b(?:Date\.now|performance\.now|process\.(?:hrtime|uptime)|AbortSignal\.timeout)\b|\bnew Date\(\)|(?<![.\w])set(?:Timeout|Interval)\b/;
+
 interface Import {
   readonly from: string;
   /** A path below src/ for a file of the project, else the module's name. */
@@ -195,6 +228,20 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
     const flag =
       /(?<!(?:shellCommand|suggested)`[^`]*)--(?:accept|account|as|backups|drain|gone|release|restore|stream) \$\{/;
     assert.deepEqual([...linesWith(command), ...linesWith(flag)], []);
+  });
+
+  it("sees every way to read the real clock or to set a real timer", () => {
+    const real = ["Date.now()", "{ now: Date.now }", "new Date()", "performance.now()", "process.hrtime.bigint()"];
+    const timers = ["setTimeout(end, 5)", "setInterval(tick)", "{ setTimeout as sleep }", "AbortSignal.timeout(5)"];
+    const others = ["new Date(clock.now())", "socket.setTimeout(0)", "setImmediate()", "clock.after(5, end)"];
+    const seen = [...real, ...timers, ...others].filter((line) => usesRealTime.test(line));
+    assert.deepEqual(seen, [...real, ...timers]);
+  });
+
+  it("takes its time from the clock, so that tests can move it", () => {
+    const exempt = [...Object.keys(realTime), ...notOnTheClock];
+    const faults = linesWith(usesRealTime).filter((line) => !exempt.some((path) => line.startsWith(path)));
+    assert.deepEqual(faults, []);
   });
 
   it("prints JSON only with visibleJson", () => {

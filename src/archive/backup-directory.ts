@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { backupJsonName } from "../formats/directory/backup-json.ts";
 import { type Manifest, type ManifestFile, manifestName } from "../formats/directory/manifest.ts";
+import { currentDate } from "../system/context.ts";
 import { StagedDirectory } from "../system/files/staged-directory.ts";
 
 /** Begins a stream's backup directory. `force` replaces a backup there, and nothing else. Throws BACKUP_EXISTS, FILE_SYSTEM. */
@@ -19,7 +20,7 @@ export function backupJsonFile(text: string): ManifestFile {
 
 /** The times in the manifest of a backup that ends now. */
 export function timesSince(started: Date): Manifest["times"] {
-  const finished = new Date();
+  const finished = currentDate();
   const seconds = (finished.getTime() - started.getTime()) / 1000;
   return { started: started.toISOString(), finished: finished.toISOString(), seconds };
 }

@@ -9,6 +9,7 @@ import type { Manifest } from "../formats/directory/manifest.ts";
 import { type KnownMessages, withLimits } from "../formats/edit/with-limits.ts";
 import { releaseRows } from "../formats/filestore/pending-columns.ts";
 import { Kernels } from "../formats/kernels/kernels.ts";
+import { clockOf, type EventContext } from "../system/context.ts";
 import { fileSystemError } from "../system/files/file-system-error.ts";
 import { archivedConsumers } from "./captured-state.ts";
 import { ArchiveCheck } from "./check/archive-check.ts";
@@ -28,11 +29,9 @@ export interface CheckingEvent {
   readonly totalBytes: number;
 }
 
-export interface ProveOptions {
+export interface ProveOptions extends EventContext<CheckingEvent> {
   /** Count messages that are older than this, in nanoseconds since 1970. */
   readonly expiredBefore?: bigint | undefined;
-  readonly signal?: AbortSignal | undefined;
-  readonly onEvent?: ((event: CheckingEvent) => void) | undefined;
   /** Called when the check of a large archive has started. */
   readonly onStart?: (check: ArchiveCheck) => void;
 }
@@ -67,10 +66,10 @@ export async function proveArchive(stored: StoredStream, options: ProveOptions):
       );
   const onAbort = (): void => void check.cancel();
   options.signal?.addEventListener("abort", onAbort, { once: true });
-  const ticker = setInterval(() => {
+  const stopReporting = clockOf(options).every(100, () => {
     const bytes = Math.min(check.encodedBytes, archiveBytes);
     options.onEvent?.({ kind: "checking", stream, bytes, totalBytes: archiveBytes });
-  }, 100);
+  });
   try {
     if (archiveBytes > smallArchiveBytes) options.onStart?.(check);
     if (facts) {
@@ -89,7 +88,7 @@ export async function proveArchive(stored: StoredStream, options: ProveOptions):
   } catch (error) {
     throw namingFile(stored, error);
   } finally {
-    clearInterval(ticker);
+    stopReporting();
     options.signal?.removeEventListener("abort", onAbort);
   }
 }

@@ -1,5 +1,5 @@
 import { RequestError, TimeoutError } from "@nats-io/nats-core";
-import { RelightError } from "../errors.ts";
+import { isRelightError, RelightError } from "../errors.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { ApiErrorBody } from "./api-types.ts";
 import { hintFor } from "./error-hints.ts";
@@ -57,3 +57,9 @@ export function silentStream(stream: string, reason: string | undefined): Religh
   const options = { context: { stream }, hint: hintFor({ description: reason ?? "" }) };
   return new RelightError("STREAM_OFFLINE", `"${stream}" does not answer${why}`, options);
 }
+
+/** For `retry`: whether the server has answered with one of these `err_code`s. */
+export const hasErrCode =
+  (...codes: readonly unknown[]) =>
+  (error: unknown): boolean =>
+    isRelightError(error) && codes.includes(error.context.errCode);

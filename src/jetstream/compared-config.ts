@@ -1,3 +1,4 @@
+import { systemClock } from "../system/clock.ts";
 import type { ConsumerConfig, StreamConfig } from "./api-types.ts";
 import { noTime } from "./config-fields.ts";
 
@@ -66,7 +67,8 @@ export function comparedConsumer(config: ConsumerConfig, stream: StreamConfig): 
   if (plain.inactive_threshold === limits.inactive_threshold) delete plain.inactive_threshold;
   if (push === undefined && plain.max_waiting === defaultWaiting) delete plain.max_waiting;
   // A pause that has ended has no effect.
-  if (plain.pause_until !== undefined && Date.parse(String(plain.pause_until)) < Date.now()) delete plain.pause_until;
+  if (plain.pause_until !== undefined && Date.parse(String(plain.pause_until)) < systemClock.now())
+    delete plain.pause_until;
   const filters = plain.filter_subjects as readonly string[] | undefined;
   if (filters) plain.filter_subjects = [...filters].sort();
   return plain;

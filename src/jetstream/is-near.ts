@@ -1,10 +1,11 @@
 import type { NatsConnection } from "@nats-io/nats-core";
+import { until } from "../system/until.ts";
 import { farAwayMs } from "./restore.ts";
 import type { Session } from "./session.ts";
 import type { Wire } from "./wire/wire.ts";
 
 /** How long to wait for a quick answer: usually two round trips of a tunnel. */
-const timeoutMs = 100;
+const patience = { withinMs: 100, everyMs: 0 };
 
 /**
  * Whether a session's server runs on this machine, judged by its address and the round-trip time. A server behind a
@@ -14,10 +15,7 @@ export async function isNear({ api }: Session): Promise<boolean> {
   const server = (api.connection as Partial<NatsConnection>).getServer?.() ?? "";
   if (!/^(127\.|localhost(:|$)|\[?::1(\]|$))/.test(server)) return false;
   // On a busy machine most answers are late for other reasons, so try several times.
-  for (const until = Date.now() + timeoutMs; ; ) {
-    if ((await api.connection.rtt()) <= farAwayMs) return true;
-    if (Date.now() >= until) return false;
-  }
+  return await until({}, patience, async () => (await api.connection.rtt()) <= farAwayMs);
 }
 
 /** The same for a connection that is dedicated to one restore. */

@@ -1,7 +1,9 @@
 import type { NatsConnection } from "@nats-io/nats-core";
-import { ignoring, RelightError } from "../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../errors.ts";
 import { serverJson } from "../formats/json/server-json.ts";
-import { apiError, requestError } from "./api-error.ts";
+import { type Context, clockOf } from "../system/context.ts";
+import { retry } from "../system/until.ts";
+import { apiError, hasErrCode, requestError } from "./api-error.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { AccountInfo, ApiErrorBody, ConsumerInfo, StreamConfig, StreamInfo } from "./api-types.ts";
 import { isLed } from "./is-led.ts";
@@ -10,10 +12,10 @@ import { readLimitedList } from "./read-limited-list.ts";
 import type { List, ListPage, ListSource } from "./read-list.ts";
 import { readPart } from "./read-part.ts";
 import { parseServerVersion, type ServerVersion } from "./server-version.ts";
-import { tryFor } from "./try-for.ts";
+import { timings } from "./timings.ts";
 import type { Wire } from "./wire/wire.ts";
 
-export interface JetStreamApiOptions {
+export interface JetStreamApiOptions extends Pick<Context, "clock"> {
   /** Prefix of the API's subjects. Default "$JS.API"; a domain or an import has another one. */
   readonly prefix?: string | undefined;
   /** Domain, short for the prefix "$JS.<domain>.API". Cannot be combined with `prefix`. */
@@ -81,10 +83,12 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
   readonly inboxPrefix: string | undefined;
   readonly connection: Connection;
   readonly account: string | undefined;
+  readonly #context: Pick<Context, "clock">;
   #info: Connection["info"];
 
   constructor(connection: Connection, options: JetStreamApiOptions = {}) {
     this.connection = connection;
+    this.#context = { clock: options.clock };
     this.#info = connection.info;
     this.account = options.account;
     this.timeoutMs = options.timeoutMs ?? 5_000;
@@ -149,9 +153,9 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
   }
 
   createStream(config: StreamConfig): Promise<StreamInfo> {
-    // A new cluster has no peers yet, or the server is removing the directory of the account's last deleted stream.
-    const passing = [ApiErrorCode.noPeers, ApiErrorCode.streamNotCreated];
-    return tryFor(5_000, passing, () => this.request<StreamInfo>(`STREAM.CREATE.${config.name}`, config));
+    const create = (): Promise<StreamInfo> => this.request(`STREAM.CREATE.${config.name}`, config);
+    const isPassing = hasErrCode(ApiErrorCode.noPeers, ApiErrorCode.streamNotCreated);
+    return retry(this.#context, timings.streamCreation, create, isPassing);
   }
 
   updateStream(config: StreamConfig): Promise<StreamInfo> {
@@ -160,25 +164,23 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
 
   /** Deletes a stream. It is no error if the stream does not exist. */
   async deleteStream(name: string): Promise<void> {
-    const began = Date.now();
-    for (;;) {
+    const clock = clockOf(this.#context);
+    const began = clock.now();
+    const isTimeout = (error: unknown): boolean => isRelightError(error, "TIMEOUT");
+    const attempt = async (): Promise<void> => {
       try {
-        await this.request(`STREAM.DELETE.${name}`);
-        return;
+        await this.request(`STREAM.DELETE.${name}`).catch(ignoring("STREAM_NOT_FOUND"));
       } catch (error) {
-        if (!(error instanceof RelightError)) throw error;
-        if (error.code === "STREAM_NOT_FOUND") return;
-        if (error.code !== "TIMEOUT") throw error;
+        if (!isTimeout(error)) throw error;
         // A timeout leaves the outcome unknown, as the request or the answer can be lost. So check whether the stream
         // still exists.
         const found = await this.findStream(name).catch((second: unknown) => {
-          if (second instanceof RelightError && second.code === "TIMEOUT") return "unknown" as const;
-          throw second;
+          throw isTimeout(second) ? error : second;
         });
-        if (found !== "unknown" && (!found || isNewerThan(found, began))) return;
-        if (Date.now() - began >= longestDeleteMs) throw error;
+        if (found && !isNewerThan(found, began, clock.now())) throw error;
       }
-    }
+    };
+    await retry(this.#context, timings.streamDeletion, attempt, isTimeout);
   }
 
   /**
@@ -213,6 +215,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
         throw new RelightError("STREAM_OFFLINE", "it has no leader, as too few of its replicas are up");
       },
       nameOf: (info) => info.config.name,
+      clock: this.#context.clock,
     };
     const { answering, ...rest } = (only && (await readPart(source, only))) ?? (await this.#list(source));
     return { streams: answering, ...rest };
@@ -225,6 +228,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
       names: () => this.consumerNames(stream),
       one: (name) => this.request<ConsumerInfo>(`CONSUMER.INFO.${stream}.${name}`),
       nameOf: (info) => info.name,
+      clock: this.#context.clock,
     });
     return { consumers: answering, ...silent };
   }
@@ -251,10 +255,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
   }
 }
 
-/** Time limit for deleting a stream, in milliseconds. */
-const longestDeleteMs = 30_000;
-
 /** Whether the stream was created after this time. Uses the server's clock where the answer has it. */
-function isNewerThan({ created, ts }: StreamInfo, sinceMs: number): boolean {
-  return Date.parse(created) > sinceMs + (ts ? Date.parse(ts) - Date.now() : 0);
+function isNewerThan({ created, ts }: StreamInfo, sinceMs: number, nowMs: number): boolean {
+  return Date.parse(created) > sinceMs + (ts ? Date.parse(ts) - nowMs : 0);
 }

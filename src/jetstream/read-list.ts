@@ -1,7 +1,9 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { ignoring, isRelightError, type RelightError } from "../errors.ts";
+import type { Context } from "../system/context.ts";
 import { inParallel } from "../system/in-parallel.ts";
+import { until } from "../system/until.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
+import { timings } from "./timings.ts";
 
 /** One page of a server's list. Its totals count everything that is assigned, including what does not answer. */
 export interface ListPage<Info> {
@@ -13,7 +15,7 @@ export interface ListPage<Info> {
 }
 
 /** Functions to request streams, or the consumers of a stream. */
-export interface Inventory<Info> {
+export interface Inventory<Info> extends Pick<Context, "clock"> {
   /** Returns all names, including offline ones. */
   readonly names: () => Promise<readonly string[]>;
   /** Throws if there is no answer. */
@@ -108,10 +110,6 @@ export function listOf<Info>(
 
 /** How many requests run together. Answers are small, and the time-outs of missing ones then overlap. */
 const askedAtOnce = 512;
-/**
- * How long an existing entry may be "not found", in milliseconds: while servers start, and just after it was created.
- */
-const notYetMs = 3_000;
 
 /**
  * Requests each entry by its name. Returns its information or the reason why there is none. Deleted entries are left
@@ -122,8 +120,8 @@ export async function askEach<Info>(
   wanted: readonly string[],
 ): Promise<ReadonlyMap<string, Info | RelightError>> {
   const answers = new Map<string, Info | RelightError>();
-  const until = Date.now() + notYetMs;
-  for (let open = wanted; open.length > 0; ) {
+  let open = wanted;
+  const askOpen = async (): Promise<boolean> => {
     const unknown: string[] = [];
     // The names keep their order, whichever answer comes first.
     const got = new Map<string, Info | RelightError>();
@@ -137,12 +135,13 @@ export async function askEach<Info>(
       }
     });
     for (const name of open) answers.set(name, got.get(name) as Info | RelightError);
-    if (unknown.length === 0) break;
+    if (unknown.length === 0) return true;
     const existing = new Set((await allowedNames(inventory)) ?? unknown);
     for (const name of unknown) if (!existing.has(name)) answers.delete(name);
-    open = Date.now() < until ? unknown.filter((name) => existing.has(name)) : [];
-    if (open.length > 0) await sleep(250);
-  }
+    open = unknown.filter((name) => existing.has(name));
+    return open.length === 0;
+  };
+  await until({ clock: inventory.clock }, timings.listedButNotFound, askOpen);
   return answers;
 }
 

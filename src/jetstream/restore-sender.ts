@@ -1,5 +1,6 @@
 import { createInbox } from "@nats-io/nats-core";
 import { RelightError } from "../errors.ts";
+import { type Context, clockOf } from "../system/context.ts";
 import { groupDigits } from "../text/text.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { ApiErrorBody, StreamConfig, StreamInfo } from "./api-types.ts";
@@ -14,7 +15,7 @@ export interface RestoreProgress {
   readonly chunks: number;
 }
 
-export interface SenderOptions {
+export interface SenderOptions extends Context {
   /** The configuration of the restored stream. For a v1 archive the name must be the one in the archive. */
   readonly config: StreamConfig;
   /** Maximum number of unacknowledged messages. Default 16. */
@@ -25,7 +26,6 @@ export interface SenderOptions {
    * Time limit after the last chunk, when the server writes or indexes everything, in milliseconds. Default one hour.
    */
   readonly finishTimeoutMs?: number;
-  readonly signal?: AbortSignal | undefined;
   readonly onProgress?: ((progress: RestoreProgress) => void) | undefined;
   /** Prefix of the inbox that the server answers to. Default `_INBOX`. */
   readonly inboxPrefix?: string | undefined;
@@ -62,7 +62,7 @@ export class RestoreSender {
   #final: FinalAnswer | undefined;
   #finishing = false;
   #closed = false;
-  readonly #started = Date.now();
+  readonly #started: number;
   #first: Uint8Array | undefined;
   #wake: (() => void) | undefined;
 
@@ -71,6 +71,7 @@ export class RestoreSender {
     this.#connection = connection;
     this.#subject = subject;
     this.#options = options;
+    this.#started = clockOf(options).monotonic();
     this.#inFlight = Math.max(1, options.inFlight ?? defaultInFlight);
     this.#idleMs = options.idleTimeoutMs ?? 30_000;
     this.#subscription = connection.subscribe(`${this.#inbox}.*`, {
@@ -130,8 +131,9 @@ export class RestoreSender {
     const { name } = this.#options.config;
     if (message.headers?.code === 503) {
       const first = this.#answered === 0 && !this.#finishing ? this.#first : undefined;
-      if (first && Date.now() - this.#started < firstChunkMs) {
-        setTimeout(() => this.#sendFirstAgain(first), 50);
+      const clock = clockOf(this.#options);
+      if (first && clock.monotonic() - this.#started < firstChunkMs) {
+        clock.after(50, () => this.#sendFirstAgain(first));
         return;
       }
       const early =
@@ -181,7 +183,7 @@ export class RestoreSender {
       const answeredBefore = this.#answered;
       const woken = Promise.withResolvers<boolean>();
       this.#wake = () => woken.resolve(false);
-      using _ = new Silence(timeoutMs, (tooLong) => tooLong && woken.resolve(true));
+      using _ = new Silence(timeoutMs, (tooLong) => tooLong && woken.resolve(true), this.#options);
       const late = await woken.promise;
       if (late && this.#answered === answeredBefore && !condition() && this.#error === undefined) {
         const seconds = Math.round(timeoutMs / 1000);

@@ -1,5 +1,7 @@
-import { setTimeout as sleep } from "node:timers/promises";
-import { isRelightError, RelightError } from "../errors.ts";
+import { RelightError } from "../errors.ts";
+import { type Context, uncancelled } from "../system/context.ts";
+import { pause, retry } from "../system/until.ts";
+import { hasErrCode } from "./api-error.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { StreamConfig, StreamInfo } from "./api-types.ts";
 import { hintFor } from "./error-hints.ts";
@@ -12,7 +14,7 @@ import {
   restoreError,
   type SenderOptions,
 } from "./restore-sender.ts";
-import { tryFor } from "./try-for.ts";
+import { timings } from "./timings.ts";
 import { isUnusedName } from "./unused-name.ts";
 import type { Wire } from "./wire/wire.ts";
 
@@ -61,9 +63,9 @@ export const farAwayMs = 4;
  * console.log(info.state.messages);
  */
 export async function restoreStream(connection: Wire, options: RestoreOptions): Promise<StreamInfo> {
-  const { config, signal } = options;
+  const { config } = options;
   const api = new JetStreamApi(connection, options);
-  const deliverSubject = await requestRestore(api, config, signal);
+  const deliverSubject = await requestRestore(options, api, config);
   const sender = new RestoreSender(connection, deliverSubject, options);
   try {
     const near = (connection.roundTripMs ?? (await connection.rtt())) <= farAwayMs;
@@ -86,22 +88,16 @@ export async function restoreStream(connection: Wire, options: RestoreOptions): 
 }
 
 /**
- * A server that has just started counts as full until it has reported its resources. This is how long we wait for that.
- */
-const peersMs = 8_000;
-
-/**
  * In a cluster, the answer with the subject for the archive can be lost on its way to our server. The receiver then
  * waits in vain, and the request is answered with one of these codes.
  */
-const stalledCodes: readonly unknown[] = [ApiErrorCode.streamRestoreFailed, ApiErrorCode.streamNotAssigned];
+const isStalled = hasErrCode(ApiErrorCode.streamRestoreFailed, ApiErrorCode.streamNotAssigned);
 
 /** Requests a restore, and returns the subject for the archive. Asks once more if that answer was lost. */
-async function requestRestore(
-  api: JetStreamApi<Wire>,
-  config: StreamConfig,
-  signal: AbortSignal | undefined,
-): Promise<string> {
+async function requestRestore(context: Context, api: JetStreamApi<Wire>, config: StreamConfig): Promise<string> {
+  const { signal } = context;
+  // Only `request` heeds a cancellation, so that a name which we have taken is freed.
+  const waiting = uncancelled(context);
   const request = async (): Promise<string> => {
     if (signal?.aborted) throw restoreCancelled(config.name, signal);
     const subject = `STREAM.RESTORE.${config.name}`;
@@ -109,26 +105,29 @@ async function requestRestore(
     return (await api.request<{ deliver_subject: string }>(subject, { config }, { timeoutMs })).deliver_subject;
   };
   try {
-    return await tryFor(peersMs, [ApiErrorCode.noPeers], request).catch(async (error: unknown) => {
-      const isStalled = isRelightError(error) && stalledCodes.includes(error.context.errCode);
-      if (!isStalled || !api.connection.info?.cluster || !(await freeName(api, config.name))) throw error;
-      return await tryFor(peersMs, nameTakenCodes, request);
-    });
+    const { resourcesKnown } = timings;
+    return await retry(waiting, resourcesKnown, request, hasErrCode(ApiErrorCode.noPeers)).catch(
+      async (error: unknown) => {
+        if (!isStalled(error) || !api.connection.info?.cluster || !(await freeName(waiting, api, config.name)))
+          throw error;
+        return await retry(waiting, resourcesKnown, request, hasErrCode(...nameTakenCodes));
+      },
+    );
   } catch (error) {
     throw refused(config, error);
   }
 }
 
 /** Deletes the name that our stalled request has taken. Returns false if that fails, or if a stream has the name. */
-async function freeName(api: JetStreamApi<Wire>, stream: string): Promise<boolean> {
+async function freeName(context: Context, api: JetStreamApi<Wire>, stream: string): Promise<boolean> {
   // The servers are removing what the request left, and may not answer at once.
   for (let attempt = 1; attempt <= 3; attempt++) {
     try {
-      if (!(await isUnusedName(api, stream))) return false;
+      if (!(await isUnusedName(api, stream, context))) return false;
       await api.deleteStream(stream);
       return true;
     } catch {
-      await sleep(500);
+      await pause(context, 500);
     }
   }
   return false;

@@ -1,4 +1,5 @@
 import { RelightError } from "../errors.ts";
+import type { Context } from "../system/context.ts";
 import { BlockQueue, blockBytes } from "./block-queue.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
 import { permissionDenied, subscriptionError } from "./permission-denied.ts";
@@ -10,14 +11,13 @@ export interface SnapshotProgress {
   readonly chunks: number;
 }
 
-export interface ConversationOptions {
+export interface ConversationOptions extends Context {
   /** How long the server may be silent before the snapshot counts as stalled, in milliseconds. Default 15,000. */
   readonly idleTimeoutMs?: number | undefined;
   /** How many received bytes may wait for the reader before acknowledgements are delayed. Default 4 MiB. */
   readonly bufferBytes?: number;
   /** Reuse the memory of chunks: a chunk is then valid only until the next one is requested. Default false. */
   readonly reuseMemory?: boolean;
-  readonly signal?: AbortSignal | undefined;
   readonly onProgress?: ((progress: SnapshotProgress) => void) | undefined;
 }
 
@@ -94,11 +94,15 @@ export class SnapshotConversation {
   /** Starts the idle timer, once the server has accepted the request. */
   begin(): void {
     if (this.#done) return;
-    this.#silence = new Silence(this.#idleMs, (tooLong) => {
-      // While we delay acknowledgements, the server's silence is our own doing.
-      if (this.#heldAcks.length > 0) this.#silence?.heard();
-      else if (tooLong) this.#stalled();
-    });
+    this.#silence = new Silence(
+      this.#idleMs,
+      (tooLong) => {
+        // While we delay acknowledgements, the server's silence is our own doing.
+        if (this.#heldAcks.length > 0) this.#silence?.heard();
+        else if (tooLong) this.#stalled();
+      },
+      this.#options,
+    );
   }
 
   #stalled(): void {

@@ -20,4 +20,19 @@ export const timings = {
   abandonedRestore: { withinMs: 15_000, everyMs: 250 },
   /** A server gives up a restore 5 s after its last chunk, and then removes or completes the stream. */
   cutOffRestore: { withinMs: 7_000, everyMs: 250 },
+  /** A server that has just started counts as full until it has reported its resources. */
+  resourcesKnown: { withinMs: 8_000, everyMs: 100 },
+  /** A new cluster has no peers yet, or the server is removing the directory of the account's last deleted stream. */
+  streamCreation: { withinMs: 5_000, everyMs: 100 },
+  /** Each attempt waits for its own time-out, so no pause lies between them. */
+  streamDeletion: { withinMs: 30_000, everyMs: 0 },
+  /** A listed stream or consumer may be "not found" while servers start, and just after it was created. */
+  listedButNotFound: { withinMs: 3_000, everyMs: 250 },
+  /** A server that restarts while a stream is read from it. */
+  comingBack: { withinMs: 30_000, everyMs: 100 },
+  /**
+   * A server before 2.15 makes one snapshot of a stream at a time. Most often the other one's receiver is gone, which the
+   * server notices after 2 to 5 s.
+   */
+  otherSnapshot: { withinMs: 12_000, everyMs: 500 },
 } as const satisfies Record<string, Patience>;

@@ -1,5 +1,6 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError, type RelightError } from "../errors.ts";
+import type { Context } from "../system/context.ts";
+import { pause } from "../system/until.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { StreamInfo } from "./api-types.ts";
 import type { JetStreamApi } from "./jetstream-api.ts";
@@ -18,9 +19,13 @@ const againMs = 250;
  * A server passes on only the first answer to a request, and that can be from a replica without the stream. So this
  * asks several times, and also for a message that does not exist. Only a leader that has the stream says "no message".
  */
-export async function askReplicas(api: JetStreamApi<Wire>, stream: string): Promise<readonly Answer[]> {
+export async function askReplicas(
+  api: JetStreamApi<Wire>,
+  stream: string,
+  context: Context = {},
+): Promise<readonly Answer[]> {
   const ask = async (afterMs: number): Promise<readonly Answer[]> => {
-    await sleep(afterMs);
+    await pause(context, afterMs);
     const request = (subject: string, body?: object): Promise<Answer> =>
       api.request<StreamInfo>(subject, body, { timeoutMs: answerMs - afterMs }).catch((error: RelightError) => error);
     const [info, message] = await Promise.all([
@@ -34,9 +39,9 @@ export async function askReplicas(api: JetStreamApi<Wire>, stream: string): Prom
 }
 
 /** Whether no server has a stream of this name. A cluster can keep the name of a restore that was cut off. */
-export async function isUnusedName(api: JetStreamApi<Wire>, stream: string): Promise<boolean> {
+export async function isUnusedName(api: JetStreamApi<Wire>, stream: string, context: Context = {}): Promise<boolean> {
   if (await api.findStream(stream)) return false;
-  const answers = await askReplicas(api, stream);
+  const answers = await askReplicas(api, stream, context);
   // Somebody may have been creating the stream while they answered.
   return answers.length > 0 && answers.every(isMissing) && !(await api.findStream(stream));
 }

@@ -1,6 +1,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { ignoring, isRelightError, RelightError } from "../errors.ts";
 import { shellCommand } from "../hints/shell-command.ts";
+import { currentDate } from "../system/context.ts";
 import { KeyRing } from "./keys/key-ring.ts";
 import { LogReader } from "./log/log-reader.ts";
 import { compress } from "./packs/compress.ts";
@@ -63,7 +64,7 @@ export class Repository implements Catalogue {
       format: "relight-repository",
       formatVersion: 1,
       id: randomBytes(16).toString("hex"),
-      created: new Date().toISOString(),
+      created: currentDate().toISOString(),
       encryption: holder === undefined ? "none" : "age",
     };
     // The configuration is written last, because it marks the repository as complete.

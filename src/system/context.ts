@@ -13,7 +13,14 @@ export interface EventContext<Event> extends Context {
   readonly onEvent?: ((event: Event) => void) | undefined;
 }
 
+/** The context of work that goes on until it is stopped. */
+export interface EndlessContext extends Context {
+  readonly signal: AbortSignal;
+}
+
 export const clockOf = ({ clock }: Context): Clock => clock ?? systemClock;
+
+export const currentDate = (context: Context = {}): Date => new Date(clockOf(context).now());
 
 /** For work that has to be finished even after a cancellation, such as opening a blocked stream. */
 export const uncancelled = <Given extends Context>(context: Given): Given => ({ ...context, signal: undefined });

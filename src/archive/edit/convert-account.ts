@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { asRelightError, RelightError } from "../../errors.ts";
 import { configFileName, formatConfigEntry } from "../../formats/directory/config-layout.ts";
 import type { SalvageReport } from "../../formats/salvage/salvage-report.ts";
+import { type Context, currentDate } from "../../system/context.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
 import { writeDurably } from "../../system/files/staged-directory.ts";
@@ -12,7 +13,7 @@ import { type EditOptions, type EditResult, editArchive } from "./edit-archive.t
 import { editToTgz } from "./edit-to-tgz.ts";
 import type { AccountDirectory, AccountStream } from "./read-account-directory.ts";
 
-export interface ConvertAccountOptions {
+export interface ConvertAccountOptions extends Context {
   /** Directory for the converted backups, which keep their names. It is created if necessary. */
   readonly target: string;
   /** Write the older CLI's layout: `stream_<name>.tgz`, and configuration files next to it. */
@@ -24,7 +25,6 @@ export interface ConvertAccountOptions {
   /** Returns the edit for one backup. */
   readonly edit: (stored: StoredStream, salvage: SalvageReport | undefined) => Omit<EditOptions, "target">;
   readonly force?: boolean | undefined;
-  readonly signal: AbortSignal;
   readonly onResult?: (result: ConvertedStream) => void;
 }
 
@@ -54,9 +54,9 @@ export async function convertAccount(
     try {
       settle(await convert(one, options));
     } catch (thrown) {
-      const error = options.signal.aborted ? new RelightError("CANCELLED", "cancelled") : asRelightError(thrown);
+      const error = options.signal?.aborted ? new RelightError("CANCELLED", "cancelled") : asRelightError(thrown);
       settle({ stream: one.stored.stream, status: "failed", error });
-      if (options.signal.aborted) break;
+      if (options.signal?.aborted) break;
     }
   }
   return results;
@@ -103,7 +103,7 @@ async function describe({ manifest }: EditResult, { target, force }: ConvertAcco
     for (const { file, entry } of entries) {
       const path = join(target, file);
       if (force) await rm(path, { force: true });
-      await writeDurably(path, formatConfigEntry(entry, new Date()));
+      await writeDurably(path, formatConfigEntry(entry, currentDate()));
       made.push(path);
     }
   } catch (error) {

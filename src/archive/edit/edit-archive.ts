@@ -13,6 +13,7 @@ import { savedText } from "../../formats/json/read-edited-json.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import { type Context, currentDate } from "../../system/context.ts";
 import { fileSystemError, type StagedDirectory, writeDurably } from "../../system/files/staged-directory.ts";
 import { backupJsonFile, stageBackup, timesSince } from "../backup-directory.ts";
 import { formatOf } from "../format-of.ts";
@@ -26,7 +27,7 @@ import { editInWorker } from "./edit-in-worker.ts";
 import { type EditPlan, type EditPlanOptions, editNotes, planEdit } from "./edit-plan.ts";
 import { editedManifest } from "./edited-manifest.ts";
 
-export interface EditOptions extends EditPlanOptions {
+export interface EditOptions extends EditPlanOptions, Context {
   /** The directory to create. Absent: only report what would be written. */
   readonly target?: string | undefined;
   /** Replace an existing backup. */
@@ -35,7 +36,6 @@ export interface EditOptions extends EditPlanOptions {
   readonly obfuscate?: { readonly keyFile?: string | undefined } | undefined;
   /** Name and version of the tool, for the manifest. */
   readonly tool: string;
-  readonly signal?: AbortSignal | undefined;
   readonly onRead?: ((bytes: number) => void) | undefined;
   /** Notes about the source. */
   readonly notes?: readonly string[] | undefined;
@@ -60,7 +60,7 @@ export interface EditResult {
  * Throws USAGE, ARCHIVE_DAMAGED, BACKUP_INVALID, BACKUP_EXISTS, FILE_SYSTEM, CANCELLED.
  */
 export async function editArchive(source: StoredStream, options: EditOptions): Promise<EditResult> {
-  const started = new Date();
+  const started = currentDate();
   await using opened = await openArchive(source);
   const { stored } = opened;
   if (options.obfuscate && options.target !== undefined) {

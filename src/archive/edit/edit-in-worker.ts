@@ -1,4 +1,6 @@
 import { WrongForecast } from "../../formats/edit/run-edit.ts";
+import { systemClock } from "../../system/clock.ts";
+import type { Context } from "../../system/context.ts";
 import { WorkerPool } from "../../system/workers/worker-pool.ts";
 import { thrownBy } from "../../system/workers/worker-task.ts";
 import { type EditAnswer, EditCounter, type EditOrder } from "./edit-protocol.ts";
@@ -18,8 +20,7 @@ export function prepareEdit(): void {
 
 export type Done = Extract<EditAnswer, { kind: "done" }>;
 
-export interface EditWatch {
-  readonly signal?: AbortSignal | undefined;
+export interface EditWatch extends Context {
   /** Called a hundred times a second with the bytes read so far, in all passes. */
   readonly onRead?: ((bytes: number) => void) | undefined;
   /** Called as often with the size of the new file, once another thread may read it. */
@@ -46,16 +47,17 @@ export async function editInWorker(
   // Not for v1: its larger blocks take longer to hand over, and another thread already reads them back. Not for
   // obfuscated payloads either: these are zeros, which are faster to compress than to hand over.
   const worthwhile = out !== undefined && order.format === "v2" && order.keys === undefined;
-  const ticker = setInterval(() => {
+  // The other threads depend on these looks, so they go by the host's clock.
+  const stopLooking = systemClock.every(10, () => {
     onRead?.(Atomics.load(shared, EditCounter.readKiB) * 1024);
     if (Atomics.load(shared, EditCounter.readable) === 1)
       onWritten?.(Atomics.load(shared, EditCounter.writtenKiB) * 1024);
     if (worthwhile && Atomics.load(shared, EditCounter.madeKiB) * 1024 > muchBytes) pack.start();
-  }, 10);
+  });
   try {
     const running = pool.run({ ...order, counters, pipe: pack.pipe });
     if (worthwhile && large) pack.start();
-    const answer = await running.finally(() => clearInterval(ticker));
+    const answer = await running.finally(stopLooking);
     // If the edit failed, the compression thread still waits for it.
     if (answer.kind === "error") pack.break();
     // If the compression failed, throw that error: it is the real cause.
@@ -64,7 +66,7 @@ export async function editInWorker(
     if (answer.kind === "again") throw new WrongForecast();
     throw thrownBy(answer, answer.code === "FILE_SYSTEM" ? undefined : order.path);
   } finally {
-    clearInterval(ticker);
+    stopLooking();
     signal?.removeEventListener("abort", cancel);
   }
 }

@@ -1,10 +1,12 @@
 /** The worker that edits an archive: it reads one file, several times if necessary, and writes another. */
+
 import { closeSync, openSync, readSync } from "node:fs";
 import { RelightError } from "../../errors.ts";
 import type { ReadArchive } from "../../formats/archive/archive-sink.ts";
 import { Obfuscator } from "../../formats/edit/obfuscator.ts";
 import { runEdit, WrongForecast } from "../../formats/edit/run-edit.ts";
 import { Kernels } from "../../formats/kernels/kernels.ts";
+import { currentDate } from "../../system/context.ts";
 import { serveOrders } from "../../system/workers/worker-task.ts";
 import { taskKernels } from "../kept-kernels.ts";
 import { outlineOf } from "../outline-of.ts";
@@ -31,7 +33,7 @@ function edit(order: EditOrder): EditAnswer {
       known,
       target: (stream) => {
         created ||= stream?.created;
-        return { format, config, created: created || new Date().toISOString(), emptyAsIn29, compress: false };
+        return { format, config, created: created || currentDate().toISOString(), emptyAsIn29, compress: false };
       },
       output: file
         ? {

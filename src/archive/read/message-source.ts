@@ -5,6 +5,7 @@ import type { Kernels } from "../../formats/kernels/kernels.ts";
 import { type Message, messagesOf } from "../../formats/message-batches.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { Context } from "../../system/context.ts";
 
 /** One message, copied from a batch, with parsed headers. */
 export interface ArchivedMessage extends Omit<Message, "headers"> {
@@ -16,11 +17,10 @@ export function* archivedMessages(batch: EntryBatch): Generator<ArchivedMessage>
   for (const message of messagesOf(batch)) yield { ...message, headers: headerFields(message.headers) };
 }
 
-export interface ReadOptions {
+export interface ReadOptions extends Context {
   readonly select?: MessageSelection | undefined;
   /** No other sequences are needed. A source may pass them all the same. */
   readonly only?: SequenceRanges | undefined;
-  readonly signal?: AbortSignal | undefined;
   /** The kernels whose memory is to hold the batches. Default: new ones. */
   readonly kernels?: Kernels | undefined;
   /** Called with the number of stored bytes that were read so far. */

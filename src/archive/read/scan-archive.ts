@@ -2,13 +2,14 @@ import type { ArchiveReport, InspectOptions } from "../../formats/archive/archiv
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { LiveReader } from "../../formats/archive/live-reader.ts";
 import { problemsSinceStart, stateAtStart } from "../../formats/archive/losses-at-start.ts";
+import { systemClock } from "../../system/clock.ts";
+import type { Context } from "../../system/context.ts";
 import { readAhead } from "../../system/files/read-in-turns.ts";
 import { ArchiveCheck, type CheckedArchive } from "../check/archive-check.ts";
 import { limitedReport } from "../prove-archive.ts";
 import type { StoredStream } from "../read-backup.ts";
 
-export interface ScanOptions {
-  readonly signal?: AbortSignal | undefined;
+export interface ScanOptions extends Context {
   /** The report from {@link checkArchive}. */
   readonly report: ArchiveReport;
   readonly messages: (batch: EntryBatch) => void;
@@ -56,14 +57,14 @@ export async function checkArchive(
   const check = ArchiveCheck.start(stored.archive, { streamName: stored.stream || undefined, ...options });
   const cancel = (): void => void check.cancel();
   signal?.addEventListener("abort", cancel, { once: true });
-  const ticker = onRead && setInterval(() => onRead(check.encodedBytes), 100);
+  const stopReporting = onRead && systemClock.every(100, () => onRead(check.encodedBytes));
   try {
     check.available(stored.archiveBytes);
     const checked = await check.finish();
     const report = limitedReport(stored, checked.report);
     return { ...checked, report: { ...report, problems: problemsSinceStart(report, stateAtStart(stored.state)) } };
   } finally {
-    clearInterval(ticker);
+    stopReporting?.();
     signal?.removeEventListener("abort", cancel);
   }
 }

@@ -9,6 +9,7 @@ import { leftoverText, restoreLeftover } from "../../jetstream/restore-leftovers
 import type { Session } from "../../jetstream/session.ts";
 import { DirectorySource } from "../../source/directory-source.ts";
 import { encodeArchive } from "../../source/encode-archive.ts";
+import { currentDate } from "../../system/context.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { SpoolFile } from "../../system/files/spool-file.ts";
 import { StagedDirectory, writeDurably } from "../../system/files/staged-directory.ts";
@@ -19,7 +20,7 @@ import { keepVanished } from "./keep-vanished.ts";
 import { noStreams } from "./no-streams.ts";
 
 export interface ConfigurationBackupOptions
-  extends Pick<AccountBackupOptions, "directory" | "force" | "check" | "allowEmpty" | "signal"> {
+  extends Pick<AccountBackupOptions, "directory" | "force" | "check" | "allowEmpty" | "signal" | "clock"> {
   /** Also the data, as `stream_<S>.tgz`. */
   readonly data: boolean;
   /** Called with the streams that are no longer in the account. Their older backups are kept. */
@@ -123,7 +124,7 @@ async function backupOne(
 ): Promise<ConfigurationBackupResult> {
   const { files, claim } = options;
   const stream = info.config.name;
-  const now = new Date();
+  const now = currentDate();
   const notes: string[] = [];
   const entry = { type: "stream", stream, config: info.config } as const;
   await writeDurably(claim(configFileName.stream(stream)), formatConfigEntry(entry, now));

@@ -7,6 +7,7 @@ import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { snapshotStream } from "../../jetstream/snapshot.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
+import { currentDate } from "../../system/context.ts";
 import { needsCapture } from "../stream/capture-archive.ts";
 import { judgeBackup } from "../stream/judge-backup.ts";
 import { lacksConsumers, listedConsumers } from "../stream/listed-consumers.ts";
@@ -20,7 +21,7 @@ const mostBytes = 4 * smallBytes;
 
 export type TakeSmallOptions = Pick<
   ReceiveOptions,
-  "consumers" | "check" | "chunkSize" | "windowSize" | "signal" | "onEvent"
+  "consumers" | "check" | "chunkSize" | "windowSize" | "signal" | "clock" | "onEvent"
 >;
 
 export interface TakenSmall {
@@ -52,7 +53,7 @@ export async function takeSmall(
   options: TakeSmallOptions,
 ): Promise<TakenSmall | undefined> {
   const stream = listed.config.name;
-  const started = new Date();
+  const started = currentDate();
   const api = new JetStreamApi(connection, session.apiOptions);
   // A standalone server knows the number of consumers, so an empty list need not be requested.
   const none = !listed.cluster && listed.state.consumer_count === 0;

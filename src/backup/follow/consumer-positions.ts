@@ -2,6 +2,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { SeenState } from "../../repository/log/change.ts";
 import type { StoredConsumer } from "../../repository/snapshots/stream-record.ts";
+import type { Clock } from "../../system/clock.ts";
 import { readConsumers } from "../repository/compare-with-backup.ts";
 
 /** How often consumers are asked that have work, and others. */
@@ -21,14 +22,17 @@ const essence = ({ created, config, delivered, ack_floor, num_ack_pending }: Sto
 /** The consumers of a followed stream. No server announces acknowledgements, so they are polled. */
 export class ConsumerPositions {
   #written: readonly StoredConsumer[];
-  #askedAt = performance.now();
+  readonly #clock: Clock;
+  #askedAt: number;
   #isActive = true;
   #isAsking = false;
   /** What the server said last, if the log lacks that. */
   news: readonly StoredConsumer[] | undefined;
 
-  constructor(consumers: readonly StoredConsumer[]) {
+  constructor(consumers: readonly StoredConsumer[], clock: Clock) {
     this.#written = consumers;
+    this.#clock = clock;
+    this.#askedAt = clock.monotonic();
   }
 
   /** The stream has changed, so its consumers may have too. */
@@ -40,7 +44,7 @@ export class ConsumerPositions {
     return state.consumer_count + (this.news ?? this.#written).length > 0;
   }
 
-  /** When they should be asked next, by `performance.now()`. `streams`: how many of the account have consumers. */
+  /** When they should be asked next, by the monotonic clock. `streams`: how many of the account have consumers. */
   dueAt(streams: number): number {
     if (this.#isAsking) return Number.POSITIVE_INFINITY;
     return this.#askedAt + (this.#isActive ? activeMs : Math.max(quietMs, streams * quietMsPerStream));
@@ -48,7 +52,7 @@ export class ConsumerPositions {
 
   /** Never rejects: the next poll tries again. */
   async ask(session: Session, info: Pick<StreamInfo, "config" | "state">): Promise<void> {
-    [this.#isAsking, this.#isActive, this.#askedAt] = [true, false, performance.now()];
+    [this.#isAsking, this.#isActive, this.#askedAt] = [true, false, this.#clock.monotonic()];
     try {
       const { consumers } = await readConsumers(session, info, { consumers: this.news ?? this.#written });
       this.#isActive ||= consumers.some((one) => one.num_pending + one.num_ack_pending > 0);

@@ -12,9 +12,8 @@ const mostConsumerLists = 50;
 export const newestFirst = (a: FollowedStream, b: FollowedStream): number =>
   a.activity.at === b.activity.at ? 0 : b.activity.at - a.activity.at;
 
-/** Streams that have just had messages do not wait for a list. */
-export function wakeRecent(streams: Iterable<FollowedStream>): void {
-  const now = performance.now();
+/** Streams that have just had messages do not wait for a list. `now`: by the monotonic clock. */
+export function wakeRecent(streams: Iterable<FollowedStream>, now: number): void {
   const recent = [...streams].filter(({ activity, feed }) => now - activity.at < (feed.tail ? justNowMs : quietMs));
   const polledFirst = (a: FollowedStream, b: FollowedStream): number => +a.feed.hasTail - +b.feed.hasTail;
   for (const stream of recent.sort(newestFirst).sort(polledFirst).slice(0, mostAskedByName)) stream.wake();
@@ -24,11 +23,11 @@ export function wakeRecent(streams: Iterable<FollowedStream>): void {
 export async function askConsumers(
   session: Session,
   streams: Iterable<FollowedStream>,
-  { isLast }: { readonly isLast: boolean },
+  { isLast, now }: { readonly isLast: boolean; readonly now: number },
 ): Promise<void> {
-  const now = performance.now() + (isLast ? 2_000 : 100);
+  const soon = now + (isLast ? 2_000 : 100);
   const withConsumers = [...streams].filter(({ consumers, info, end }) => !end && consumers.exist(info));
   const dueAt = ({ consumers }: FollowedStream): number => consumers.dueAt(withConsumers.length);
-  const due = withConsumers.filter((one) => dueAt(one) <= now).sort((a, b) => dueAt(a) - dueAt(b));
+  const due = withConsumers.filter((one) => dueAt(one) <= soon).sort((a, b) => dueAt(a) - dueAt(b));
   await Promise.all(due.slice(0, mostConsumerLists).map(({ consumers, info }) => consumers.ask(session, info)));
 }

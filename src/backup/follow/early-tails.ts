@@ -5,6 +5,7 @@ import { asideStage } from "../../jetstream/aside.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
+import type { Clock } from "../../system/clock.ts";
 import type { MessageSink } from "../repository/read-messages.ts";
 import { EntryStore } from "./entry-store.ts";
 import { allowsTail, Tail } from "./tail.ts";
@@ -29,13 +30,13 @@ export class EarlyTail {
   #isClosed = false;
   #sink: MessageSink | undefined;
 
-  constructor(session: Session, { config, created, state }: StreamInfo, room: EarlyRoom) {
+  constructor(session: Session, { config, created, state }: StreamInfo, room: EarlyRoom, clock: Clock) {
     [this.created, this.from, this.#room] = [created, Math.max(1, state.last_seq), room];
     const sink: MessageSink = {
       messages: (batch) => (this.#sink ? this.#sink.messages(batch) : this.#keep(batch)),
       room: async () => await this.#sink?.room(),
     };
-    this.tail = new Tail(session, config, { from: this.from, sink, lane: "api" });
+    this.tail = new Tail(session, config, { from: this.from, sink, lane: "api", clock });
   }
 
   /** It still reads, and has dropped nothing. */
@@ -81,10 +82,12 @@ export class EarlyTail {
 /** The early tails of an account. */
 export class EarlyTails {
   readonly #room: EarlyRoom;
+  readonly #clock: Clock;
   readonly #tails = new Map<string, EarlyTail>();
 
-  constructor(room: EarlyRoom) {
+  constructor(room: EarlyRoom, clock: Clock) {
     this.#room = room;
+    this.#clock = clock;
   }
 
   get size(): number {
@@ -100,7 +103,7 @@ export class EarlyTails {
     for (const [name, early] of this.#tails) if (created.get(name) !== early.created) this.take(name)?.close();
     for (const info of wanted) {
       if (this.size >= most || this.#tails.has(info.config.name)) continue;
-      this.#tails.set(info.config.name, new EarlyTail(session, info, this.#room));
+      this.#tails.set(info.config.name, new EarlyTail(session, info, this.#room, this.#clock));
     }
   }
 

@@ -3,7 +3,7 @@ import type { KeptSessions } from "../../jetstream/accounts/kept-sessions.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { mergeLog } from "../../repository/log/merge-log.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { systemClock } from "../../system/clock.ts";
+import { clockOf, type EndlessContext } from "../../system/context.ts";
 import { endsWithin } from "../../system/ends-within.ts";
 import { isSelected } from "../repository/account-streams.ts";
 import { withKeys } from "../repository/accounts-of-run.ts";
@@ -14,7 +14,7 @@ import {
 } from "../repository/backup-to-repository.ts";
 import { type FailedAccount, nameAccounts } from "../repository/named-accounts.ts";
 import type { SiteSource } from "../repository/site-accounts.ts";
-import { type FollowEvent, Follower, type FollowerOptions } from "./follower.ts";
+import { Follower, type FollowerOptions } from "./follower.ts";
 import { SiteWatch } from "./site-watch.ts";
 
 export interface Connected {
@@ -27,16 +27,14 @@ export type ConnectedSite = SiteSource & Pick<KeptSessions, "sessions">;
 
 export interface FollowOptions
   extends Pick<
-    RepositoryBackupOptions,
-    "tool" | "streams" | "exclude" | "shard" | "expectPurges" | "allowEmpty" | "compareWithinMs"
-  > {
+      RepositoryBackupOptions,
+      "tool" | "streams" | "exclude" | "shard" | "expectPurges" | "allowEmpty" | "compareWithinMs"
+    >,
+    Pick<FollowerOptions, "onEvent" | "onConfirmed">,
+    EndlessContext {
   /** Called before each snapshot. It returns the same sessions while they are open. */
   readonly connect: () => Promise<Connected | ConnectedSite>;
   readonly snapshotEveryMs: number;
-  /** Ends the following. */
-  readonly signal: AbortSignal;
-  readonly onEvent: (event: FollowEvent) => void;
-  readonly onConfirmed?: FollowerOptions["onConfirmed"];
   readonly onSnapshot: (backup: RepositoryBackup) => void;
 }
 
@@ -57,6 +55,7 @@ export async function followStreams(repository: Repository, options: FollowOptio
   const failed = new AbortController();
   const signal = AbortSignal.any([options.signal, failed.signal]);
   const { connect, snapshotEveryMs, onEvent, onSnapshot } = options;
+  const clock = clockOf(options);
   let selection = options;
   const isWanted: FollowerOptions["isWanted"] = (one) => isSelected(one, selection);
   // The follower keeps this list, and the first snapshot tells the keys of the accounts in it.
@@ -68,7 +67,7 @@ export async function followStreams(repository: Repository, options: FollowOptio
   let sessions: readonly Session[] = [];
   let last: RepositoryBackup;
   const snapshot = async (also: Partial<RepositoryBackupOptions>): Promise<RepositoryBackup> => {
-    const began = performance.now();
+    const began = clock.monotonic();
     await repository.checkPlace();
     const connected = await connect();
     site = "survey" in connected ? connected : undefined;
@@ -96,34 +95,34 @@ export async function followStreams(repository: Repository, options: FollowOptio
   const repeat = async (what: string, due: () => readonly string[], work: () => Promise<unknown>): Promise<void> => {
     let failure: RelightError | undefined;
     let retry = { tried: new Set<string>(), pauseMs: 0, at: 0 };
-    for (; !signal.aborted; await systemClock.sleep(lookMs, signal)) {
+    for (; !signal.aborted; await clock.sleep(lookMs, signal)) {
       const reasons = due();
       if (reasons.length === 0) retry.tried.clear();
       const isRetry = reasons.every((one) => retry.tried.has(one));
-      if (reasons.length === 0 || (isRetry && performance.now() < retry.at)) continue;
+      if (reasons.length === 0 || (isRetry && clock.monotonic() < retry.at)) continue;
       const error = await work().then(() => undefined, asRelightError);
       if (error?.code === "WRONG_KEY") failed.abort(error);
-      if (error && !failure && !signal.aborted) onEvent({ kind: "trouble", what, error });
-      if (failure && !error) onEvent({ kind: "recovered", what });
+      if (error && !failure && !signal.aborted) onEvent?.({ kind: "trouble", what, error });
+      if (failure && !error) onEvent?.({ kind: "recovered", what });
       failure = error;
       const pauseMs = isRetry ? Math.min(2 * retry.pauseMs, longestPauseMs) : 1_000;
-      retry = { tried: new Set(reasons), pauseMs, at: performance.now() + pauseMs };
+      retry = { tried: new Set(reasons), pauseMs, at: clock.monotonic() + pauseMs };
     }
   };
   const first = snapshot({ refuseUnknown: true });
   const stopped = new Promise((resolve) => (signal.aborted ? resolve(0) : signal.addEventListener("abort", resolve)));
   await Promise.race([first, stopped]);
-  if (!(await endsWithin(first, cleanUpMs))) signal.throwIfAborted();
+  if (!(await endsWithin(first, cleanUpMs, options))) signal.throwIfAborted();
   last = await first;
-  let dueAt = performance.now() + snapshotEveryMs;
+  let dueAt = clock.monotonic() + snapshotEveryMs;
   const regular = repeat(
     "the snapshot",
-    () => (performance.now() >= dueAt || sessions.some(({ api }) => api.connection.isClosed()) ? [String(dueAt)] : []),
+    () => (clock.monotonic() >= dueAt || sessions.some(({ api }) => api.connection.isClosed()) ? [String(dueAt)] : []),
     async () => {
-      const began = performance.now();
+      const began = clock.monotonic();
       const backup = await snapshot({ allowEmpty: true });
-      dueAt = Math.max(began + snapshotEveryMs, performance.now() + snapshotEveryMs / 2);
-      await mergeLog(repository, backup.snapshot, { signal });
+      dueAt = Math.max(began + snapshotEveryMs, clock.monotonic() + snapshotEveryMs / 2);
+      await mergeLog(repository, backup.snapshot, { signal, clock });
     },
   );
   // These do not wait for a regular snapshot, which may take long.
@@ -137,10 +136,10 @@ export async function followStreams(repository: Repository, options: FollowOptio
     // Any run notices the streams that are gone.
     () => snapshot({ allowEmpty: true, streams: waiting().flatMap(({ key, isGone }) => (isGone ? [] : key)) }),
   );
-  const snapshots = Promise.all([regular, urgent, site && watch.run(site, () => followed, signal)]);
+  const snapshots = Promise.all([regular, urgent, site && watch.run({ signal, clock }, site, () => followed)]);
   const [unstored] = await Promise.all([
     follower.run(signal),
-    Promise.race([snapshots, stopped]).then(() => endsWithin(snapshots, cleanUpMs)),
+    Promise.race([snapshots, stopped]).then(() => endsWithin(snapshots, cleanUpMs, options)),
   ]);
   failed.signal.throwIfAborted();
   if (unstored) throw unstored;

@@ -1,7 +1,8 @@
 import { asRelightError, type RelightError } from "../../errors.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { systemClock } from "../../system/clock.ts";
+import type { Clock } from "../../system/clock.ts";
+import { clockOf } from "../../system/context.ts";
 import { endsWithin } from "../../system/ends-within.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { hasGaps } from "../repository/live-messages.ts";
@@ -11,7 +12,6 @@ import { askConsumers, newestFirst, wakeRecent } from "./due-streams.ts";
 import { type EarlyRoom, EarlyTails } from "./early-tails.ts";
 import type { FollowContext, FollowedStream } from "./followed-stream.ts";
 import { ListPace, promisedMs } from "./list-pace.ts";
-import type { LogWriter } from "./log-writer.ts";
 import { mostTails, placeTails } from "./place-tails.ts";
 
 /** The account's size is compared after this time at the latest, even if streams have not answered. */
@@ -32,11 +32,9 @@ export interface StreamPromise {
   readonly sizeWithinMs: number;
 }
 
-export interface AccountOptions {
-  readonly writer: LogWriter;
+export interface AccountOptions extends Pick<FollowContext, "writer" | "now" | "clock"> {
   /** The streams that are listed. Default: all. */
   readonly only?: ((stream: string) => boolean) | undefined;
-  readonly now: FollowContext["now"];
   readonly earlyRoom: EarlyRoom;
   readonly pollWithinMs?: number | undefined;
   readonly isWanted: (stream: string) => boolean;
@@ -47,6 +45,7 @@ export interface AccountOptions {
 /** Follows the busy streams of an account, and polls all. */
 export class FollowedAccount {
   readonly #options: AccountOptions;
+  readonly #clock: Clock;
   session: Session;
   readonly streams = new Map<string, FollowedStream>();
   readonly #early: EarlyTails;
@@ -65,14 +64,15 @@ export class FollowedAccount {
   #glance: Promise<void> | undefined;
   #state: "new" | "started" | "closed" = "new";
   #server: string | undefined;
-  /** When another server, or the same after a restart, was first seen; by `performance.now()`. */
+  /** When another server, or the same after a restart, was first seen; by the monotonic clock. */
   reconnectedAt = Number.NEGATIVE_INFINITY;
 
   constructor(session: Session, options: AccountOptions) {
     this.session = session;
     this.#options = options;
+    this.#clock = clockOf(options);
     this.#pace = new ListPace(options.pollWithinMs);
-    this.#early = new EarlyTails(options.earlyRoom);
+    this.#early = new EarlyTails(options.earlyRoom, this.#clock);
     this.#server = session.api.connection.info?.server_id;
   }
 
@@ -127,10 +127,10 @@ export class FollowedAccount {
     this.#ticks++;
     this.#pace.tick();
     if (!isLast) this.#placeTails();
-    const asking = askConsumers(this.session, this.streams.values(), { isLast });
+    const asking = askConsumers(this.session, this.streams.values(), { isLast, now: this.#clock.monotonic() });
     if (isLast) await asking;
     const isListedRarely = this.#pace.quietTicks > 1;
-    if (isListedRarely) wakeRecent(this.streams.values());
+    if (isListedRarely) wakeRecent(this.streams.values(), this.#clock.monotonic());
     const stepped = new Set<FollowedStream>();
     const steps = this.#stepAll(stepped);
     // A list may take long, so the streams whose tails have news do not wait for it.
@@ -147,7 +147,7 @@ export class FollowedAccount {
   }
 
   async #stepWithoutList(listed: Promise<void>, stepped: Set<FollowedStream>): Promise<void> {
-    await endsWithin(listed, listMs);
+    await endsWithin(listed, listMs, this.#options);
     if (!this.#isListing) return;
     for (const stream of this.streams.values()) if (!stepped.has(stream)) stream.wake();
     await this.#stepAll(stepped);
@@ -165,7 +165,9 @@ export class FollowedAccount {
   }
 
   #placeTails(): void {
-    if (this.isConnected) this.#tailed = placeTails(this.session, this.streams.values(), mostTails - this.#early.size);
+    if (!this.isConnected) return;
+    const free = mostTails - this.#early.size;
+    this.#tailed = placeTails(this.session, this.streams.values(), { free, now: this.#clock.monotonic() });
   }
 
   close(reason: string): void {
@@ -179,7 +181,7 @@ export class FollowedAccount {
     const { session } = this;
     const server = session.api.connection.info?.server_id;
     if (server !== this.#server) {
-      this.reconnectedAt = performance.now();
+      this.reconnectedAt = this.#clock.monotonic();
       this.#pace.want();
       for (const { feed } of this.streams.values()) feed.doubt();
     }
@@ -202,7 +204,7 @@ export class FollowedAccount {
   async #compareSize(steps: Promise<void>): Promise<Size | undefined> {
     const [size] = await Promise.all([
       this.#size.ask(this.session),
-      Promise.race([steps, systemClock.sleep(answersMs)]),
+      Promise.race([steps, this.#clock.sleep(answersMs)]),
     ]);
     if (size && this.#size.hasChanged(size, this.#knownBytes) && !this.#isListing) this.#pace.want();
     return size;
@@ -241,7 +243,7 @@ export class FollowedAccount {
     this.#isListing = true;
     this.#pace.spend();
     try {
-      const asked = { ms: Date.now(), at: this.#options.now() };
+      const asked = { ms: this.#clock.now(), at: this.#options.now() };
       const { streams, missing } = await session.api.streams(this.#options.only);
       const infos = new Map(streams.map((info) => [info.config.name, info]));
       for (const [name, stream] of this.streams) stream.notice(session, infos.get(name), asked);

@@ -8,6 +8,8 @@ import type { SeenState } from "../../repository/log/change.ts";
 import type { KeyedHash } from "../../repository/snapshots/keyed-hash.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { Clock } from "../../system/clock.ts";
+import { clockOf, type EndlessContext } from "../../system/context.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { hasGaps } from "../repository/live-messages.ts";
 import { askLeader } from "./ask-leader.ts";
@@ -19,13 +21,12 @@ import { earliestTime, hasSame, isSameJson, latestTime } from "./stream-answers.
 import { StreamFeed } from "./stream-feed.ts";
 
 /** What all streams of a follower share. */
-export interface FollowContext {
+export interface FollowContext extends EndlessContext {
   readonly hash: KeyedHash;
   readonly writer: LogWriter;
   /** The time by the store's clock; RFC 3339. */
   readonly now: () => string;
   readonly expectPurges: readonly string[];
-  readonly signal: AbortSignal;
 }
 
 /** When a list was asked for: by this host's clock in ms, and by the store's. */
@@ -43,6 +44,7 @@ const countedFields = ["messages", "bytes", "first_seq", "last_seq", "last_ts"] 
 /** One chain: a stream from a backup on, for as long as its leader confirms that it is the same history. */
 export class FollowedStream {
   readonly #context: FollowContext;
+  readonly #clock: Clock;
   readonly #chain = { id: randomBytes(8).toString("hex"), number: 0 };
   readonly #account: string;
   readonly #buffer: MessageBuffer;
@@ -66,7 +68,7 @@ export class FollowedStream {
   #slowSteps = 0;
   isStepping = false;
   hasCaughtUp = false;
-  /** When it last got a message, by `performance.now()`, and how many its last state added. */
+  /** When it last got a message, by the monotonic clock, and how many its last state added. */
   activity = { at: Number.NEGATIVE_INFINITY, messages: 0 };
   /** The time of the newest backup that a loss has pinned. */
   readonly pinnedAt: string | undefined;
@@ -76,6 +78,7 @@ export class FollowedStream {
   constructor(context: FollowContext, entry: StreamEntry, record: StreamRecord) {
     const { config, state, created } = record;
     this.#context = context;
+    this.#clock = clockOf(context);
     this.#account = entry.account;
     this.#at = entry.takenAt;
 
@@ -83,9 +86,9 @@ export class FollowedStream {
     this.#config = JSON.stringify(config);
     this.pinnedAt = record.before[0]?.takenAt;
     this.#buffer = new MessageBuffer(context.hash, record);
-    this.#live = new LiveSet(record);
+    this.#live = new LiveSet(record, this.#clock);
     this.feed = new StreamFeed({ ...context, buffer: this.#buffer, spill: () => this.spill() });
-    this.consumers = new ConsumerPositions(record.consumers);
+    this.consumers = new ConsumerPositions(record.consumers, this.#clock);
   }
 
   /** Whether a step has something to do. */
@@ -129,10 +132,10 @@ export class FollowedStream {
     if (!hasSameConfig) this.#listedConfig = info?.config;
     const messages = (info?.state.last_seq ?? 0) - this.#buffer.last;
     // It gets its consumer before its first step, and that step comes before those of quiet streams.
-    if (messages > 0 && !this.feed.tail) this.activity = { at: performance.now(), messages };
+    if (messages > 0 && !this.feed.tail) this.activity = { at: this.#clock.monotonic(), messages };
     if (!info || !this.#hasSameCounts(info) || !hasSameConfig || this.feed.needsProof) this.#hasChanged = true;
     else if (!this.#hasChanged && !this.isStepping) {
-      this.#sameUntil = Math.max(this.#sameUntil ?? 0, earliestTime(info, asked.ms));
+      this.#sameUntil = Math.max(this.#sameUntil ?? 0, earliestTime(info, asked.ms, this.#clock));
       if (isLed(info) && info.state.last_seq <= this.#live.through) this.#confirmedAt = asked.at;
       if (info.state.consumer_count === this.info.state.consumer_count) return;
       this.info = { ...this.info, state: info.state };
@@ -147,9 +150,9 @@ export class FollowedStream {
   async step(session: Session, isUrgent: boolean): Promise<RelightError | undefined> {
     [this.isStepping, this.#hasChanged] = [true, false];
     try {
-      const began = performance.now();
+      const began = this.#clock.monotonic();
       await this.#step(session, isUrgent);
-      this.hasCaughtUp ||= performance.now() - began < promptMs || ++this.#slowSteps >= mostSlowSteps;
+      this.hasCaughtUp ||= this.#clock.monotonic() - began < promptMs || ++this.#slowSteps >= mostSlowSteps;
       // Nothing else may wake it for another try.
       this.#hasChanged ||= !this.hasCaughtUp;
       return undefined;
@@ -169,14 +172,14 @@ export class FollowedStream {
     const { now } = this.#context;
     // The consumers were asked before the stream, so none of them is ahead of it.
     const { news } = this.consumers;
-    const [read, askedMs, takenAt] = [this.#buffer.last, Date.now(), now()];
+    const [read, askedMs, takenAt] = [this.#buffer.last, this.#clock.now(), now()];
     const { name, num_replicas = 1 } = this.info.config;
-    const asked = await askLeader(session, name, isUrgent && num_replicas > 1);
+    const asked = await askLeader(this.#clock, session, name, isUrgent && num_replicas > 1);
     this.#check(session, asked, read);
     if (this.feed.needsProof) this.#live.doubt();
     const look: Look = await this.#live.list(session, { info: asked, takenAt }, now);
     const { info } = look;
-    const [from, to] = [earliestTime(info, askedMs), latestTime(info)];
+    const [from, to] = [earliestTime(info, askedMs, this.#clock), latestTime(info, this.#clock)];
     this.#check(session, info, read);
     const hasSameEnd = this.#buffer.last === this.#live.through && hasSame(info, this.info, ["last_seq", "last_ts"]);
     if (hasSameEnd) this.feed.needsProof = false;
@@ -207,7 +210,7 @@ export class FollowedStream {
       this.#at = at;
       this.consumers.wake();
     } else if (cut.came.count > 0) this.#add(cut);
-    if (through > before) this.activity = { at: performance.now(), messages: through - before };
+    if (through > before) this.activity = { at: this.#clock.monotonic(), messages: through - before };
     if (info.state.consumer_count !== this.info.state.consumer_count) this.consumers.wake();
     this.info = { config: info.config, state: stateOf(info), created: info.created };
     if (config !== this.#config) this.#listedConfig = undefined;

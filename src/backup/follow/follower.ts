@@ -5,7 +5,8 @@ import type { Repository } from "../../repository/repository.ts";
 import { isDamage, keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { inShard, isInShard, type Shard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { systemClock } from "../../system/clock.ts";
+import type { Clock } from "../../system/clock.ts";
+import { clockOf, type EventContext } from "../../system/context.ts";
 import { endsWithin } from "../../system/ends-within.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import type { RepositoryBackup } from "../repository/backup-to-repository.ts";
@@ -27,14 +28,13 @@ export type FollowEvent =
   | { readonly kind: "trouble"; readonly what: string; readonly error: RelightError }
   | { readonly kind: "recovered"; readonly what: string };
 
-export interface FollowerOptions {
+export interface FollowerOptions extends Omit<EventContext<FollowEvent>, "signal"> {
   readonly isWanted: (stream: Named) => boolean;
   /** Only streams of this shard are wanted. */
   readonly shard?: Shard | undefined;
   readonly expectPurges?: readonly string[] | undefined;
   /** Quiet streams are polled at least this often, as far as that takes at most a second for each thousand. */
   readonly pollWithinMs?: number | undefined;
-  readonly onEvent: (event: FollowEvent) => void;
   /** Gets all streams about every second, as far as they are durable. The next call waits for it. It must not reject. */
   readonly onConfirmed?: ((streams: readonly ConfirmedStream[]) => Promise<void>) | undefined;
 }
@@ -59,13 +59,14 @@ const atOnce = 16;
 export class Follower {
   readonly #repository: Repository;
   readonly #options: FollowerOptions;
+  readonly #clock: Clock;
   readonly #stop = new AbortController();
   readonly #context: FollowContext;
   readonly #accounts = new Map<string, FollowedAccount>();
-  /** The record that each chain has seen last, and when an ended chain was durable; by `performance.now()`. */
+  /** The record that each chain has seen last, and when an ended chain was durable; by the monotonic clock. */
   readonly #chains = new WeakMap<FollowedStream, { place: StreamEntry["record"]; storedAt?: number }>();
   readonly #troubled = new Set<string>();
-  readonly #promises = new Promises();
+  readonly #promises: Promises;
   readonly #earlyRoom = { bytes: earlyBytes };
   /** Ends when the changes of this second are durable. */
   #second: Promise<unknown> = Promise.resolve();
@@ -75,12 +76,16 @@ export class Follower {
   constructor(repository: Repository, options: FollowerOptions) {
     this.#repository = repository;
     const { shard } = options;
+    const clock = clockOf(options);
+    this.#clock = clock;
+    this.#promises = new Promises(clock);
     this.#options = { ...options, isWanted: (one) => isInShard(one, shard) && options.isWanted(one) };
     const { signal } = this.#stop;
-    const now = (): number => Math.floor(this.#offsetMs + performance.now());
+    const now = (): number => Math.floor(this.#offsetMs + this.#clock.monotonic());
     const writer = new LogWriter(repository, {
       now,
       signal,
+      clock,
       shard,
       onTrouble: (error) => this.#trouble("the store", error),
     });
@@ -89,6 +94,7 @@ export class Follower {
       hash,
       writer,
       signal,
+      clock,
       expectPurges: options.expectPurges ?? [],
       now: () => new Date(now()).toISOString(),
     };
@@ -122,14 +128,14 @@ export class Follower {
     await inParallel(fresh, atOnce, ({ account, session }) => this.#accountOf(account, session).prepare());
   }
 
-  /** Starts chains at a backup. `began`: before its run, by `performance.now()`. Throws the store's errors. */
+  /** Starts chains at a backup. `began`: before its run, by the monotonic clock. Throws the store's errors. */
   async learn(
     { snapshot, results }: RepositoryBackup,
     sessions: readonly NamedSession[],
     began: number,
   ): Promise<void> {
     const storeTime = await this.#repository.store.now();
-    this.#offsetMs = Math.max(storeTime.getTime(), Date.parse(snapshot.finished)) - performance.now();
+    this.#offsetMs = Math.max(storeTime.getTime(), Date.parse(snapshot.finished)) - this.#clock.monotonic();
     for (const { account, session } of sessions) this.#accountOf(account, session).session = session;
     const stored = results.filter((one) => one.status === "stored").filter(this.#options.isWanted);
     await inParallel(stored, atOnce, async ({ entry, how, unexpected }) => {
@@ -161,11 +167,11 @@ export class Follower {
   /** Follows until the signal is aborted, and then stores the last changes. Resolves with what the store lacks. */
   async run(signal: AbortSignal): Promise<RelightError | undefined> {
     while (!signal.aborted) {
-      const next = systemClock.sleep(tickMs, signal);
-      const half = systemClock.sleep(tickMs / 2, signal);
+      const next = this.#clock.sleep(tickMs, signal);
+      const half = this.#clock.sleep(tickMs / 2, signal);
       const stepped = this.#tick({ isLast: false });
-      this.#second = Promise.race([this.#store(stepped, signal), systemClock.sleep(precedenceMs, signal)]);
-      await Promise.race([stepped, systemClock.sleep(patienceMs, signal)]);
+      this.#second = Promise.race([this.#store(stepped, signal), this.#clock.sleep(precedenceMs, signal)]);
+      await Promise.race([stepped, this.#clock.sleep(patienceMs, signal)]);
       this.#noteEnds();
       void this.#confirm();
       await half;
@@ -183,9 +189,10 @@ export class Follower {
 
   async #end(): Promise<RelightError | undefined> {
     const { writer, now } = this.#context;
-    const endsAt = performance.now() + endMs;
-    const inTime = (work: Promise<unknown>): Promise<boolean> => endsWithin(work, endsAt - performance.now());
-    await endsWithin(this.#tick({ isLast: true }), endMs / 2);
+    const endsAt = this.#clock.monotonic() + endMs;
+    const inTime = (work: Promise<unknown>): Promise<boolean> =>
+      endsWithin(work, endsAt - this.#clock.monotonic(), this.#context);
+    await endsWithin(this.#tick({ isLast: true }), endMs / 2, this.#context);
     const confirmed = this.#confirmed();
     for (const account of this.#accounts.values()) account.close("stopped");
     const unstored = (await inTime(writer.flush())) ? undefined : writer.unstored;
@@ -218,12 +225,12 @@ export class Follower {
     const done = stepped.then(() => true);
     let stored: Promise<void> | undefined;
     for (let isDone = false; !isDone && !signal.aborted; ) {
-      isDone = (await Promise.race([done, systemClock.sleep(patienceMs, signal)])) === true;
+      isDone = (await Promise.race([done, this.#clock.sleep(patienceMs, signal)])) === true;
       const news = [...this.#promises.news(this.#accounts)];
       stored = this.#context.writer.flush().then(() => {
         // A promise holds only once the state that has caught up is durable.
         for (const { followed, ...one } of news)
-          if (!followed.end) this.#options.onEvent({ kind: "following", ...one });
+          if (!followed.end) this.#options.onEvent?.({ kind: "following", ...one });
       });
     }
     await stored;
@@ -244,9 +251,9 @@ export class Follower {
         const known = followed.end === undefined ? undefined : this.#chains.get(followed);
         if (!known || known.storedAt !== undefined) continue;
         known.storedAt = Number.POSITIVE_INFINITY;
-        this.#options.onEvent({ kind: "interrupted", account, stream, reason: followed.end ?? "" });
+        this.#options.onEvent?.({ kind: "interrupted", account, stream, reason: followed.end ?? "" });
         void this.#context.writer.flush().then(() => {
-          known.storedAt = performance.now();
+          known.storedAt = this.#clock.monotonic();
         });
       }
     }
@@ -259,6 +266,7 @@ export class Follower {
         writer: this.#context.writer,
         only: inShard(account, this.#options.shard),
         now: this.#context.now,
+        clock: this.#clock,
         earlyRoom: this.#earlyRoom,
         pollWithinMs: this.#options.pollWithinMs,
         isWanted: (stream) => this.#options.isWanted({ account, stream }),
@@ -273,6 +281,6 @@ export class Follower {
     if (this.#troubled.has(what) === (error !== undefined) || this.#stop.signal.aborted) return;
     if (error) this.#troubled.add(what);
     else this.#troubled.delete(what);
-    this.#options.onEvent(error ? { kind: "trouble", what, error } : { kind: "recovered", what });
+    this.#options.onEvent?.(error ? { kind: "trouble", what, error } : { kind: "recovered", what });
   }
 }

@@ -5,6 +5,7 @@ import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { SeenState } from "../../repository/log/change.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { Clock } from "../../system/clock.ts";
 import { findLoss } from "../repository/find-loss.ts";
 import { hasGaps, listedState, messagesThere, type SeenStream } from "../repository/live-messages.ts";
 import type { CutMessages } from "./message-buffer.ts";
@@ -22,6 +23,7 @@ const range = (first: number, last: number): SequenceRanges =>
 
 /** Which messages a followed stream has, and whether those that it no longer has are a loss. */
 export class LiveSet {
+  readonly #clock: Clock;
   /** The last state whose messages are all known. Its segments only serve as outlines. */
   #exact: StreamRecord;
   #segments: Segment[];
@@ -35,7 +37,8 @@ export class LiveSet {
   /** The last state has deletions that nobody has listed, and that another try may list. */
   isBehind = false;
 
-  constructor(record: StreamRecord) {
+  constructor(record: StreamRecord, clock: Clock) {
+    this.#clock = clock;
     this.#exact = record;
     this.#segments = [...record.segments];
     this.through = record.through;
@@ -65,9 +68,9 @@ export class LiveSet {
     const { state } = seen.info;
     if (!hasGaps(state)) return { ...seen, live: messagesThere({ ...state, deleted: [] }) };
     const deleted = state.last_seq - state.first_seq + 1 - state.messages;
-    this.isBehind = performance.now() < this.#listedAt + deleted / listedPerMs;
+    this.isBehind = this.#clock.monotonic() < this.#listedAt + deleted / listedPerMs;
     if (this.isBehind) return seen;
-    this.#listedAt = performance.now();
+    this.#listedAt = this.#clock.monotonic();
     const expected = this.#exact.live.union(range(this.#exact.through + 1, state.last_seq)).above(state.first_seq - 1);
     if (expected.count === state.messages && !this.#isDoubted) return { ...seen, live: expected };
     this.#isDoubted = false;

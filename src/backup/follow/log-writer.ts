@@ -6,7 +6,7 @@ import { compressNow } from "../../repository/packs/compress-now.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { randomPart, type Shard } from "../../repository/snapshots/shard.ts";
-import { systemClock } from "../../system/clock.ts";
+import { clockOf, type EndlessContext } from "../../system/context.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { freeMemory } from "../../system/free-memory.ts";
 import { shortNameList, timeText } from "../../text/text.ts";
@@ -21,15 +21,14 @@ const longestPauseMs = 5_000;
 /** A store's client repeats a request for minutes before it fails, which is too late to tell. */
 const silentMs = 5_000;
 
-export interface LogWriterOptions {
+/** Its signal ends the attempts to write. */
+export interface LogWriterOptions extends EndlessContext {
   /** All changes are of streams of this shard. */
   readonly shard?: Shard | undefined;
   /** The time by the store's clock, in ms. */
   readonly now: () => number;
   /** Gets each failure of the store, and undefined when it works again. */
   readonly onTrouble: (error: RelightError | undefined) => void;
-  /** Ends the attempts to write. */
-  readonly signal: AbortSignal;
 }
 
 /** Collects the changes of all streams, and writes them as one object after another. */
@@ -92,7 +91,7 @@ export class LogWriter {
 
   async room(): Promise<void> {
     while (this.heldBytes >= readersBytes && !this.#options.signal.aborted) {
-      await Promise.race([this.#room.promise, systemClock.sleep(1_000)]);
+      await Promise.race([this.#room.promise, clockOf(this.#options).sleep(1_000)]);
     }
   }
 
@@ -108,6 +107,7 @@ export class LogWriter {
 
   async #write(changes: readonly Change<LogSegment>[]): Promise<void> {
     const { now, onTrouble, signal } = this.#options;
+    const clock = clockOf(this.#options);
     if (changes.length === 0) return;
     this.#owed = { time: now(), changes };
     const name = logName(this.#owed.time, this.#id, this.#number++);
@@ -120,8 +120,8 @@ export class LogWriter {
         for (const content of contents.splice(0)) freeMemory(content);
         // The mount point of a lost volume would accept objects that nobody can read.
         if (!this.#repository.store.address.includes("://")) await this.#repository.checkPlace();
-        const timer = setTimeout(() => onTrouble(this.unstored), silentMs).unref();
-        await putLog(this.#repository.store, name, bytes).finally(() => clearTimeout(timer));
+        const cancelReport = clock.after(silentMs, () => onTrouble(this.unstored), { inBackground: true });
+        await putLog(this.#repository.store, name, bytes).finally(cancelReport);
         [this.lastStored, this.#owed] = [name, undefined];
         onTrouble(undefined);
         this.#garbage.used(bytes.length);
@@ -131,7 +131,7 @@ export class LogWriter {
         return;
       } catch (error) {
         if (!signal.aborted) onTrouble(asRelightError(error));
-        await systemClock.sleep(pauseMs, signal);
+        await clock.sleep(pauseMs, signal);
       }
     }
   }

@@ -13,14 +13,14 @@ export const quietMs = 60_000;
 
 /**
  * Busy buckets get the consumers first, then other busy streams, and then quiet buckets. `free`: how many there may be.
- * Returns the streams that have one, or will have as soon as they can.
+ * `now`: by the monotonic clock. Returns the streams that have one, or will have as soon as they can.
  */
 export function placeTails(
   session: Session,
   streams: Iterable<FollowedStream>,
-  free: number,
+  { free, now }: { readonly free: number; readonly now: number },
 ): ReadonlySet<FollowedStream> {
-  const quietBefore = performance.now() - quietMs;
+  const quietBefore = now - quietMs;
   const isBusy = ({ activity }: FollowedStream): boolean => activity.at > quietBefore;
   const overwrites = ({ info }: FollowedStream): boolean => overwritesMessages(info.config);
   // Among equals, those that have a consumer keep it.

@@ -1,3 +1,4 @@
+import type { Clock } from "../../system/clock.ts";
 import type { FollowedAccount, StreamPromise } from "./followed-account.ts";
 import type { FollowedStream } from "./followed-stream.ts";
 
@@ -13,11 +14,17 @@ interface NewPromise extends StreamPromise {
 /** Says what is promised for a stream: when it has caught up, and again when that is no longer true. */
 export class Promises {
   readonly #told = new WeakMap<FollowedStream, StreamPromise>();
-  #checkedAt = performance.now();
+  readonly #clock: Clock;
+  #checkedAt: number;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#checkedAt = clock.monotonic();
+  }
 
   *news(accounts: ReadonlyMap<string, FollowedAccount>): Generator<NewPromise> {
-    const isCheckDue = performance.now() >= this.#checkedAt + checkEveryMs;
-    if (isCheckDue) this.#checkedAt = performance.now();
+    const isCheckDue = this.#clock.monotonic() >= this.#checkedAt + checkEveryMs;
+    if (isCheckDue) this.#checkedAt = this.#clock.monotonic();
     for (const [account, owner] of accounts) {
       if (!owner.isConnected) continue;
       for (const [stream, followed] of owner.streams) {

@@ -1,6 +1,6 @@
 import type { Session } from "../../jetstream/session.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
-import { systemClock } from "../../system/clock.ts";
+import type { Clock } from "../../system/clock.ts";
 
 /** Reading many messages at once costs far less than reading each as it comes. */
 export const gatherMs = 20;
@@ -21,7 +21,7 @@ const open = new WeakMap<Session, Shared>();
  * One connection for many tails of a session. It is closed with its last user. A tail cannot pause it, because the
  * messages of all would pile up until the server drops it as too slow. Throws what `dedicate` throws.
  */
-export async function shareWire(session: Session): Promise<Wire> {
+export async function shareWire(session: Session, clock: Clock): Promise<Wire> {
   const known = open.get(session);
   const shared = known && !known.isClosed ? known : { wire: session.dedicate(), users: 0, isClosed: false, bytes: 0 };
   const end = (): void => {
@@ -32,7 +32,7 @@ export async function shareWire(session: Session): Promise<Wire> {
   shared.users++;
   const wire = await shared.wire;
   const gather = (): void => {
-    if (shared.bytes < fewBytes) wire.pauseUntil?.(systemClock.sleep(gatherMs));
+    if (shared.bytes < fewBytes) wire.pauseUntil?.(clock.sleep(gatherMs));
     shared.bytes = 0;
   };
   const subscribe: Wire["subscribe"] = (subject, { callback, bulk }) =>

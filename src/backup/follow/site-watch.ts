@@ -2,7 +2,7 @@ import { ignoring } from "../../errors.ts";
 import { streamsOfSite } from "../../jetstream/accounts/site.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { systemClock } from "../../system/clock.ts";
+import { clockOf, type EndlessContext } from "../../system/context.ts";
 import type { SiteSource } from "../repository/site-accounts.ts";
 
 type Named = Pick<StreamEntry, "account" | "stream">;
@@ -27,13 +27,19 @@ export class SiteWatch {
   }
 
   /** Surveys until the signal is aborted. A failure is left to the next regular snapshot, which reports it. */
-  async run(site: Pick<SiteSource, "survey">, followed: () => ReadonlySet<string>, signal: AbortSignal): Promise<void> {
+  async run(
+    context: EndlessContext,
+    site: Pick<SiteSource, "survey">,
+    followed: () => ReadonlySet<string>,
+  ): Promise<void> {
+    const { signal } = context;
+    const clock = clockOf(context);
     for (let pauseMs = shortestPauseMs; ; ) {
-      await systemClock.sleep(pauseMs, signal);
+      await clock.sleep(pauseMs, signal);
       if (signal.aborted) return;
-      const began = performance.now();
+      const began = clock.monotonic();
       const survey = await site.survey(signal).catch((error: unknown) => void (signal.aborted || ignoring()(error)));
-      pauseMs = Math.min(60_000, Math.max(shortestPauseMs, pausePerSurvey * (performance.now() - began)));
+      pauseMs = Math.min(60_000, Math.max(shortestPauseMs, pausePerSurvey * (clock.monotonic() - began)));
       if (survey === undefined) continue;
       const accounts = followed();
       this.#seen = [...streamsOfSite(survey)].flatMap(([account, streams]) =>

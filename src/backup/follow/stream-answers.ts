@@ -1,4 +1,5 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { Clock } from "../../system/clock.ts";
 
 type WithState = Pick<StreamInfo, "state">;
 
@@ -18,9 +19,10 @@ export const hasSame = (one: WithState, other: WithState, fields: readonly strin
   fields.every((field) => one.state[field] === other.state[field]);
 
 /** Servers before 2.10 do not tell their time, so this host's stands in. */
-const serverMs = ({ ts }: StreamInfo): number => Date.parse(String(ts)) || Date.now();
+const serverMs = ({ ts }: StreamInfo, clock: Clock): number => Date.parse(String(ts)) || clock.now();
 
 /** By the server's clock, the state was not taken before the first of these times, and not after the second. */
-export const earliestTime = (info: StreamInfo, askedMs: number): number => serverMs(info) - (Date.now() - askedMs);
-export const latestTime = (info: StreamInfo): number =>
-  Math.max(serverMs(info), Date.parse(info.state.last_ts) || 0) + 1;
+export const earliestTime = (info: StreamInfo, askedMs: number, clock: Clock): number =>
+  serverMs(info, clock) - (clock.now() - askedMs);
+export const latestTime = (info: StreamInfo, clock: Clock): number =>
+  Math.max(serverMs(info, clock), Date.parse(info.state.last_ts) || 0) + 1;

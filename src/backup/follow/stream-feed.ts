@@ -1,19 +1,18 @@
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { systemClock } from "../../system/clock.ts";
+import { clockOf, type EndlessContext } from "../../system/context.ts";
 import { type MessageSink, readFromSequence } from "../repository/read-messages.ts";
 import type { EarlyTail } from "./early-tails.ts";
 import type { LogWriter } from "./log-writer.ts";
 import type { MessageBuffer } from "./message-buffer.ts";
 import { allowsTail, type Lane, Tail } from "./tail.ts";
 
-export interface FeedOptions {
+export interface FeedOptions extends EndlessContext {
   readonly buffer: MessageBuffer;
   readonly writer: LogWriter;
   /** Empties the buffer into a change. */
   readonly spill: () => void;
-  readonly signal: AbortSignal;
 }
 
 /** A segment of the log ends at about this size. */
@@ -70,7 +69,7 @@ export class StreamFeed {
   openTail(session: Session, { config }: Pick<StreamInfo, "config">, lane: Lane): void {
     this.closeTail();
     if (this.needsProof) return;
-    this.#tail = new Tail(session, config, { from: this.#start(), sink: this.#sink, lane });
+    this.#tail = new Tail(session, config, { from: this.#start(), sink: this.#sink, lane, clock: this.#options.clock });
   }
 
   closeTail(): void {
@@ -98,8 +97,9 @@ export class StreamFeed {
    */
   async reach(session: Session, info: StreamInfo, last: number): Promise<void> {
     const { buffer, writer, signal } = this.#options;
+    const clock = clockOf(this.#options);
     for (let [seen, quietMs] = [buffer.last, 0]; this.tail && buffer.last < last && quietMs < stallMs; ) {
-      await systemClock.sleep(10);
+      await clock.sleep(10);
       await writer.room();
       signal.throwIfAborted();
       [seen, quietMs] = [buffer.last, buffer.last > seen ? 0 : quietMs + 10];
@@ -111,7 +111,7 @@ export class StreamFeed {
     if (buffer.last >= last && !this.needsProof) return;
     await readFromSequence(session, info, this.#start(), { sink: this.#sink, signal });
     // A cluster on 2.10 removes such consumers without a word, and only heartbeats would show that.
-    if (this.tail && performance.now() - this.tail.heardAt > 2 * stallMs) this.closeTail();
+    if (this.tail && clock.monotonic() - this.tail.heardAt > 2 * stallMs) this.closeTail();
     this.#checkProof();
   }
 

@@ -8,7 +8,7 @@ import { chooseMethods, isImported } from "../../jetstream/capture/choose-method
 import { readByConsumer } from "../../jetstream/capture/read-by-consumer.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
-import { systemClock } from "../../system/clock.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import type { MessageSink } from "../repository/read-messages.ts";
 import { fewBytes, gatherMs, shareWire } from "./shared-wire.ts";
 
@@ -27,7 +27,7 @@ export const allowsTail = ({ api }: Session, info: Pick<StreamInfo, "config" | "
 export const lanes = ["api", "shared", "own"] as const;
 export type Lane = (typeof lanes)[number];
 
-export interface TailOptions {
+export interface TailOptions extends Pick<Context, "clock"> {
   readonly from: number;
   readonly sink: MessageSink;
   readonly lane: Lane;
@@ -37,19 +37,22 @@ export interface TailOptions {
 export class Tail {
   readonly #stop = new AbortController();
   readonly lane: Lane;
-  /** When it delivered last, or should have begun to; by `performance.now()`. */
-  heardAt = performance.now() + openingMs;
+  /** When it delivered last, or should have begun to; by the monotonic clock. */
+  heardAt: number;
   /** Set once nothing more will arrive: how the reading ended, or its error. */
   end: { readonly outcome?: CaptureEnd["outcome"]; readonly error?: unknown } | undefined;
 
-  constructor(session: Session, config: StreamConfig, { from, sink, lane }: TailOptions) {
+  constructor(session: Session, config: StreamConfig, options: TailOptions) {
+    const { from, sink, lane } = options;
+    const clock = clockOf(options);
     const { api, apiOptions } = session;
     const { signal } = this.#stop;
     this.lane = lane;
+    this.heardAt = clock.monotonic() + openingMs;
     let bytes = 0;
     const take: EntryBatcher["take"] = (...message) => {
       shared ??= { batcher: new EntryBatcher(Kernels.create(), (batch) => shared?.sink.messages(batch)), sink };
-      this.heardAt = performance.now();
+      this.heardAt = clock.monotonic();
       shared.sink = sink;
       shared.batcher.take(...message);
       shared.batcher.flush();
@@ -57,13 +60,13 @@ export class Tail {
     const batch = (messages: EntryBatch): void => {
       const { offset, payloadLength } = messages.rows;
       const last = messages.count - 1;
-      this.heardAt = performance.now();
+      this.heardAt = clock.monotonic();
       bytes = (offset[last] as number) + (payloadLength[last] as number) - (offset[0] as number);
       sink.messages(messages);
     };
     const room = (): Promise<void> =>
-      lane === "own" && bytes < fewBytes ? systemClock.sleep(gatherMs).then(sink.room) : sink.room();
-    const dedicate = (): Promise<Wire> => (lane === "own" ? session.dedicate() : shareWire(session));
+      lane === "own" && bytes < fewBytes ? clock.sleep(gatherMs).then(sink.room) : sink.room();
+    const dedicate = (): Promise<Wire> => (lane === "own" ? session.dedicate() : shareWire(session, clock));
     readByConsumer({
       api,
       stream: config.name,
@@ -76,6 +79,7 @@ export class Tail {
       averageBytes: 0,
       silenceMs,
       signal,
+      clock,
       inboxPrefix: apiOptions.inboxPrefix,
       dedicate: lane === "api" ? undefined : dedicate,
       sink: { take, batch, room },

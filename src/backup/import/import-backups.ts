@@ -6,16 +6,16 @@ import { Run } from "../../repository/runs/run.ts";
 import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
+import type { Context } from "../../system/context.ts";
 import { readIntact } from "../repository/intact-record.ts";
 import { type ImportContext, type ImportProgress, importStream } from "./import-stream.ts";
 import { idOfSet, readStoredSets, type StoredSet, type TimedStream, timeOfSet } from "./stored-sets.ts";
 
-export interface ImportOptions {
+export interface ImportOptions extends Context {
   /** The streams' account, which backups do not record. Default: the only one in the repository, or else "$G". */
   readonly account?: string | undefined;
   readonly tool: string;
   readonly dryRun?: boolean | undefined;
-  readonly signal?: AbortSignal | undefined;
   readonly onProgress?: ((progress: ImportProgress) => void) | undefined;
   readonly onResult?: ((result: ImportedSet) => void) | undefined;
 }

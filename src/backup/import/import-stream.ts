@@ -14,15 +14,15 @@ import {
   type Segment,
   type StreamRecord,
 } from "../../repository/snapshots/stream-record.ts";
+import type { Context } from "../../system/context.ts";
 import { withExactStates } from "../repository/consumer-states.ts";
 import { SegmentStore } from "../repository/segment-store.ts";
 import type { TimedStream } from "./stored-sets.ts";
 
-export interface ImportContext {
+export interface ImportContext extends Context {
   readonly repository: Repository;
   readonly run: Run;
   readonly account: string;
-  readonly signal?: AbortSignal | undefined;
   readonly onProgress?: ((progress: ImportProgress) => void) | undefined;
 }
 

@@ -6,6 +6,7 @@ import { archiveName, backupJsonName } from "../../formats/directory/backup-json
 import { formatManifest, manifestName } from "../../formats/directory/manifest.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { currentDate } from "../../system/context.ts";
 import { writeDurably } from "../../system/files/staged-directory.ts";
 import { whileConnecting } from "./backup-events.ts";
 import { type BackupDescription, describeBackup, restoreOrigins } from "./describe-backup.ts";
@@ -35,7 +36,7 @@ export interface StreamBackupResult extends Omit<BackupDescription, "backupJson"
  */
 export async function backupStream(session: Session, options: StreamBackupOptions): Promise<StreamBackupResult> {
   const { stream, signal } = options;
-  const started = new Date();
+  const started = currentDate();
   // Ask for the stream first: a wrong name must not even leave a temporary directory.
   const connection = session.dedicate();
   const before = await whileConnecting(connection, () => session.api.streamInfo(stream));

@@ -18,6 +18,7 @@ import { type Captured, captureStream } from "../../jetstream/capture/capture-st
 import type { CaptureMethod } from "../../jetstream/capture/choose-method.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { hasSnapshots } from "../../jetstream/version-rules.ts";
+import { clockOf, currentDate } from "../../system/context.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { SpoolFile } from "../../system/files/spool-file.ts";
 import type { ReceivedArchive, ReceiveOptions } from "./receive-archive.ts";
@@ -50,11 +51,11 @@ export async function captureArchive(session: Session, options: CaptureArchiveOp
   const { stream, signal, consumerInfos } = options;
   const partial = join(options.path, "archive.partial");
   let check: RunningCheck | undefined;
-  let ticker: NodeJS.Timeout | undefined;
+  let stopReporting: (() => void) | undefined;
   let done = false;
   try {
     const info = await api.streamInfo(stream);
-    const began = new Date();
+    const began = currentDate(options);
     const { state } = info;
     const consumers = capturedConsumers(consumerInfos, state.last_seq);
     await using file = await SpoolFile.create(partial, { isTemporary: options.readMeanwhile !== undefined });
@@ -70,7 +71,7 @@ export async function captureArchive(session: Session, options: CaptureArchiveOp
         messages: writer.messages,
       });
     };
-    ticker = setInterval(report, progressEveryMs);
+    stopReporting = clockOf(options).every(progressEveryMs, report);
     const captured = await captureStream(api, info, {
       sink: writer,
       exact: options.exact,
@@ -78,6 +79,7 @@ export async function captureArchive(session: Session, options: CaptureArchiveOp
       inboxPrefix: apiOptions.inboxPrefix,
       comingBackMs: options.idleTimeoutMs,
       signal,
+      clock: options.clock,
     });
     if (captured.methods.includes("direct-get") && writer.messages > state.messages) {
       const message = `a replica or a mirror returned messages of "${stream}" that its leader no longer has`;
@@ -102,11 +104,11 @@ export async function captureArchive(session: Session, options: CaptureArchiveOp
       config: withoutServersMetadata(info.config),
       state,
       checked,
-      notes: captureNotes(captured, began, consumerInfos, why),
+      notes: captureNotes(captured, { began, ended: currentDate(options) }, consumerInfos, why),
       checks: captured.methods.includes("consumer") ? ["deliveries numbered without a gap"] : [],
     };
   } finally {
-    clearInterval(ticker);
+    stopReporting?.();
     if (!done) {
       await check?.cancel();
       await rm(partial, { force: true });
@@ -114,8 +116,13 @@ export async function captureArchive(session: Session, options: CaptureArchiveOp
   }
 }
 
-function captureNotes(captured: Captured, began: Date, consumerInfos: readonly ConsumerInfo[], why: string): string[] {
-  const seconds = ((Date.now() - began.getTime()) / 1000).toFixed(1);
+function captureNotes(
+  captured: Captured,
+  { began, ended }: Readonly<Record<"began" | "ended", Date>>,
+  consumerInfos: readonly ConsumerInfo[],
+  why: string,
+): string[] {
+  const seconds = ((ended.getTime() - began.getTime()) / 1000).toFixed(1);
   const notes = [
     `captured message by message (${captured.methods.join(", ") || "no messages"}), ${why}: messages after ${began.toISOString()} are not included; deletes and acks are ` +
       `exact to within the ${seconds} s that this took`,

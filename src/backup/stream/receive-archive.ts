@@ -8,12 +8,15 @@ import type { ConsumerInfo, StreamConfig, StreamState } from "../../jetstream/ap
 import type { Session } from "../../jetstream/session.ts";
 import { type SnapshotOptions, snapshotStream } from "../../jetstream/snapshot.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
+import { clockOf, type EventContext } from "../../system/context.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { SpoolFile } from "../../system/files/spool-file.ts";
 import type { StreamBackupEvent } from "./backup-events.ts";
 
-export interface ReceiveOptions extends Pick<SnapshotOptions, "check" | "chunkSize" | "windowSize"> {
+export interface ReceiveOptions
+  extends Pick<SnapshotOptions, "check" | "chunkSize" | "windowSize">,
+    EventContext<StreamBackupEvent> {
   /** The connection to use. It is closed at the end. Default: a new one. */
   readonly connection?: Promise<Wire>;
   readonly stream: string;
@@ -31,8 +34,6 @@ export interface ReceiveOptions extends Pick<SnapshotOptions, "check" | "chunkSi
    * temporary and encrypted in that case.
    */
   readonly readMeanwhile?: ((file: SpoolFile) => RunningCheck) | undefined;
-  readonly signal?: AbortSignal | undefined;
-  readonly onEvent?: ((event: StreamBackupEvent) => void) | undefined;
 }
 
 export interface ReceivedArchive {
@@ -71,6 +72,7 @@ export async function receiveArchive(session: Session, options: ReceiveOptions):
       windowSize: options.windowSize,
       idleTimeoutMs: options.idleTimeoutMs,
       signal: options.signal,
+      clock: options.clock,
     });
     options.onEvent?.({
       kind: "started",
@@ -78,9 +80,10 @@ export async function receiveArchive(session: Session, options: ReceiveOptions):
       messages: snapshot.state.messages,
       bytes: snapshot.state.bytes,
     });
-    let reported = 0;
+    const clock = clockOf(options);
+    let reported = Number.NEGATIVE_INFINITY;
     const report = (): void => {
-      reported = Date.now();
+      reported = clock.monotonic();
       options.onEvent?.({
         kind: "progress",
         stream,
@@ -105,7 +108,7 @@ export async function receiveArchive(session: Session, options: ReceiveOptions):
         snapshot.cancel();
         break;
       }
-      if (Date.now() - reported > progressEveryMs) report();
+      if (clock.monotonic() - reported > progressEveryMs) report();
     }
     const [checked] = await Promise.all([check.finish(), file.finish()]);
     const end = await snapshot.ended;

@@ -1,11 +1,13 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { timings } from "../../jetstream/timings.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
+import { clockOf } from "../../system/context.ts";
+import { pause, retry } from "../../system/until.ts";
 import { whileConnecting } from "./backup-events.ts";
 import { captureArchive, needsCapture } from "./capture-archive.ts";
 import { type BackupVerdict, judgeBackup } from "./judge-backup.ts";
@@ -36,14 +38,6 @@ const unreadableHint =
 /** Errors of a server that is just restarting. They end a backup only at the first attempt. */
 const restartErrors = ["STREAM_OFFLINE", "TIMEOUT", "JETSTREAM_UNAVAILABLE"] as const;
 
-const defaultComingBackMs = 30_000;
-
-/**
- * How long to wait while a server before 2.15 is busy with another snapshot of the stream. Most often its receiver is
- * gone (a lost connection or a killed process), which the server notices after 2 to 5 s.
- */
-const othersSnapshotMs = 12_000;
-
 /** Chunk and window sizes for attempts after a stall: less and less data in flight, for slow links and disks. */
 const smaller: readonly { readonly chunkSize: number; readonly windowSize: number }[] = [
   { chunkSize: 30 * 1024, windowSize: 1 * 1024 * 1024 },
@@ -68,6 +62,7 @@ export interface Taken {
  */
 export async function takeProvenArchive(session: Session, options: TakeOptions, firstInfo: StreamInfo): Promise<Taken> {
   const { stream } = options;
+  const clock = clockOf(options);
   const limit = Math.max(1, options.attempts ?? 4);
   let before = firstInfo;
   let stalls = 0;
@@ -106,10 +101,10 @@ export async function takeProvenArchive(session: Session, options: TakeOptions, 
     } catch (error) {
       const known = await explain(session, before, error);
       if (isInProgress(known)) {
-        busyUntil ??= Date.now() + othersSnapshotMs;
-        if (Date.now() >= busyUntil) throw known;
+        busyUntil ??= clock.monotonic() + timings.otherSnapshot.withinMs;
+        if (clock.monotonic() >= busyUntil) throw known;
         attempt--;
-        await sleep(500, undefined, { signal: options.signal });
+        await pause(options, timings.otherSnapshot.everyMs);
         continue;
       }
       busyUntil = undefined;
@@ -129,7 +124,7 @@ export async function takeProvenArchive(session: Session, options: TakeOptions, 
       if (attempt >= limit || !isRelightError(known, ...transient)) throw known;
       if (isRelightError(known, "SNAPSHOT_STALLED")) stalls++;
       options.onEvent?.({ kind: "retry", stream, attempt: attempt + 1, reason: (known as Error).message });
-      await sleep(250 * attempt, undefined, { signal: options.signal });
+      await pause(options, 250 * attempt);
       before = await waitForStream(session, options, known);
     }
   }
@@ -194,21 +189,14 @@ async function capture(
  * Waits until a restarted server or a new leader answers, and returns the stream's information. Throws `lost`, the
  * original error, if none does.
  */
-async function waitForStream(
-  session: Session,
-  { stream, signal, comingBackMs = defaultComingBackMs }: TakeOptions,
-  lost: unknown,
-): Promise<StreamInfo> {
-  const until = Date.now() + comingBackMs;
-  for (;;) {
-    try {
-      return await session.api.streamInfo(stream);
-    } catch (error) {
-      const away = isRelightError(error, ...restartErrors, "CONNECTION_LOST");
-      if (!away) throw error;
-      if (session.api.connection.isClosed() || Date.now() >= until) throw lost;
-      await sleep(250, undefined, { signal });
-    }
+async function waitForStream({ api }: Session, options: TakeOptions, lost: unknown): Promise<StreamInfo> {
+  const { stream, comingBackMs: withinMs = timings.comingBack.withinMs } = options;
+  const isAway = (error: unknown): boolean => isRelightError(error, ...restartErrors, "CONNECTION_LOST");
+  const mayComeBack = (error: unknown): boolean => isAway(error) && !api.connection.isClosed();
+  try {
+    return await retry(options, { ...timings.comingBack, withinMs }, () => api.streamInfo(stream), mayComeBack);
+  } catch (error) {
+    throw isAway(error) ? lost : error;
   }
 }
 

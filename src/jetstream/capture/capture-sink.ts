@@ -1,5 +1,6 @@
 import type { RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import type { Context } from "../../system/context.ts";
 import type { ConsumerConfig, StreamConfig } from "../api-types.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import type { Wire } from "../wire/wire.ts";
@@ -17,7 +18,7 @@ export interface CaptureSink {
 }
 
 /** What to read: a range of sequences, both ends included. */
-export interface CaptureRange {
+export interface CaptureRange extends Context {
   readonly api: JetStreamApi;
   /** Opens a connection of its own for the messages, which is faster for many. */
   readonly dedicate?: (() => Promise<Wire>) | undefined;
@@ -40,7 +41,6 @@ export interface CaptureRange {
   readonly silenceMs: number;
   /** A consumer waits for new messages, until the signal ends the reading. */
   readonly isEndless?: boolean | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /**

@@ -1,7 +1,9 @@
-import { setTimeout as sleep } from "node:timers/promises";
-import { isRelightError, RelightError } from "../../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../../errors.ts";
+import { type Context, clockOf } from "../../system/context.ts";
+import { pause, until } from "../../system/until.ts";
 import type { StreamInfo } from "../api-types.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
+import { timings } from "../timings.ts";
 import type { CaptureEnd, CaptureRange, CaptureReader, CaptureSink } from "./capture-sink.ts";
 import { type CaptureMethod, chooseMethods, isImported } from "./choose-method.ts";
 import { type Fitting, fittingMethods } from "./fitting-methods.ts";
@@ -9,7 +11,7 @@ import { readByConsumer } from "./read-by-consumer.ts";
 import { readByDirectGet, readBySingleDirectGet } from "./read-by-direct-get.ts";
 import { readByMessageGet } from "./read-by-message-get.ts";
 
-export interface CaptureOptions extends Pick<CaptureRange, "sink" | "inboxPrefix" | "dedicate" | "signal"> {
+export interface CaptureOptions extends Pick<CaptureRange, "sink" | "inboxPrefix" | "dedicate">, Context {
   /** Methods to try, instead of those that suit a stream with a leader. Any replica or mirror may then answer. */
   readonly methods?: readonly CaptureMethod[] | undefined;
   /** Use no direct gets, which lose an empty header block. */
@@ -87,14 +89,15 @@ interface Reading extends CaptureOptions, Pick<CaptureRange, "through" | "fitsTh
 }
 
 async function read(api: JetStreamApi, info: StreamInfo, options: Reading): Promise<Captured> {
-  const { signal, through, comingBackMs = 30_000 } = options;
+  const { signal, through, comingBackMs = timings.comingBack.withinMs } = options;
+  const clock = clockOf(options);
   const { name } = info.config;
   const { state } = info;
   const waiting = [...options.methods];
   const methods: CaptureMethod[] = [];
   const interruptions: string[] = [];
   let next = Math.max(1, state.first_seq);
-  let until: number | undefined;
+  let backBy: number | undefined;
   let refused = "";
   let denied: RelightError | undefined;
   for (let method = waiting.shift(); state.messages > 0 && next <= through; ) {
@@ -114,7 +117,7 @@ async function read(api: JetStreamApi, info: StreamInfo, options: Reading): Prom
       averageBytes: state.bytes / state.messages,
       silenceMs: options.silenceMs ?? 4_000,
     }).catch((error: unknown) => interruptionOf(error, next));
-    if (end.next > next || end.outcome === "done") until = undefined;
+    if (end.next > next || end.outcome === "done") backBy = undefined;
     next = end.next;
     if (end.outcome === "done") break;
     if (end.outcome === "unsuitable") {
@@ -126,8 +129,10 @@ async function read(api: JetStreamApi, info: StreamInfo, options: Reading): Prom
     }
     if (signal?.aborted) throw cancelled(name, signal);
     interruptions.push(end.reason ?? "");
-    until ??= Date.now() + comingBackMs;
-    await waitForStream(api, info, until, end);
+    backBy ??= clock.monotonic() + comingBackMs;
+    if (await comesBack(options, api, info, backBy - clock.monotonic())) continue;
+    const message = `the server stopped delivering messages of "${name}" at sequence ${end.next}: ${end.reason ?? ""}`;
+    throw new RelightError("SNAPSHOT_STALLED", message, { context: { stream: name } });
   }
   if (signal?.aborted) throw cancelled(name, signal);
   const after = await api.streamInfo(name);
@@ -143,25 +148,25 @@ function interruptionOf(error: unknown, next: number): CaptureEnd {
   return { outcome: "interrupted", next, reason: error.message };
 }
 
-/** Waits until the server answers again, and checks that it is still the same stream. */
-async function waitForStream(api: JetStreamApi, info: StreamInfo, until: number, end: CaptureEnd): Promise<void> {
+/** Whether the server answers again in time. Checks that it is still the same stream. */
+async function comesBack(context: Context, api: JetStreamApi, info: StreamInfo, withinMs: number): Promise<boolean> {
   const { name } = info.config;
-  for (;;) {
+  const refuseClosed = (): void => {
     if (api.connection.isClosed()) {
       throw new RelightError("CONNECTION_LOST", `the connection was lost while "${name}" was read`);
     }
-    if (Date.now() >= until) {
-      const message = `the server stopped delivering messages of "${name}" at sequence ${end.next}: ${end.reason ?? ""}`;
-      throw new RelightError("SNAPSHOT_STALLED", message, { context: { stream: name } });
-    }
-    await sleep(100);
-    try {
-      checkSameStream(info, await api.streamInfo(name));
-      return;
-    } catch (error) {
-      interruptionOf(error, end.next);
-    }
-  }
+  };
+  const answers = async (): Promise<boolean> => {
+    const now = await api.streamInfo(name).catch(ignoring(...passing));
+    if (now) checkSameStream(info, now);
+    else refuseClosed();
+    return now !== undefined;
+  };
+  refuseClosed();
+  if (withinMs <= 0) return false;
+  // A server that answers may still interrupt the next reading at once.
+  await pause(context, timings.comingBack.everyMs);
+  return await until(context, { ...timings.comingBack, withinMs }, answers);
 }
 
 function checkSameStream(before: StreamInfo, now: StreamInfo): void {

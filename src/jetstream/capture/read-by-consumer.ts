@@ -1,6 +1,7 @@
 import { createInbox } from "@nats-io/nats-core";
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { Deliveries } from "../../formats/kernels/kernels.ts";
+import { clockOf } from "../../system/context.ts";
 import type { ConsumerInfo } from "../api-types.ts";
 import { permissionDenied } from "../permission-denied.ts";
 import { Silence } from "../silence.ts";
@@ -111,7 +112,7 @@ class OrderedReading {
     this.#next = range.from;
     // Prevents an unhandled rejection if it fails before anyone awaits it.
     this.#end.promise.catch(() => {});
-    this.#silence = new Silence(range.silenceMs, (tooLong) => this.#check(tooLong));
+    this.#silence = new Silence(range.silenceMs, (tooLong) => this.#check(tooLong), range);
   }
 
   ended(): Promise<CaptureEnd> {
@@ -159,10 +160,10 @@ class OrderedReading {
     if (this.#isHeldBack) return;
     this.#isHeldBack = true;
     const ready = Promise.withResolvers<void>();
-    const timer = setTimeout(ready.resolve, longestPauseMs).unref();
+    const cancel = clockOf(this.#range).after(longestPauseMs, ready.resolve, { inBackground: true });
     this.#range.sink.room().then(ready.resolve, () => ready.resolve());
     const end = (): void => {
-      clearTimeout(timer);
+      cancel();
       this.#isHeldBack = false;
     };
     this.#connection.pauseUntil?.(ready.promise.finally(end));

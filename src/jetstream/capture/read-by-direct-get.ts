@@ -51,11 +51,15 @@ async function readBatch(range: CaptureRange, reading: Reading): Promise<BatchEn
   const inbox = createInbox(range.inboxPrefix);
   const done = Promise.withResolvers<BatchEnd>();
   let hasEnded = false;
-  using silence = new Silence(silenceMs, (tooLong) => {
-    if (signal?.aborted) done.resolve({ problem: "cancelled" });
-    else if (nc.isClosed()) done.resolve({ problem: "the connection was closed" });
-    else if (tooLong) done.resolve({ problem: `nothing arrived for ${silenceMs / 1000} s` });
-  });
+  using silence = new Silence(
+    silenceMs,
+    (tooLong) => {
+      if (signal?.aborted) done.resolve({ problem: "cancelled" });
+      else if (nc.isClosed()) done.resolve({ problem: "the connection was closed" });
+      else if (tooLong) done.resolve({ problem: `nothing arrived for ${silenceMs / 1000} s` });
+    },
+    range,
+  );
   const subscription = nc.subscribe(inbox, {
     callback: (error, message) => {
       if (hasEnded) return;

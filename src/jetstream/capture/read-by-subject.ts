@@ -1,3 +1,4 @@
+import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import type { StreamInfo } from "../api-types.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
@@ -5,13 +6,12 @@ import { linkLimit } from "../link-limit.ts";
 import type { CaptureSink } from "./capture-sink.ts";
 import { getMessage, type StoredMessage, take } from "./read-by-message-get.ts";
 
-export interface SubjectReading {
+export interface SubjectReading extends Context {
   /** Subjects that are not needed. */
   readonly except: ReadonlySet<string>;
   /** Messages up to this sequence are not needed. */
   readonly after: number;
   readonly sink: Pick<CaptureSink, "take">;
-  readonly signal?: AbortSignal | undefined;
 }
 
 const atOnce = 64;

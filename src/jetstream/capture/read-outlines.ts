@@ -1,4 +1,5 @@
 import { type HeaderField, headerFields } from "../../formats/header-block.ts";
+import type { Context } from "../../system/context.ts";
 import type { StreamInfo } from "../api-types.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import type { CaptureSink } from "./capture-sink.ts";
@@ -14,10 +15,9 @@ export interface MessageOutline {
   readonly fields: readonly HeaderField[];
 }
 
-export interface OutlineRange {
+export interface OutlineRange extends Context {
   readonly from: number;
   readonly through: number;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /**
@@ -27,7 +27,7 @@ export interface OutlineRange {
 export async function readOutlines(
   api: JetStreamApi,
   info: StreamInfo,
-  { from, through, signal }: OutlineRange,
+  { from, through, signal, clock }: OutlineRange,
   take: (message: MessageOutline) => void,
 ): Promise<void> {
   const sink: CaptureSink = {
@@ -36,7 +36,7 @@ export async function readOutlines(
     room: () => Promise.resolve(),
   };
   const part = { ...info, state: { ...info.state, first_seq: from, last_seq: through } };
-  const options = { sink, signal, inboxPrefix: api.inboxPrefix };
+  const options = { sink, signal, clock, inboxPrefix: api.inboxPrefix };
   const methods = chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true });
   if (methods.includes("consumer")) await captureHeaders(api, part, { ...options, through });
   else await captureStream(api, part, options);

@@ -1,5 +1,6 @@
 import { isIP, connect as tcpDial } from "node:net";
 import type { NatsConnection } from "@nats-io/nats-core";
+import { systemClock } from "../../system/clock.ts";
 import { greetingOf } from "./dial-wire.ts";
 import type { ServerAddress } from "./server-url.ts";
 
@@ -39,7 +40,9 @@ export async function learnServers(
  */
 async function announcedBeforeTls(server: ServerAddress, timeoutMs: number): Promise<readonly string[]> {
   const { host, port } = server;
-  const signal = AbortSignal.timeout(timeoutMs);
+  const late = new AbortController();
+  const { signal } = late;
+  const cancelTimeout = systemClock.after(timeoutMs, () => late.abort());
   const socket = tcpDial({ host, port, signal });
   try {
     const { connect_urls: urls = [] } = await greetingOf(socket, signal);
@@ -51,6 +54,7 @@ async function announcedBeforeTls(server: ServerAddress, timeoutMs: number): Pro
   } catch {
     return [];
   } finally {
+    cancelTimeout();
     socket.destroy();
   }
 }

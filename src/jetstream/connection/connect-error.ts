@@ -2,6 +2,7 @@ import { isIP, type Socket, connect as tcpDial } from "node:net";
 import { connect as tlsDial } from "node:tls";
 import { RelightError, type RelightErrorOptions } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import { systemClock } from "../../system/clock.ts";
 import { formatDuration } from "../../time/duration.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
 import type { LoadedCredentials } from "./load-credentials.ts";
@@ -52,7 +53,7 @@ async function diagnose(
   const text = root.message;
   if (/authori[sz]ation violation|authentication (expired|revoked)|authentication timeout/i.test(text)) {
     const { expires } = credentials;
-    if (expires && expires.getTime() < Date.now()) {
+    if (expires && expires.getTime() < systemClock.now()) {
       return {
         code: "AUTH_FAILED",
         reason: `${text}: the credentials expired on ${expires.toISOString()}`,

@@ -1,5 +1,6 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
+import type { Context } from "../../system/context.ts";
 import { openSession, type Session } from "../session.ts";
 import type { Wire } from "../wire/wire.ts";
 import { announcedServers } from "./announced-servers.ts";
@@ -14,9 +15,8 @@ import { loadTls } from "./load-tls.ts";
 import { renewingCredentials } from "./renew-credentials.ts";
 import { orAnnouncedServers } from "./with-announced-servers.ts";
 
-export interface ConnectOptions {
-  /** Cancels the attempt with CANCELLED. It has no effect once connected. */
-  readonly signal?: AbortSignal | undefined;
+/** Its signal cancels the attempt with CANCELLED, and has no effect once connected. */
+export interface ConnectOptions extends Context {
   /**
    * For one snapshot or restore only. Such a connection does not reconnect, since neither survives a reconnect. Other
    * connections retry a few times. Default false.
@@ -64,7 +64,7 @@ export async function connectPrepared(dialling: Dialling): Promise<NatsConnectio
 
 /** Reads the files and variables that the settings name. Throws CREDENTIALS_INVALID, USAGE, CANCELLED. */
 export async function prepareDialling(settings: ConnectionSettings, options: ConnectOptions): Promise<Dialling> {
-  const { signal, dedicated = false, environment = process.env } = options;
+  const { signal, clock, dedicated = false, environment = process.env } = options;
   throwIfCancelled(signal);
   const { credentials } = settings;
   const load = async (): Promise<LoadedCredentials> => {
@@ -77,6 +77,7 @@ export async function prepareDialling(settings: ConnectionSettings, options: Con
     tls: await loadTls(settings, environment),
     dedicated,
     signal,
+    clock,
   };
 }
 

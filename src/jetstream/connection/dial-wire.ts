@@ -1,5 +1,6 @@
 import { isIP, type Socket, connect as tcpDial } from "node:net";
 import { type ConnectionOptions, checkServerIdentity, connect as tlsDial } from "node:tls";
+import { clockOf } from "../../system/context.ts";
 import { type Greeting, WireConnection } from "../wire/wire-connection.ts";
 import type { Dialling } from "./dialling.ts";
 import type { LoadedTls } from "./load-tls.ts";
@@ -17,7 +18,7 @@ export async function dialWire(server: ServerAddress, dialling: Dialling): Promi
   if (isWebSocket(server) || signal?.aborted) return undefined;
   const attempt = new AbortController();
   const giveUp = (): void => attempt.abort();
-  const timer = setTimeout(giveUp, settings.timeoutMs);
+  const cancelTimeout = clockOf(dialling).after(settings.timeoutMs, giveUp);
   signal?.addEventListener("abort", giveUp, { once: true });
   try {
     return (await dialPlain(server, dialling, attempt.signal)) ?? (await dialTls(server, dialling, attempt.signal));
@@ -25,7 +26,7 @@ export async function dialWire(server: ServerAddress, dialling: Dialling): Promi
     attempt.abort();
     return undefined;
   } finally {
-    clearTimeout(timer);
+    cancelTimeout();
     signal?.removeEventListener("abort", giveUp);
   }
 }

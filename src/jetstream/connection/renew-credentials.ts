@@ -1,3 +1,4 @@
+import { systemClock } from "../../system/clock.ts";
 import type { LoadedCredentials } from "./load-credentials.ts";
 
 /** After a failure to get a new user. */
@@ -9,20 +10,23 @@ const retryMs = 5_000;
  */
 export async function renewingCredentials(load: () => Promise<LoadedCredentials>): Promise<LoadedCredentials> {
   let current = await load();
-  let timer: NodeJS.Timeout | undefined;
+  let cancelRenewal: (() => void) | undefined;
   let isConnected = false;
   let isLoading = false;
   const renewIn = (ms: number): void => {
-    clearTimeout(timer);
-    if (isConnected && Number.isFinite(ms)) timer = setTimeout(renew, Math.min(ms, 2 ** 30)).unref();
+    cancelRenewal?.();
+    if (isConnected && Number.isFinite(ms)) {
+      cancelRenewal = systemClock.after(Math.min(ms, 2 ** 30), renew, { inBackground: true });
+    }
   };
-  const halfLeft = (): number => Math.max(250, (Number(current.expires ?? Number.POSITIVE_INFINITY) - Date.now()) / 2);
+  const halfLeft = (): number =>
+    Math.max(250, (Number(current.expires ?? Number.POSITIVE_INFINITY) - systemClock.now()) / 2);
   const renew = async (): Promise<void> => {
     if (isLoading) return;
     isLoading = true;
     try {
       current = await load();
-      renewIn(Number(current.expires) < Date.now() ? retryMs : halfLeft());
+      renewIn(Number(current.expires) < systemClock.now() ? retryMs : halfLeft());
     } catch {
       // The old user may still work. If it does not, the connection reports that.
       renewIn(retryMs);
@@ -43,7 +47,7 @@ export async function renewingCredentials(load: () => Promise<LoadedCredentials>
       renewIn(halfLeft());
       void closed.finally(() => {
         isConnected = false;
-        clearTimeout(timer);
+        cancelRenewal?.();
       });
     },
   };

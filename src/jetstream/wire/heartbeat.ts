@@ -1,17 +1,16 @@
-import { type Clock, systemClock } from "../../system/clock.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 
 /** Pings queue behind data, so a slow link needs time. A dead connection is noticed after two minutes. */
 const defaultEveryMs = 30_000;
 const maxUnanswered = 4;
 
-export interface HeartbeatOptions {
+export interface HeartbeatOptions extends Pick<Context, "clock"> {
   /** Sends a ping; `answered` is called with the answer. */
   readonly ask: (answered: () => void) => void;
   /** Called when four pings in a row had no answer. */
   readonly onSilence: () => void;
   /** Default 30,000. */
   readonly everyMs?: number | undefined;
-  readonly clock?: Clock | undefined;
 }
 
 /** Detects a frozen server: its connections stay open, but it does not answer. */
@@ -25,8 +24,8 @@ export class Heartbeat {
   }
 
   start(): void {
-    const { clock = systemClock, everyMs = defaultEveryMs } = this.#options;
-    this.#stop = clock.every(everyMs, () => this.#beat());
+    const { everyMs = defaultEveryMs } = this.#options;
+    this.#stop = clockOf(this.#options).every(everyMs, () => this.#beat());
   }
 
   stop(): void {

@@ -1,4 +1,4 @@
-import { systemClock } from "../../system/clock.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import type { Repository } from "../repository.ts";
 import { markOf } from "../snapshots/keyed-hash.ts";
 import { keyOf, unlessUnreadable } from "../snapshots/latest-entries.ts";
@@ -15,15 +15,16 @@ type Witness = (record: StreamRecord, last: Change, mark: MessageMark) => Promis
 
 /** The chains whose messages in `changes` the snapshot has. Throws the store's errors. */
 export async function heldChains(
+  context: Context,
   repository: Repository,
   changes: readonly Change[],
-  { snapshot, signal }: { readonly snapshot: Snapshot; readonly signal?: AbortSignal | undefined },
+  snapshot: Snapshot,
 ): Promise<ReadonlySet<string>> {
   const held = new Set<string>();
   const all = changes.filter(({ came }) => came.count > 0);
   if (all.length === 0) return held;
   const entries = new Map(snapshot.streams.map((entry) => [keyOf(entry), entry]));
-  const isSame = repository.readsMessages ? byMessage(repository) : await byChain(repository, snapshot, signal);
+  const isSame = repository.readsMessages ? byMessage(repository) : await byChain(context, repository, snapshot);
   const isHeld = async (own: readonly Change[]): Promise<boolean> => {
     const last = own.at(-1) as Change;
     const [entry, mark] = [entries.get(keyOf(last)), last.marks.at(-1)];
@@ -55,8 +56,8 @@ function byMessage(repository: Repository): Witness {
 }
 
 /** Without reading messages: chain and record share a mark, or the leader has confirmed the chain after the record. */
-async function byChain(repository: Repository, snapshot: Snapshot, signal: AbortSignal | undefined): Promise<Witness> {
-  await systemClock.sleep(nextStateMs, signal);
+async function byChain(context: Context, repository: Repository, snapshot: Snapshot): Promise<Witness> {
+  await clockOf(context).sleep(nextStateMs, context.signal);
   const start = Date.parse(snapshot.started) - 2 * marginMs;
   const { chains } = await repository.log.read(({ isMerged, from }) => !isMerged && from >= start, start);
   return async (record, last, { sequence }) => {

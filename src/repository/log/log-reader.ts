@@ -1,4 +1,5 @@
 import { isRelightError, RelightError } from "../../errors.ts";
+import { systemClock } from "../../system/clock.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import type { KeyRing } from "../keys/key-ring.ts";
 import type { PiecePlace } from "../packs/pack-writer.ts";
@@ -62,15 +63,15 @@ export class LogReader {
 
   /** When the log begins, in ms; undefined: it is empty. Only retention changes that, so it is not asked each time. */
   async begins(): Promise<number | undefined> {
-    if (this.#begins?.ms === undefined || performance.now() - this.#begins.at > recentMs)
-      this.#begins = { ms: await logBegins(this.#repository.store), at: performance.now() };
+    if (this.#begins?.ms === undefined || systemClock.monotonic() - this.#begins.at > recentMs)
+      this.#begins = { ms: await logBegins(this.#repository.store), at: systemClock.monotonic() };
     return this.#begins.ms;
   }
 
   /** Throws OBJECT_MISSING and REPOSITORY_DAMAGED too. */
   async changesIn(object: LogName): Promise<readonly Change[]> {
     const changes = this.#known.get(object.name)?.changes ?? (await readLog(this.#repository, object));
-    this.#known.set(object.name, { changes, usedAt: performance.now() });
+    this.#known.set(object.name, { changes, usedAt: systemClock.monotonic() });
     return changes;
   }
 
@@ -80,7 +81,7 @@ export class LogReader {
       const { objects, isWithheld: isClosed } = await listLog(this.#repository.store, from);
       const byChain = new Map<string, Map<number, Change>>();
       const damaged: string[] = isClosed ? [logPrefix] : [];
-      const began = performance.now();
+      const began = systemClock.monotonic();
       await inParallel(objects.filter(isWanted), atOnce, async (object) => {
         try {
           for (const change of await this.changesIn(object)) {
@@ -112,7 +113,7 @@ export class LogReader {
       );
       return changes.at(-1)?.number === number ? changes : undefined;
     };
-    const recent = isFresh ? [] : this.#recent.filter((one) => performance.now() - one.at < recentMs);
+    const recent = isFresh ? [] : this.#recent.filter((one) => systemClock.monotonic() - one.at < recentMs);
     let changes = recent.map(({ chains }) => find(chains.get(chain))).find((found) => found);
     if (changes === undefined) {
       // A slow store may have taken the state long after its time, but a chain's objects follow each other.

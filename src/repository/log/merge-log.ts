@@ -1,3 +1,4 @@
+import type { Context } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { Repository } from "../repository.ts";
 import { keyOf, unlessUnreadable } from "../snapshots/latest-entries.ts";
@@ -30,7 +31,7 @@ interface ReadObject {
 export async function mergeLog(
   repository: Repository,
   snapshot: Snapshot,
-  { signal, keepMs = graceMs }: { readonly signal?: AbortSignal | undefined; readonly keepMs?: number } = {},
+  { signal, clock, keepMs = graceMs }: Context & { readonly keepMs?: number } = {},
 ): Promise<void> {
   const { store } = repository;
   const listed = await listLog(store);
@@ -61,9 +62,10 @@ export async function mergeLog(
     );
     const ready = read.filter((one): one is ReadObject => isReady(one.object, one.changes));
     const held = await heldChains(
+      { signal, clock },
       repository,
       ready.flatMap(({ changes }) => changes),
-      { snapshot, signal },
+      snapshot,
     );
     const mayMove = ({ changes }: ReadObject): boolean =>
       repository.readsMessages || changes.every(({ chain, segments }) => segments.length === 0 || held.has(chain));

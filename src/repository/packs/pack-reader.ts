@@ -1,3 +1,4 @@
+import { systemClock } from "../../system/clock.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { Store } from "../store/store.ts";
 import type { KeyPair } from "./keys.ts";
@@ -139,9 +140,9 @@ export class PackReader {
   }
 
   #content(pack: string): Promise<Uint8Array> {
-    if ((this.#contents.get(pack)?.until ?? 0) < performance.now()) this.#contents.delete(pack);
+    if ((this.#contents.get(pack)?.until ?? 0) < systemClock.monotonic()) this.#contents.delete(pack);
     return keep(this.#contents, pack, Number.POSITIVE_INFINITY, () => {
-      const kept = { content: this.#store.get(objectOf(pack)), until: performance.now() + keptMs, bytes: 0 };
+      const kept = { content: this.#store.get(objectOf(pack)), until: systemClock.monotonic() + keptMs, bytes: 0 };
       kept.content.then(
         ({ length }) => {
           kept.bytes = length;

@@ -1,3 +1,5 @@
+import { systemClock } from "../../system/clock.ts";
+import { currentDate } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { defaultMomentsMs, type LogExpiry, planExpiry } from "../log/expire-log.ts";
 import { removeTruncatedObjects } from "../runs/truncated-objects.ts";
@@ -124,7 +126,7 @@ export async function forgetSnapshots(
 /** Returns the store's time, or this host's if that is much earlier. A clock that is ahead makes snapshots look old. */
 export async function earlierClock({ store }: Catalogue): Promise<Date> {
   const now = await store.now();
-  return isInFuture(now, Date.now()) ? new Date() : now;
+  return isInFuture(now, systemClock.now()) ? currentDate() : now;
 }
 
 interface Decided extends Pick<LogExpiry, "expired"> {

@@ -1,3 +1,4 @@
+import { currentDate } from "../../system/context.ts";
 import { timeText } from "../../text/text.ts";
 import { dayMs } from "../../time/duration.ts";
 import type { Catalogue, SnapshotName } from "../snapshots/catalogue.ts";
@@ -24,7 +25,11 @@ type Snapshots = Pick<Catalogue, "snapshots" | "readSnapshot">;
  * Finds the shards that did not run, as of `now`, by the snapshots up to `until`. The newest snapshot says how many there are. It reads no snapshot
  * while the shards run close together. Throws the store's errors.
  */
-export async function lateShards(catalogue: Snapshots, now = new Date(), until?: Date): Promise<readonly LateShard[]> {
+export async function lateShards(
+  catalogue: Snapshots,
+  now = currentDate(),
+  until?: Date,
+): Promise<readonly LateShard[]> {
   const upTo = (names: readonly SnapshotName[]) => names.filter(({ time }) => !(until && time > until));
   const short = await catalogue.snapshots({ newest: true });
   if (!short.some(({ shard }) => shard)) return [];

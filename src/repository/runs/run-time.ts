@@ -1,3 +1,4 @@
+import { currentDate } from "../../system/context.ts";
 import { countText } from "../../text/text.ts";
 import type { Catalogue, SnapshotName, SnapshotOrder } from "../snapshots/catalogue.ts";
 import { placeBetween } from "../snapshots/misdated-snapshots.ts";
@@ -29,13 +30,13 @@ export async function chooseRunTime(catalogue: Catalogue, serverClock?: ServerCl
   const next = new Date(Math.max(storeTime.getTime(), last.getTime() + 1));
   const store = `the store's clock says ${storeTime.toISOString()}`;
   if (timeline === undefined || !isInFuture(last, storeTime)) {
-    const host = new Date();
+    const host = currentDate();
     const differ = isInFuture(storeTime, host) || isInFuture(host, storeTime);
     const warning = differ ? `${store}, but this computer's says ${host.toISOString()}` : undefined;
     return { started: next, storeTime, warning };
   }
   const behind = `${store}, which is before the last backup`;
-  const other = new Date() > last ? new Date() : await serverClock?.();
+  const other = currentDate() > last ? currentDate() : await serverClock?.();
   if (other && other > last) return { started: other, storeTime, warning: `${behind}; another clock dates this one` };
   const names = await catalogue.snapshots();
   const future = names.filter(({ time }) => time >= storeTime);

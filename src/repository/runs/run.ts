@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { RelightError } from "../../errors.ts";
+import { systemClock } from "../../system/clock.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import type { Catalogue, PieceWriter } from "../snapshots/catalogue.ts";
 import { isUnreadable, keyOf, latestEntries } from "../snapshots/latest-entries.ts";
@@ -57,7 +58,7 @@ export class Run implements AsyncDisposable {
   readonly clockWarning: string | undefined;
   /** The start by the clock that dates packs. */
   readonly #since: string;
-  readonly #began = performance.now();
+  readonly #began = systemClock.monotonic();
   /** The usable ones among the packs that earlier runs have left to this one. */
   readonly packs: UsablePacks;
   /** Each run looks for other old packs. It looks for the same ones twice, because at its end it cannot replace one. */
@@ -157,7 +158,7 @@ export class Run implements AsyncDisposable {
     await this.#finishPacks();
     const storeTime = await this.#repository.store.now();
     const now =
-      storeTime >= this.started ? storeTime : new Date(Number(this.started) + performance.now() - this.#began);
+      storeTime >= this.started ? storeTime : new Date(Number(this.started) + systemClock.monotonic() - this.#began);
     // A store that tells whole seconds may be a little behind the times of the run's own entries.
     const looked = content.streams.map(({ takenAt }) => takenAt).filter((time) => !isInFuture(time, now));
     const finished = new Date(newestTime([now.toISOString(), ...looked]));

@@ -1,6 +1,7 @@
 import { ignoring, RelightError } from "../../errors.ts";
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import type { Site, SiteAccount, SiteServer, SiteSurvey } from "../../jetstream/accounts/site.ts";
+import { currentDate } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { isUnreadable } from "../snapshots/latest-entries.ts";
@@ -71,7 +72,7 @@ export async function withAccountKeys(
 
 /** What {@link writeSiteRecord} would record. */
 export async function nextSite(repository: Sites, survey: SiteSurvey): Promise<RecordedSite> {
-  return continueSite(survey, await readableRecord(repository), new Date());
+  return continueSite(survey, await readableRecord(repository), currentDate());
 }
 
 async function readableRecord(repository: Sites): Promise<SiteRecord | undefined> {

@@ -1,3 +1,4 @@
+import { systemClock } from "../../system/clock.ts";
 import type { Move, SnapshotName, SnapshotOrder } from "./catalogue.ts";
 import { keyOf } from "./latest-entries.ts";
 import { isInShard } from "./shard.ts";
@@ -42,7 +43,7 @@ async function placeOfOneShard(evidence: SnapshotOrder, { past, trusted, future 
   for (const [index, group] of Map.groupBy(places, (place) => place.index)) {
     const next = trusted[index];
     const began = next && (await evidence.stored(next))?.started;
-    const before = Math.min(Number(next?.time ?? Date.now()), Date.parse(began ?? "") || Date.now());
+    const before = Math.min(Number(next?.time ?? systemClock.now()), Date.parse(began ?? "") || systemClock.now());
     const names = group.map(({ name }) => name);
     moves.push(...(await placeBetween(evidence, names, { after: trusted[index - 1]?.time.getTime() ?? 0, before })));
   }

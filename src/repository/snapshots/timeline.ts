@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { isRelightError } from "../../errors.ts";
+import { systemClock } from "../../system/clock.ts";
 import { byPlace, type PiecePlace } from "../packs/pack-writer.ts";
 import { listOwn, listOwnEnds } from "../store/object-names.ts";
 import type { Store, StoredObject } from "../store/store.ts";
@@ -90,7 +91,7 @@ export class Timeline implements SnapshotOrder {
     const tooOld = new Set(
       objects.filter(({ modified }) => isInFuture(this.created, modified)).map(({ name }) => name),
     );
-    const now = Date.now();
+    const now = systemClock.now();
     return Object.groupBy(names, ({ name, time }) => {
       if (isInFuture(time, now)) return "future";
       return tooOld.has(name) && isInFuture(this.created, time) ? "past" : "trusted";

@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { currentDate } from "../../system/context.ts";
 import { putBrief, type Store } from "./store.ts";
 
 /** Wraps a store and overrides the given methods. */
@@ -46,5 +47,5 @@ export function readOnlyStore(store: Store): Store {
   const refuse = async (name: string): Promise<never> => {
     throw new RelightError("STORE_DENIED", `${store.address}/${name} cannot be changed: this command only reads`);
   };
-  return { ...guardedStore(store, refuse), now: async () => new Date() };
+  return { ...guardedStore(store, refuse), now: async () => currentDate() };
 }

@@ -1,5 +1,6 @@
 import { ignoring, RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import { currentDate } from "../../system/context.ts";
 import { type ObjectVersion, objectMissing, type Store } from "./store.ts";
 import { folderOf, originalOf } from "./versions.ts";
 
@@ -45,7 +46,7 @@ export function storeAsOf(store: Store, time: Date): Store {
     asOf: time,
     put: refuse,
     delete: refuse,
-    now: async () => new Date(),
+    now: async () => currentDate(),
     list: async (prefix) =>
       [...(await folderWith(prefix)).values()]
         .filter(({ name }) => name.startsWith(prefix))

@@ -1,4 +1,5 @@
 import { ignoring } from "../../errors.ts";
+import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { packPrefix } from "../packs/pack-writer.ts";
 import { listOwn } from "../store/object-names.ts";
@@ -30,13 +31,12 @@ export async function archiveStates(
   return states;
 }
 
-export interface ThawOptions {
+export interface ThawOptions extends Context {
   /** How long the objects stay readable. */
   readonly days: number;
   /** Other packs stay in the archive. Default: all are thawed. */
   readonly packs?: ReadonlySet<string> | undefined;
   readonly dryRun?: boolean | undefined;
-  readonly signal?: AbortSignal | undefined;
   readonly onProgress?: ((done: number, total: number) => void) | undefined;
 }
 

@@ -1,5 +1,6 @@
 import { randomInt } from "node:crypto";
 import { isRelightError } from "../../errors.ts";
+import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { groupDigits, timeText } from "../../text/text.ts";
 import { logChecks } from "../log/verify-log.ts";
@@ -25,14 +26,13 @@ import { lastVerification, type VerifiedRepository, verificationKind } from "./v
 export { damagedPacks } from "./verification-reports.ts";
 export type { VerifiedRepository };
 
-export interface VerifyOptions {
+export interface VerifyOptions extends Context {
   /** Only the streams of this shard. The first shard also checks what belongs to no stream. */
   readonly shard?: Shard | undefined;
   /** The share of packs whose messages are verified too. They are chosen at random, at least one. Default: 0. */
   readonly share?: number | undefined;
   /** Previously damaged objects, such as "packs/5f1c...". Their messages are always read. */
   readonly suspects?: ReadonlySet<string> | undefined;
-  readonly signal?: AbortSignal | undefined;
   /** Reports progress: first snapshots read, then bytes of packs. */
   readonly onRead?: ((what: "snapshots" | "packs", done: number, total: number) => void) | undefined;
 }

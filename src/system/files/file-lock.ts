@@ -1,14 +1,15 @@
 import { randomBytes } from "node:crypto";
 import { readFile, rename, rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { RelightError } from "../../errors.ts";
+import type { Context } from "../context.ts";
+import { until } from "../until.ts";
 import { hostMark, isAlive } from "./dead-leftovers.ts";
 import { fileSystemError } from "./file-system-error.ts";
 import { makeDirectory } from "./make-directory.ts";
 import { placeNewFile } from "./place-new-file.ts";
 
-export interface FileLockOptions {
+export interface FileLockOptions extends Context {
   /** How long to wait for the current holder, in milliseconds. */
   readonly waitMs: number;
   /** What is locked, for a person: "the ledger of the cluster". */
@@ -26,27 +27,26 @@ export class FileLock implements AsyncDisposable {
     this.path = path;
   }
 
-  /** Throws LOCKED if another process holds the lock for longer than `waitMs`, and FILE_SYSTEM. */
-  static async take(path: string, { waitMs, what }: FileLockOptions): Promise<FileLock> {
+  /** Throws LOCKED if another process holds the lock for longer than `waitMs`, FILE_SYSTEM and CANCELLED. */
+  static async take(path: string, options: FileLockOptions): Promise<FileLock> {
+    const { waitMs, what } = options;
     const mark = await hostMark();
     const own = `${path}.${process.pid}-${randomBytes(4).toString("hex")}`;
-    const until = Date.now() + waitMs;
     try {
       await makeDirectory(dirname(path));
       await writeFile(own, `${mark} ${process.pid}\n`, { mode: 0o600 });
-      for (;;) {
-        // The lock has its content at once, so nobody reads an empty one.
-        if (await placeNewFile(own, path)) return new FileLock(path);
-        const held = await readFile(path, "utf8").catch(() => "");
-        const [host, pid] = held.trim().split(" ");
-        if (host === mark && !isAlive(Number(pid))) await takeOver(path, held, own);
-        else if (Date.now() >= until) {
-          throw new RelightError("LOCKED", `another run of Relight (process ${pid ?? "?"}) is using ${what}`, {
-            context: { path },
-            hint: `Wait until it ends, or stop it. If Relight is not running on any machine, remove ${path}.`,
-          });
-        } else await sleep(20);
-      }
+      const patience = { withinMs: waitMs, everyMs: 20 };
+      const holder = await until(
+        options,
+        patience,
+        () => tryToTake(path, own, mark),
+        (pid) => pid === undefined,
+      );
+      if (holder === undefined) return new FileLock(path);
+      throw new RelightError("LOCKED", `another run of Relight (process ${holder}) is using ${what}`, {
+        context: { path },
+        hint: `Wait until it ends, or stop it. If Relight is not running on any machine, remove ${path}.`,
+      });
     } catch (error) {
       throw error instanceof RelightError ? error : fileSystemError(`cannot lock ${what}`, error);
     } finally {
@@ -57,6 +57,18 @@ export class FileLock implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await rm(this.path, { force: true });
   }
+}
+
+/** Returns the id of the process that holds the lock, or undefined if we have it now. `own` has the lock's content. */
+async function tryToTake(path: string, own: string, mark: string): Promise<string | undefined> {
+  // The lock has its content at once, so nobody reads an empty one.
+  while (!(await placeNewFile(own, path))) {
+    const held = await readFile(path, "utf8").catch(() => "");
+    const [host, pid] = held.trim().split(" ");
+    if (host !== mark || isAlive(Number(pid))) return pid ?? "?";
+    await takeOver(path, held, own);
+  }
+  return undefined;
 }
 
 /** Moves a dead holder's lock away. If another process has taken it in the meantime, its lock is put back. */

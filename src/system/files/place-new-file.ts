@@ -1,6 +1,6 @@
 import { link, lstat, mkdir, readdir, rename, rm, rmdir } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { systemClock } from "../clock.ts";
 
 /** What `link` answers on volumes without hard links. Windows turns its "invalid function" into EISDIR. */
 const noLinks = [
@@ -67,7 +67,7 @@ async function placeThroughGate(staged: string, path: string): Promise<boolean> 
         const isInUse = ["ENOTEMPTY", "EEXIST", "ENOENT"].includes(codeOf(error)) || (await exists(gate));
         if (!isInUse || attempt === attempts || !(await exists(dirname(path)))) throw error;
       }
-      await sleep(pauseMs);
+      await systemClock.sleep(pauseMs);
       await clearGate(gate, ++waited % patience === 0);
     }
   } finally {

@@ -3,6 +3,7 @@ import { open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { getSystemErrorMap } from "node:util";
 import { RelightError } from "../../../errors.ts";
+import { systemClock } from "../../../system/clock.ts";
 import { isDirectory, makeDirectory } from "../../../system/files/make-directory.ts";
 import { placeNewFile } from "../../../system/files/place-new-file.ts";
 import { syncDirectory, writeDurably } from "../../../system/files/staged-directory.ts";
@@ -152,7 +153,7 @@ export class DiskStore implements Store {
     for (const name of (await readdir(folder)).filter((one) => one.endsWith(partial))) {
       const path = join(folder, name);
       const age = await stat(path).then(
-        ({ mtimeMs }) => Date.now() - mtimeMs,
+        ({ mtimeMs }) => systemClock.now() - mtimeMs,
         () => 0,
       );
       if (age > abandonedMs) await rm(path, { recursive: true, force: true });
