@@ -14,9 +14,6 @@ export function testedCases<Case>(usual: readonly Case[], ...others: readonly Ca
   return isLong ? [...usual, ...others] : usual;
 }
 
-/** Options of a test that only widens what others test. */
-export const fullOnly = { skip: !isLong && "npm run test:full runs it" };
-
 /** Options of a test about nats-server 2.9. That version has no wheel, and `npm test` compiles nothing. */
 export const needs29 = { skip: !isLong && "needs nats-server 2.9: npm run test:full" };
 
