@@ -24,7 +24,8 @@ const order: Readonly<Record<string, string>> = {
   maintenance: "check overview release copy verify inspect",
   repository: "verify retention runs restores sites reports log leases keys snapshots packs store",
   "repository/store": "azure gcs s3 disk remote",
-  restore: "site shards choose undo update merge extract replace copies pending keys publish send compare job plan",
+  restore:
+    "repository site shards choose undo update merge extract replace copies journal pending keys publish send compare job plan",
   source: "merge",
   system: "workers files",
   web: "ui server",

@@ -5,7 +5,7 @@ import { startRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 
-it("a killed restore keeps the moment that its words meant", { skip: process.platform === "win32" }, async () => {
+it("RN-2: a killed restore keeps the moment that its words meant", { skip: process.platform === "win32" }, async () => {
   // By its name the server is the same one behind the proxy.
   await using story = await RepositoryStory.start("2.15", { encrypted: false, name: "n1" });
   const { nc, session, directory, server } = story.server;

@@ -5,12 +5,13 @@ import { describe, it } from "node:test";
 import { eventually } from "../../test/support/eventually.ts";
 import { runRelight, startRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { newHost } from "../../test/support/shard-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 import { writeReport } from "../repository/reports/reports.ts";
 import { findStreams } from "../source/select-streams.ts";
 
 describe("a restore of many streams that is killed", { skip: process.platform === "win32" }, () => {
-  it("continues with the same command, although programs publish and backups go on", async () => {
+  it("RN-2: continues with the same command on a new host, although programs publish and backups go on", async () => {
     await using story = await RepositoryStory.start("2.15", { encrypted: false });
     const { nc, session, directory, server } = story.server;
     const names = ["A", "B", "C", "Z"];
@@ -42,11 +43,12 @@ describe("a restore of many streams that is killed", { skip: process.platform ==
     // This backup takes Z for deleted.
     await story.backUp();
 
-    const again = await runRelight(directory, command);
+    const again = await runRelight(newHost(story), command);
     assert.equal(again.code, 0, again.stderr);
     assert.match(again.stderr, /Continuing the restore of .*, which finished 3 streams/);
     const counts = await Promise.all(names.map(async (name) => (await session.api.streamInfo(name)).state.messages));
     assert.deepEqual(counts, [13, 10, 10, 10]);
+    assert.deepEqual(await story.store.list("restores/"), []);
     // It is complete now, so the command means a new restore.
     assert.match((await runRelight(directory, command)).stderr, /already exists/);
   });

@@ -9,15 +9,16 @@ import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { chooseBackups, limitsWithoutRoom, optionsToRestore } from "../restore/choose/choose-backups.ts";
 import { entryWord } from "../restore/plan/keys-plan.ts";
 import type { RestorePlan } from "../restore/plan/restore-plan.ts";
+import { restoreSources } from "../restore/restore-sources.ts";
 import { type Accident, Accidents } from "../restore/undo/find-accidents.ts";
 import { exitCodeOf } from "../results/exit-code-of.ts";
 import { type StreamState, statesAt } from "../source/choose-state.ts";
 import type { Context } from "../system/context.ts";
 import { nameList } from "../text/text.ts";
+import { engineOptions } from "./engine-options.ts";
 import type { RestoreFlags } from "./options/restore-options.ts";
-import type { ListedAccidents, NextTry, UndoneStream } from "./output/undo-report.ts";
+import type { ListedAccidents, NextTry, UndoEvent, UndoneStream } from "./output/undo-report.ts";
 import type { SessionContext } from "./run-command.ts";
-import { runRestore } from "./run-restore.ts";
 
 export interface UndoFlags
   extends Pick<RestoreFlags, "liftMaxAge" | "safetyDir" | "yes" | "dryRun" | "progress" | "json"> {
@@ -49,9 +50,9 @@ export async function listAccidents(
 const nameToType = ({ api }: Session, entry: Pick<StreamEntry, "account" | "stream">): string =>
   api.account === undefined ? entry.stream : keyOf(entry);
 
-/** `relight undo <stream>`. Its event is the accident that it undoes. Throws STREAM_NOT_FOUND, and what a merge throws. */
+/** `relight undo <stream>`. Throws STREAM_NOT_FOUND, and what a merge throws. */
 export async function undoStream(
-  context: SessionContext & { readonly onEvent: (found: Accident) => unknown },
+  context: SessionContext & { readonly onEvent: (event: UndoEvent) => unknown },
   repository: Repository,
   stream: string,
   flags: UndoFlags,
@@ -61,9 +62,12 @@ export async function undoStream(
   const request = { purpose: "undo", snapshot: "latest", at: to, streams: [stream], keys } as const;
   const chosen = await chooseBackups(repository, session, request);
   const { accidents } = chosen;
-  if (accidents[0]) await context.onEvent(accidents[0]);
+  if (accidents[0]) await context.onEvent({ kind: "accident", accident: accidents[0] });
   const options = await optionsToRestore(repository, chosen);
-  const results = await runRestore(context, { ...flags, ifExists: "merge" }, options);
+  const results = await restoreSources(context, session, {
+    ...engineOptions(context, { ...flags, ifExists: "merge" }),
+    ...options,
+  });
   const { entry } = chosen.selected.states[0] as StreamState;
   const name = nameToType(session, entry);
   const skipped = results[0]?.status === "skipped" ? results[0].plan : undefined;

@@ -1,4 +1,4 @@
-import type { RelightError } from "../errors.ts";
+import type { ExitCode, RelightError } from "../errors.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
 import type { KeysOutcome } from "../restore/plan/keys-plan.ts";
 import type { RestorePlan } from "../restore/plan/restore-plan.ts";
@@ -7,6 +7,7 @@ import type { ConfigurationRestoreResult } from "../restore/update/restore-confi
 import type { UpdateResult } from "../restore/update/update-streams.ts";
 import type { ConsumerOutcome } from "../source/backup-source.ts";
 import { type ErrorJson, errorJson, type FailedJson, type Result } from "./error-json.ts";
+import { exitCodeOf } from "./exit-code-of.ts";
 
 export type RestoreResultJson = Result<
   { readonly stream: string } & (
@@ -94,4 +95,11 @@ export function unreadableBackupJson(failure: {
   readonly error: RelightError;
 }): UnreadableBackupJson {
   return { path: failure.path, status: "failed", error: errorJson(failure.error) };
+}
+
+export function exitCodeOfRestore(results: readonly StreamRestoreResult[]): ExitCode {
+  return exitCodeOf(
+    results.flatMap((result) => ("error" in result ? [result.error] : [])),
+    results.length,
+  );
 }

@@ -1,7 +1,8 @@
 import { ExitCode } from "../errors.ts";
 import type { SiteComparison } from "../restore/site/compare-site.ts";
-import type { RestoredSite, SiteStreamResult } from "../restore/site/restore-site.ts";
+import { isComplete, type RestoredSite, siteErrors } from "../restore/site/restored-site.ts";
 import type { Remainder, SitePlan } from "../restore/site/site-plan.ts";
+import type { SiteStreamResult } from "../restore/site/site-run.ts";
 import { type ErrorJson, errorJson, type Result } from "./error-json.ts";
 import { exitCodeOf } from "./exit-code-of.ts";
 
@@ -59,16 +60,9 @@ export function restoredSiteJson(restored: RestoredSite, dryRun: boolean): Resto
 
 /** 1 if the site cannot hold it all, and 3 if a part is not back or differs. A dry run has the code that its plan promises. */
 export function exitCodeOfSite(restored: RestoredSite, whatFits: boolean): ExitCode {
-  const { plan, isCarriedOut, failedAccounts, results, comparison, remainders } = restored;
-  const lacksLost = remainders.some(({ code }) => code === "lost");
+  const { plan, isCarriedOut, failedAccounts, results, comparison } = restored;
+  if (isComplete(restored, whatFits)) return ExitCode.ok;
   if (!plan.fits && !whatFits) return ExitCode.failed;
-  if (!isCarriedOut) {
-    return lacksLost || [...plan.accounts, ...plan.streams].some(({ action }) => action === "refuse")
-      ? ExitCode.incomplete
-      : ExitCode.ok;
-  }
-  if (!comparison) return ExitCode.cancelled;
-  const errors = [...failedAccounts, ...results].flatMap(({ error }) => error ?? []);
-  const code = exitCodeOf(errors, failedAccounts.length + results.length);
-  return code === ExitCode.ok && (lacksLost || comparison.differences.length > 0) ? ExitCode.incomplete : code;
+  if (isCarriedOut && !comparison) return ExitCode.cancelled;
+  return exitCodeOf(siteErrors(restored), failedAccounts.length + results.length) || ExitCode.incomplete;
 }

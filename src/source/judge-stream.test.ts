@@ -24,7 +24,7 @@ describe("the judge of a restored stream", () => {
     assert.equal(await judge({ 1: 901, 2: 902, 3: 903 }, { ...noted, created: [at(500)] }), "other");
   });
 
-  it("sees a transfer that broke off, also if publishers have made the stream long enough", async () => {
+  it("RN-4: sees a transfer that broke off, also if publishers have made the stream long enough", async () => {
     assert.equal(await judge({ 1: 10, 2: 20 }, noted), "partial");
     assert.equal(await judge({ 1: 10, 2: 901, 3: 902, 4: 903 }, noted), "partial");
     assert.equal(await judge({}, noted), "other");

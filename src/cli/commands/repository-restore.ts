@@ -1,19 +1,26 @@
 import { dirname, join, resolve } from "node:path";
 import { type Command, Option } from "commander";
 import { RelightError } from "../../errors.ts";
-import type { StreamWarning } from "../../results/summary-json.ts";
-import type { LostMessages } from "../../source/stream-reader.ts";
-
+import type { Repository } from "../../repository/repository.ts";
+import type { AccountEvent, RestoredAccount } from "../../restore/repository/restore-account.ts";
+import type { RestoredAccounts, SiteEvent } from "../../restore/repository/restore-all-accounts.ts";
+import { exitCodeOfRestore } from "../../results/restore-result-json.ts";
+import { exitCodeOfSite } from "../../results/site-restore-json.ts";
+import type { ExportedStreams, ExportProgress } from "../../source/export-streams.ts";
 import { countText } from "../../text/text.ts";
+import { confirm } from "../confirm.ts";
+import { engineOptions } from "../engine-options.ts";
 import { collectSooner, keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { salvageHelp } from "../options/edit-options.ts";
 import { parseMoment, snapshotName } from "../options/moments.ts";
-import { addOneStreamOptions, type OneStreamFlags } from "../options/one-stream-options.ts";
+import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../options/one-stream-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
-import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
+import { addRestoreOptions, type RestoreFlags, restoreOptionsOf } from "../options/restore-options.ts";
+import { accountWords, shardOf, siteWords, timesPrinter } from "../options/run-words.ts";
 import { addRestoreShardOptions, type RestoreShardFlags } from "../options/shard-option.ts";
+import { usesSite } from "../options/site-options.ts";
 import {
   addSiteRestoreOptions,
   checkSiteRestoreFlags,
@@ -22,8 +29,11 @@ import {
 import { streamInRepository } from "../options/values.ts";
 import { printShardOnly } from "../output/late-shards.ts";
 import { exitCodeOfSalvage, lostJson, printGone, printLost } from "../output/left-out.ts";
-import { printSummary, printText, printWarnings, warningsOf } from "../output/print-text.ts";
-import { runCommand, runWithSession, showProgress } from "../run-command.ts";
+import { printSummary, printText, printWarnings } from "../output/print-text.ts";
+import { accountRenderer, exitCodeOfEnd, siteRenderer } from "../output/repository-restore-report.ts";
+import { type CommandContext, performCommand } from "../perform-command.ts";
+import { withSession } from "../run-command.ts";
+import { tool } from "../version.ts";
 
 interface Flags extends RestoreFlags, OneStreamFlags, RepositoryFlags, RestoreShardFlags, SiteRestoreFlags {
   readonly at?: Date;
@@ -77,45 +87,123 @@ export function registerRepositoryRestore(parent: Command): void {
         "run a shard again. After 3, it has restored all that it can.\n",
     );
   addSiteRestoreOptions(addConnectionOptions(addRestoreShardOptions(command))).action(
-    async (snapshot: string, streams: readonly string[], flags: Flags) => {
+    (snapshot: string, streams: readonly string[], flags: Flags) => {
       keepHeapSmall();
-      const validate = (): void => {
-        checkSiteRestoreFlags(command);
-        if (flags.shard || ["restoreId", "waitForShards"].every((name) => command.getOptionValueSource(name) !== "cli"))
-          return;
-        throw new RelightError("USAGE", "--restore-id and --wait-for-shards need --shard");
-      };
-      if (flags.allAccounts) {
-        collectSooner();
-        return await runCommand(command, { validate, printsMoments: true }, async ({ signal }) => {
-          const { runSiteRestore } = await import("../run-site-restore.ts");
-          return await runSiteRestore({ command, snapshot, streams, flags }, signal);
-        });
-      }
-      // The key from a password takes as long as connecting. A question for it waits until the server has answered.
-      let opening = flags.passwordFile || process.env.RELIGHT_PASSWORD ? openRepository(flags) : undefined;
-      opening?.catch(() => {});
-      const safetyDirectory = flags.safetyDir ?? besideRepository(flags);
-      const [typed = snapshot] = command.args;
-      const words = restoreCommand(command, undefined, undefined, [typed, ...streams]);
-      // A shard continues with the same command.
-      const repeated: typeof words = (from, mode, isAll) =>
-        words(from, isAll && flags.shard ? flags.ifExists : mode, isAll);
-      const restores = async () => {
-        opening ??= openRepository(flags);
-        return { repository: await opening, snapshot, at: flags.at, streams };
-      };
-      await runWithSession(
-        command,
-        { validate, restores, pending: { near: [safetyDirectory], command: repeated } },
-        async (context) => {
-          const { restoreFromRepository } = await import("../restore-from-repository.ts");
-          const request = { snapshot, typed, streams, safetyDirectory };
-          return await restoreFromRepository(context, opening ?? openRepository(flags), flags, request);
-        },
-      );
+      const { dryRun = false, whatFits = false } = flags;
+      const named = { snapshot, typed: command.args[0] ?? snapshot, streams };
+      const settings = { validate: () => checkFlags(command, flags), printsMoments: true };
+      return flags.allAccounts
+        ? performCommand(command, {
+            ...settings,
+            call: (context) => restoreAll(context, named, flags),
+            exitCode: (restored) => exitCodeOfEnd(restored, exitCodeOfSite(restored, whatFits)),
+            renderer: siteRenderer(timesPrinter(named.typed), dryRun),
+          })
+        : performCommand(command, {
+            ...settings,
+            call: (context) => restoreOne(context, named, flags),
+            exitCode: (restored) => exitCodeOfEnd(restored, exitCodeOfRestore(restored.results)),
+            renderer: accountRenderer(timesPrinter(named.typed), dryRun),
+          });
     },
   );
+}
+
+function checkFlags(command: Command, { shard }: Flags): void {
+  checkSiteRestoreFlags(command);
+  if (shard || ["restoreId", "waitForShards"].every((name) => command.getOptionValueSource(name) !== "cli")) return;
+  throw new RelightError("USAGE", "--restore-id and --wait-for-shards need --shard");
+}
+
+/** The arguments of `relight restore`. */
+interface Named {
+  readonly snapshot: string;
+  /** The same as it was typed: "2h" is another time in each run. */
+  readonly typed: string;
+  readonly streams: readonly string[];
+}
+
+function restoreOne(
+  context: CommandContext<AccountEvent>,
+  { snapshot, typed, streams }: Named,
+  flags: Flags,
+): Promise<RestoredAccount> {
+  const { command } = context;
+  const { at, salvage } = flags;
+  // The key from a password takes as long as connecting. A question for it waits until the server has answered.
+  let opening = flags.passwordFile || process.env.RELIGHT_PASSWORD ? openRepository(flags) : undefined;
+  opening?.catch(() => {});
+  const open = (): Promise<Repository> => (opening ??= openRepository(flags));
+  const safetyDirectory = flags.safetyDir ?? besideRepository(flags);
+  const suggested = restoreCommand(command, undefined, undefined, [typed, ...streams]);
+  // A shard continues with the same command.
+  const repeated: typeof suggested = (from, mode, isAll) =>
+    suggested(from, isAll && flags.shard ? flags.ifExists : mode, isAll);
+  const pending = { near: [safetyDirectory], command: repeated };
+  const restores = async () => ({ repository: await open(), snapshot, at, streams });
+  return withSession(context, { pending, restores }, async ({ session, ...opened }) => {
+    const { restoreAccount } = await import("../../restore/repository/restore-account.ts");
+    const { accountNameOf } = await import("../../backup/repository/account-name.ts");
+    const { connectedAs } = await import("../../jetstream/connected-as.ts");
+    const { api } = session;
+    const [repository, connected] = await Promise.all([open(), connectedAs(api, { timeoutMs: api.timeoutMs })]);
+    if (!at && streams.length === 0) await printShardOnly(repository, snapshot);
+    return await restoreAccount(context, session, repository, {
+      snapshot,
+      at,
+      streams,
+      salvage,
+      connected,
+      words: accountWords([repository.config.id, typed, ...streams], flags, typed),
+      shard: shardOf(typed, [accountNameOf(connected), streams], flags),
+      options: {
+        ...engineOptions(opened, flags),
+        ...(await oneStreamOptions(flags)),
+        safetyDirectory,
+        // The restore of a directory has no way into an account of a site, so it could not put the stream back.
+        safetySnapshot: flags.safetySnapshot ?? (usesSite(command) && !flags.safetyDir && !flags.asOf),
+      },
+    });
+  });
+}
+
+async function restoreAll(
+  context: CommandContext<SiteEvent>,
+  { snapshot, typed, streams }: Named,
+  flags: Flags,
+): Promise<RestoredAccounts> {
+  collectSooner();
+  const { command, signal, use } = context;
+  const { at, salvage, first, dryRun, whatFits, parallel, mapAccount } = flags;
+  const { openSite } = await import("../open-site.ts");
+  const { restoreAllAccounts } = await import("../../restore/repository/restore-all-accounts.ts");
+  const access = use(await openSite(command, signal));
+  return await restoreAllAccounts(context, access, await openRepository(flags), {
+    snapshot,
+    at,
+    streams,
+    salvage,
+    first,
+    words: siteWords(typed, streams, flags),
+    shard: shardOf(typed, ["all accounts", streams, mapAccount], flags),
+    options: {
+      ...restoreOptionsOf(flags),
+      ifExists: flags.ifExists as "fail" | "skip" | "merge",
+      accountMap: mapAccount,
+      dryRun,
+      whatFits,
+      parallel,
+      tool,
+      agree: async () => flags.yes === true || (await confirmSite(signal)),
+    },
+  });
+}
+
+async function confirmSite(signal: AbortSignal): Promise<boolean> {
+  if (process.stdin.isTTY) return await confirm([], signal);
+  throw new RelightError("USAGE", "the restore of a site asks first, and there is no terminal; nothing was changed", {
+    hint: "Run it again with --yes.",
+  });
 }
 
 export function registerExportDirectory(parent: Command): void {
@@ -140,41 +228,33 @@ export function registerExportDirectory(parent: Command): void {
     "after",
     examples("export-dir latest ./all -r /backups/nats", "export-dir latest ./all ORDERS --at 2026-12-18T03:10:00Z"),
   );
-  command.action(async (snapshot: string, directory: string, streams: readonly string[], flags: Flags) => {
-    await runCommand(command, {}, async ({ signal }) => {
-      const { selectStreams } = await import("../../source/select-streams.ts");
-      const repository = await openRepository(flags);
-      const states = await selectStreams(repository, { snapshot, at: flags.at, streams, onGone: printGone });
-      if (!flags.at && streams.length === 0) await printShardOnly(repository, snapshot);
-      const { dryRun = false, force } = flags;
-      const names = states.map(({ entry }) => entry.stream);
-      const lost: LostMessages[] = [];
-      const warnings: StreamWarning[] = [];
-      const { exportStream, refuseExport } = await import("../../source/export-stream.ts");
-      const { repositorySources } = await import("../../source/repository-source.ts");
-      const { namesOnVolume } = await import("../../system/files/names-on-volume.ts");
-      const nameOf = await namesOnVolume(directory, names);
-      using progress = showProgress(flags);
-      for (const source of repositorySources(repository, states, flags.salvage ? (one) => lost.push(one) : undefined)) {
-        const path = join(directory, nameOf(source.stream));
-        const { storedBytes: total, warnings: described } = await source.describe();
-        const onRead = (done: number): void => progress.update({ label: source.stream, phase: "reading", done, total });
-        if (dryRun) await refuseExport(path, { force });
-        const found = dryRun ? described : await exportStream(source, path, { force, signal, onRead });
-        warnings.push(...warningsOf(source.stream, found));
-        await source.close();
-      }
-      progress.clear();
-      const exitCode = exitCodeOfSalvage(lost);
-      const summary = { dry_run: dryRun, directory, streams: names, lost: lost.map(lostJson), warnings };
-      if (!flags.json) printWarnings(warnings);
-      if (flags.json) printSummary("export-dir", exitCode, summary);
-      else if (dryRun) printText(`Would write into ${directory}: ${names.join(", ")}\n`);
-      else {
-        printText(`${countText(names.length, "stream")} written into ${directory}\n`);
-        printLost(lost);
-      }
-      return exitCode;
+  command.action((snapshot: string, directory: string, streams: readonly string[], flags: Flags) => {
+    const { at, dryRun = false, force, salvage } = flags;
+    return performCommand<ExportedStreams>(command, {
+      call: async (context) => {
+        const { selectStreams } = await import("../../source/select-streams.ts");
+        const { exportStreams } = await import("../../source/export-streams.ts");
+        const repository = await openRepository(flags);
+        const states = await selectStreams(repository, { snapshot, at, streams, onGone: printGone });
+        if (!at && streams.length === 0) await printShardOnly(repository, snapshot);
+        // The progress is shown with --json too.
+        const onEvent = ({ stream, done, total }: ExportProgress): void =>
+          context.showProgress().update({ label: stream, phase: "reading", done, total });
+        return await exportStreams({ ...context, onEvent }, repository, { states, directory, dryRun, force, salvage });
+      },
+      exitCode: ({ lost }) => exitCodeOfSalvage(lost),
+      renderer: {
+        text: ({ names, lost, warnings }) => {
+          printWarnings(warnings);
+          if (dryRun) return printText(`Would write into ${directory}: ${names.join(", ")}\n`);
+          printText(`${countText(names.length, "stream")} written into ${directory}\n`);
+          printLost(lost);
+        },
+        json: ({ names, lost, warnings }, exitCode) => {
+          const summary = { dry_run: dryRun, directory, streams: names, lost: lost.map(lostJson), warnings };
+          printSummary("export-dir", exitCode, summary);
+        },
+      },
     });
   });
 }

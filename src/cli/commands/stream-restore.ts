@@ -1,13 +1,20 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import { exitCodeOf } from "../../results/exit-code-of.ts";
-import { restoreResultJson } from "../../results/restore-result-json.ts";
+import type { AccountEvent } from "../../restore/repository/restore-account.ts";
+import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
+import { exitCodeOfRestore, restoreResultJson } from "../../results/restore-result-json.ts";
+import { engineOptions } from "../engine-options.ts";
+import { configuredRepository } from "../options/configured-repository.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../options/one-stream-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
+import { accountWords, timesPrinter } from "../options/run-words.ts";
 import { printMessage, printSummary } from "../output/print-text.ts";
-import { runWithSession } from "../run-command.ts";
+import { restoreEvents } from "../output/restore-events.ts";
+import { printRestoreWarnings } from "../output/restore-report.ts";
+import { type CommandContext, performCommand } from "../perform-command.ts";
+import { withSession } from "../run-command.ts";
 
 type Flags = RestoreFlags & OneStreamFlags;
 
@@ -36,30 +43,38 @@ export function registerStreamRestore(parent: Command): void {
         "\nExit codes: 0 restored and verified, 1 failed or refused, 3 some of several streams failed, 13 the archive is\n" +
         "damaged, 14 server unreachable, 130 cancelled.\n",
     );
-  addConnectionOptions(command).action(async (path: string, flags: Flags) => {
-    const { json = false, safetyDir } = flags;
-    const pending = { near: [path, ...(safetyDir ? [safetyDir] : [])], command: restoreCommand(command) };
-    await runWithSession(command, { pending }, async (context) => {
-      const { readBackup } = await import("../../archive/read-backup.ts");
-      const { directorySources } = await import("../../source/directory-source.ts");
-      const { openJournal, runRestore } = await import("../run-restore.ts");
-      const { storeNotes } = await import("../../archive/store-directory.ts");
-      const stored = await readBackup(path, { otherConfig: flags.config !== undefined });
-      for (const note of storeNotes(path, stored)) printMessage(`${note}\n`);
-      const sources = directorySources(stored);
-      const own = await oneStreamOptions(flags, sources.length);
-      const journal = await openJournal(context, [resolve(path)], flags);
-      const results = await runRestore(context, flags, {
-        ...own,
-        sources,
-        journal,
-        untilTime: journal.times.untilTime,
-        from: path,
-      });
-      const errors = results.flatMap((result) => ("error" in result ? [result.error] : []));
-      const code = exitCodeOf(errors, results.length);
-      if (json) printSummary("stream restore", code, { streams: results.map(restoreResultJson) });
-      return code;
+  addConnectionOptions(command).action((path: string, flags: Flags) =>
+    performCommand<readonly StreamRestoreResult[], AccountEvent>(command, {
+      printsMoments: true,
+      call: (context) => restore(context, path, flags),
+      exitCode: (results) => exitCodeOfRestore(results),
+      renderer: {
+        ...restoreEvents(timesPrinter()),
+        text: printRestoreWarnings,
+        json: (results, exitCode) =>
+          printSummary("stream restore", exitCode, { streams: results.map(restoreResultJson) }),
+      },
+    }),
+  );
+}
+
+function restore(context: CommandContext<AccountEvent>, path: string, flags: Flags): Promise<StreamRestoreResult[]> {
+  const { command } = context;
+  const pending = { near: [path, ...(flags.safetyDir ? [flags.safetyDir] : [])], command: restoreCommand(command) };
+  return withSession(context, { pending }, async (connected) => {
+    const { readBackup } = await import("../../archive/read-backup.ts");
+    const { storeNotes } = await import("../../archive/store-directory.ts");
+    const { directorySources } = await import("../../source/directory-source.ts");
+    const { restoreDirectories } = await import("../../restore/restore-sources.ts");
+    const stored = await readBackup(path, { otherConfig: flags.config !== undefined });
+    for (const note of storeNotes(path, stored)) printMessage(`${note}\n`);
+    return await restoreDirectories(context, connected.session, {
+      ...engineOptions(connected, flags),
+      ...(await oneStreamOptions(flags)),
+      words: accountWords([resolve(path)], flags),
+      sources: directorySources(stored),
+      from: path,
+      recordIn: flags.dryRun ? undefined : await configuredRepository(command),
     });
   });
 }

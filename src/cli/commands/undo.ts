@@ -4,7 +4,6 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { optionWords } from "../../hints/suggested-commands.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { PendingRestoresOptions } from "../../restore/pending/pending-restores.ts";
-import type { Accident } from "../../restore/undo/find-accidents.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import type { StreamsToRestore } from "../open-account.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
@@ -16,7 +15,7 @@ import { dryRunOption, jsonLinesOption, progressOption, yesOption } from "../opt
 import { addSiteOptions, usesSite } from "../options/site-options.ts";
 import { streamInRepository } from "../options/values.ts";
 import { whereaboutsOf } from "../options/whereabouts.ts";
-import { type UndoResult, undoRenderer } from "../output/undo-report.ts";
+import { type UndoEvent, type UndoResult, undoRenderer } from "../output/undo-report.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 import { withSession } from "../run-command.ts";
 
@@ -90,7 +89,7 @@ function checkFlags(stream: string | undefined, { to, key }: Flags): void {
   }
 }
 
-async function undo(context: CommandContext<Accident>, stream: string | undefined, flags: Flags): Promise<UndoResult> {
+async function undo(context: CommandContext<UndoEvent>, stream: string | undefined, flags: Flags): Promise<UndoResult> {
   keepHeapSmall();
   const { command, signal, use, onEvent } = context;
   const { listAccidents, undoStream } = await import("../run-undo.ts");

@@ -21,15 +21,8 @@ export function addOneStreamOptions(command: Command): Command {
     .option("--config <file>", "restore with this stream configuration (JSON) instead of the backup's");
 }
 
-/** The flags as a restore takes them. `streams`: how many it is for. Throws USAGE and FILE_SYSTEM. */
-export async function oneStreamOptions(
-  flags: OneStreamFlags,
-  streams: number,
-): Promise<Pick<RestoreOptions, "as" | "config">> {
-  for (const flag of ["config", "as"] as const) {
-    if (flags[flag] === undefined || streams === 1) continue;
-    throw new RelightError("USAGE", `--${flag} is for one stream, and these are ${streams}`);
-  }
+/** The flags as a restore takes them. Throws USAGE and FILE_SYSTEM. */
+export async function oneStreamOptions(flags: OneStreamFlags): Promise<Pick<RestoreOptions, "as" | "config">> {
   const config = flags.config === undefined ? undefined : await readConfig(flags.config);
   return { as: flags.as, config };
 }

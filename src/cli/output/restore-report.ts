@@ -1,62 +1,18 @@
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { KeysPlan } from "../../restore/plan/keys-plan.ts";
-import type { RestorePlan, StreamRestoreEvent } from "../../restore/plan/restore-plan.ts";
+import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import { keysPlanText, keysResultText } from "../../restore/undo/keys-report.ts";
 import { mergePlanText, mergeResultText } from "../../restore/undo/merge-report.ts";
 import type { ConfigurationRestoreResult } from "../../restore/update/restore-configuration.ts";
 import type { UpdateResult } from "../../restore/update/update-streams.ts";
-import { configurationResultJson } from "../../results/restore-result-json.ts";
 import { countText, groupDigits } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
-import { jsonEvents } from "./json-events.ts";
-import { printJson, printMessage, printText, reportError } from "./print-text.ts";
-import type { ProgressLine } from "./progress-line.ts";
+import { printMessage, printText, reportError } from "./print-text.ts";
 import { suggest } from "./suggest.ts";
 
-/** Reports the events of a restore, as text or as JSON lines. With `isJob`, the caller shows the progress itself. */
-export function restoreReporter(
-  progress: ProgressLine,
-  json: boolean,
-  isJob = false,
-): (event: StreamRestoreEvent) => void {
-  if (json) return jsonEvents(["checking", "sending"]);
-  return (event) => {
-    if (isJob && !["safety-backup", "safety-snapshot", "put-back", "putting-back"].includes(event.kind)) return;
-    if (event.kind === "checking" || event.kind === "sending") {
-      progress.update({ label: event.stream, phase: event.kind, done: event.bytes, total: event.totalBytes });
-      return;
-    }
-    progress.clear();
-    if (event.kind !== "planned") printMessage(`${event.stream}: ${eventText(event)}\n`);
-  };
-}
-
-function eventText(event: Exclude<StreamRestoreEvent, { kind: "checking" | "sending" | "planned" }>): string {
-  switch (event.kind) {
-    case "finishing":
-      return "all data is sent; the server builds the stream";
-    case "replicating":
-      return "proven on its leader; the other replicas catch up";
-    case "safety-backup":
-      return `making a safety backup of the live stream in ${event.directory}`;
-    case "safety-snapshot":
-      return `${event.because ? `${event.because}; ` : ""}making a safety backup of the live stream in the repository`;
-    case "blocking":
-      return "publishers get errors from now on";
-    case "opened":
-      return "publishers are served again";
-    case "putting-back":
-    case "put-back":
-      return "the restore failed; restoring the safety backup";
-  }
-}
-
 /** Prints one stream's result: data to stdout, errors to stderr. Its warnings follow in {@link printRestoreWarnings}. */
-export function printRestoreResult(
-  result: StreamRestoreResult,
-  { isPlanShown = false }: { readonly isPlanShown?: boolean },
-): void {
+export function printRestoreResult(result: StreamRestoreResult): void {
   const { merge, keys } = result.plan ?? {};
   if (keys && result.plan && result.status !== "refused") {
     printKeysResult(result, result.plan, keys);
@@ -64,9 +20,7 @@ export function printRestoreResult(
   }
   if (merge && !("error" in result)) {
     printText(
-      result.status === "restored"
-        ? mergeResultText(result.done, merge, isPlanShown)
-        : mergePlanText(result.plan, merge),
+      result.status === "restored" ? mergeResultText(result.done, merge, true) : mergePlanText(result.plan, merge),
     );
     if (result.status === "planned") printText("Nothing was changed.\n");
     if (result.status === "restored") printRelease(result.done.safetySnapshot);
@@ -159,9 +113,8 @@ function printList(title: string, items: readonly string[]): void {
 }
 
 /** Prints a stream whose configuration was restored or updated. */
-export function reportConfiguration(result: ConfigurationRestoreResult | UpdateResult, json: boolean): void {
-  if (json) printJson({ type: "result", ...configurationResultJson(result) });
-  else if (result.error) reportError(result.error);
+export function printConfigured(result: ConfigurationRestoreResult | UpdateResult): void {
+  if (result.error) reportError(result.error);
   else {
     const messages = result.messages === undefined ? "" : ` (${countText(result.messages, "message")})`;
     printText(`${result.status.padEnd(9)}  ${result.stream}${messages}\n`);

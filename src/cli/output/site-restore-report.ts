@@ -1,4 +1,4 @@
-import type { RestoredSite } from "../../restore/site/restore-site.ts";
+import type { RestoredSite } from "../../restore/site/restored-site.ts";
 import {
   type DomainRoom,
   isLackOfRoom,

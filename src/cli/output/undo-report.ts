@@ -1,12 +1,14 @@
 import type { FailedAccount } from "../../backup/repository/named-accounts.ts";
 import type { ExitCode, RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import type { RestoreEvent } from "../../restore/restore-sources.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import type { Accident } from "../../restore/undo/find-accidents.ts";
 import { accidentText } from "../../restore/undo/merge-report.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { printMessage, printSummary, printText, reportError } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
+import { restoreEvents } from "./restore-events.ts";
 import { suggest } from "./suggest.ts";
 
 interface StreamAccidents {
@@ -42,9 +44,15 @@ export interface UndoneStream extends StreamAccidents {
 
 export type UndoResult = ListedAccidents | UndoneStream;
 
-/** Its event is the accident that is about to be undone. */
-export const undoRenderer: Renderer<UndoResult, Accident> = {
-  eventText: (accident) => printText(`${accidentText(accident)}.\n`),
+/** `accident`: the one that is about to be undone. */
+export type UndoEvent = RestoreEvent | { readonly kind: "accident"; readonly accident: Accident };
+
+const merge = restoreEvents();
+
+export const undoRenderer: Renderer<UndoResult, UndoEvent> = {
+  eventText: (event, screen) =>
+    event.kind === "accident" ? printText(`${accidentText(event.accident)}.\n`) : merge.eventText(event, screen),
+  eventJson: (event) => event.kind !== "accident" && merge.eventJson(event),
   text: (result) => (result.kind === "listed" ? printListed(result) : printUndone(result)),
   json: (result, exitCode) =>
     printSummary(

@@ -3,7 +3,7 @@ import { dayMs } from "../../time/duration.ts";
 import { listOwn } from "../store/object-names.ts";
 import type { Store } from "../store/store.ts";
 
-/** The plans and the progress of restores in shards: see docs/design/shards.md. */
+/** The records of unfinished restores, and the plans of shards: see docs/design/runs.md and shards.md. */
 export const restorePrefix = "restores/";
 
 const keptMs = 7 * dayMs;

@@ -88,7 +88,7 @@ describe("the scheduler", () => {
     await failure;
   });
 
-  it("runs each task once, within the capacity, after its origins and all higher priorities", async () => {
+  it("RN-1: runs each task once, within the capacity, after its origins and all higher priorities", async () => {
     const one = fc.record({
       after: fc.array(fc.nat(11).map(String), { maxLength: 2 }),
       priority: fc.integer({ min: -1, max: 1 }),

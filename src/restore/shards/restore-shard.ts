@@ -5,11 +5,8 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { Shard } from "../../repository/snapshots/shard.ts";
 import { listOwn } from "../../repository/store/object-names.ts";
 import { isRefusal } from "../../repository/store/store.ts";
+import type { EventContext } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
-import type { StreamRestoreResult } from "../restore-run.ts";
-import { AwaitedOrigins, type WaitOptions } from "./awaited-origins.ts";
-import type { PlannedPart } from "./plan-parts.ts";
-import { ShardJournal } from "./shard-journal.ts";
 import {
   listProgress,
   type ProgressNote,
@@ -17,16 +14,33 @@ import {
   progressNames,
   type ReadyStream,
   readProgress,
-} from "./shard-progress.ts";
+} from "../journal/progress-objects.ts";
+import { StreamJournal } from "../journal/stream-journal.ts";
+import type { StreamRestoreResult } from "../restore-run.ts";
+import { type AwaitEvent, AwaitedOrigins } from "./awaited-origins.ts";
+import type { PlannedPart } from "./plan-parts.ts";
 import { agreeOnPlan, newestPlan, type PartReader, type PlanRequest, type SharedPlan } from "./shared-plan.ts";
 import { relatedGroups } from "./split-streams.ts";
 
-export interface JoinOptions<Facts> extends Omit<PlanRequest<Facts>, "count">, WaitOptions {
+export interface JoinOptions<Facts> extends Omit<PlanRequest<Facts>, "count"> {
   readonly shard: Shard;
+  /** How long the shard of an origin may give no sign of life. */
+  readonly waitMs: number;
   /** Streams that the last restore with the same words has made do not refuse this one, while they are whole. */
   readonly inherits: boolean;
   readonly dryRun?: boolean | undefined;
 }
+
+/** How a shard has ended. */
+export interface ShardEnd extends Shard {
+  readonly exitCode: ExitCode;
+  /** When the plan was made; RFC 3339. */
+  readonly plannedAt: string;
+  /** The indexes of the shards that have not ended well yet. */
+  readonly unfinished: readonly number[];
+}
+
+type Request<Facts> = JoinOptions<Facts> & PlanRequest<Facts>;
 
 interface Joined<Facts> {
   readonly plan: SharedPlan<Facts>;
@@ -45,15 +59,22 @@ export class RestoreShard<Facts> implements AsyncDisposable {
   readonly continues: boolean;
   readonly origins: AwaitedOrigins;
   readonly #repository: Repository;
-  readonly #request: PlanRequest<Facts>;
+  readonly #context: EventContext<AwaitEvent>;
+  readonly #request: Request<Facts>;
   readonly #lines: ProgressNote["lines"];
   readonly #partOf: PartReader;
   readonly #awaited: ReadonlySet<string>;
   #writer: ProgressWriter | undefined;
 
-  private constructor(repository: Repository, request: PlanRequest<Facts> & WaitOptions, joined: Joined<Facts>) {
+  private constructor(
+    context: EventContext<AwaitEvent>,
+    repository: Repository,
+    request: Request<Facts>,
+    joined: Joined<Facts>,
+  ) {
     [this.plan, this.part, this.continues] = [joined.plan, joined.part, joined.continues];
-    this.origins = new AwaitedOrigins(repository, joined.plan.name, request.count, request);
+    this.origins = new AwaitedOrigins(context, repository, { ...request, restore: joined.plan.name });
+    this.#context = context;
     this.#repository = repository;
     this.#request = request;
     this.#partOf = joined.partOf;
@@ -63,7 +84,11 @@ export class RestoreShard<Facts> implements AsyncDisposable {
   }
 
   /** Throws USAGE for a repository that cannot be written, CANCELLED, the store's errors, and what `select` throws. */
-  static async join<Facts>(repository: Repository, options: JoinOptions<Facts>): Promise<RestoreShard<Facts>> {
+  static async join<Facts>(
+    context: EventContext<AwaitEvent>,
+    repository: Repository,
+    options: JoinOptions<Facts>,
+  ): Promise<RestoreShard<Facts>> {
     const {
       shard: { index, count },
       dryRun,
@@ -71,7 +96,7 @@ export class RestoreShard<Facts> implements AsyncDisposable {
     const request = { ...options, count };
     if (repository.store.asOf && !dryRun) throw readOnly(repository);
     for (;;) {
-      const { plan, partOf } = await agreeOnPlan(repository, request, { dryRun }).catch((error: unknown) => {
+      const { plan, partOf } = await agreeOnPlan(context, repository, request, { dryRun }).catch((error: unknown) => {
         throw isRelightError(error, "FILE_SYSTEM") && isUnwritable(error) ? readOnly(repository, error) : error;
       });
       const part = await partOf(index);
@@ -79,13 +104,15 @@ export class RestoreShard<Facts> implements AsyncDisposable {
       const before = options.inherits && plan.follows ? await listOwn(repository.store, `${plan.follows}-shard-`) : [];
       const entries = new Map(part.map(({ key, state }) => [key, state.entry]));
       const inherited = (await readProgress(repository, progressNames(before))).lines.flatMap((line) => {
-        const entry = line.state === "finished" && entries.get(keyOf(line));
+        const entry =
+          line.state === "finished" && entries.get(keyOf({ account: line.account ?? "", stream: line.stream }));
         return entry ? { ...line, inherited: { messages: entry.messages, lastSequence: entry.lastSequence } } : [];
       });
       const own = (await readProgress(repository, names)).lines.filter((line) => options.inherits || !line.inherited);
       const lines = [...inherited, ...own];
-      const writer = dryRun ? undefined : new ProgressWriter(repository, plan.name, index, names.at(-1)?.number);
-      const joined = new RestoreShard(repository, request, {
+      const place = { restore: plan.name, index, number: names.at(-1)?.number };
+      const writer = dryRun ? undefined : new ProgressWriter(context, repository, place);
+      const joined = new RestoreShard(context, repository, request, {
         plan,
         part,
         partOf,
@@ -102,10 +129,11 @@ export class RestoreShard<Facts> implements AsyncDisposable {
     }
   }
 
-  /** For `restoreStreams`. `account`: as the backup calls it. */
-  journalFor(api: JetStreamApi, account: string): Promise<ShardJournal> {
-    const lines = this.#lines.filter((line) => line.account === account);
-    return ShardJournal.open(api, { account, lines, since: this.plan.since, writer: this.#writer });
+  /** The journal of a shard whose streams are of one account. */
+  journalFor(api: JetStreamApi): Promise<StreamJournal> {
+    const account = this.part[0]?.state.entry.account ?? "";
+    const earlier = { since: this.plan.since, lines: this.#lines.filter((line) => line.account === account) };
+    return StreamJournal.open(this.#context, api, [earlier], this.#writer?.lineWriter(account));
   }
 
   /** Tells the other shards a stream's result. `key`: its name in the backup. */
@@ -127,33 +155,30 @@ export class RestoreShard<Facts> implements AsyncDisposable {
     if (isAwaited) this.#writer?.flushSoon(0);
   }
 
-  /** The streams of all shards that are linked with one of this shard by copying, where that crosses shards. */
+  /** The streams of other shards that are linked with one of this shard by copying, where that crosses shards. */
   async related(): Promise<readonly PlannedPart[]> {
     const linked = new Set(
       this.part.flatMap(({ key, awaits, isAwaited }) => (isAwaited || awaits.length > 0 ? key : [])),
     );
     if (linked.size === 0) return [];
     const all = await Array.fromAsync(readAhead([...Array(this.#request.count).keys()], 8, this.#partOf));
+    const own = new Set(this.part.map(({ key }) => key));
     return relatedGroups(all.flat())
       .filter((group) => group.some(({ key }) => linked.has(key)))
-      .flat();
+      .flatMap((group) => group.filter(({ key }) => !own.has(key)));
   }
 
-  /**
-   * Records the end, and returns the exit code and the indexes of the shards that have not ended well yet. Throws LOCKED
-   * if the others have gone over to another plan, and the store's errors.
-   */
-  async end(
-    errors: readonly RelightError[],
-  ): Promise<{ readonly exitCode: ExitCode; readonly open: readonly number[] }> {
+  /** Records the end. Throws LOCKED if the others have gone over to another plan, and the store's errors. */
+  async end(errors: readonly RelightError[]): Promise<ShardEnd> {
     const passing = errors.find(({ code }) => code === "CANCELLED") ?? errors.find((error) => !isFinal(error));
     const exitCode = passing?.exitCode ?? (errors.length > 0 ? ExitCode.incomplete : ExitCode.ok);
-    if (this.#writer === undefined) return { exitCode, open: [] };
+    const end = { ...this.#request.shard, exitCode, plannedAt: this.plan.since };
+    if (this.#writer === undefined) return { ...end, unfinished: [] };
     using writer = this.#writer;
     await writer.flush(passing ? "stopped" : errors.length > 0 ? "failed" : "done");
     this.#writer = undefined;
-    const open = await this.#others();
-    if (open) return { exitCode, open };
+    const unfinished = await this.#others();
+    if (unfinished) return { ...end, unfinished };
     throw new RelightError(
       "LOCKED",
       "the other shards have begun this restore anew, and share the streams differently",

@@ -20,7 +20,7 @@ async function newScene(context: TestContext) {
   const onServers = new Set<string>();
   let plans = 0;
   const joinAs = (index: number, more: Partial<JoinOptions<number>> = {}): Promise<RestoreShard<number>> =>
-    RestoreShard.join(repository, {
+    RestoreShard.join({}, repository, {
       shard: { index, count: 3 },
       words: [],
       site: ["prod"],

@@ -8,11 +8,12 @@ import { isDamage } from "../../repository/snapshots/latest-entries.ts";
 import { claimName, openClaims, winClaim, withdrawClaim } from "../../repository/store/claims.ts";
 import { listOwn } from "../../repository/store/object-names.ts";
 import type { StoredObject } from "../../repository/store/store.ts";
-import { systemClock } from "../../system/clock.ts";
+import { type Context, clockOf, throwIfCancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
+import { type Patience, until } from "../../system/until.ts";
 import { dayMs, hourMs } from "../../time/duration.ts";
+import { type OnServer, progressNames, type ReadyStream, readProgress } from "../journal/progress-objects.ts";
 import { type PlannedPart, planParts, revivedState, type SizedState } from "./plan-parts.ts";
-import { type OnServer, progressNames, type ReadyStream, readProgress } from "./shard-progress.ts";
 
 /** What tells one restore from another, and how its plan is made. */
 export interface PlanRequest<Facts> {
@@ -29,7 +30,6 @@ export interface PlanRequest<Facts> {
   readonly select: () => Promise<{ readonly streams: readonly SizedState[]; readonly facts: Facts }>;
   /** Looks for a stream on the servers. */
   readonly findStream: (stream: OnServer) => Promise<StreamInfo | undefined>;
-  readonly signal?: AbortSignal | undefined;
 }
 
 export interface SharedPlan<Facts> {
@@ -51,8 +51,15 @@ export interface SharedPlan<Facts> {
 /** Gives the streams of one shard. Throws the repository's read errors. */
 export type PartReader = (index: number) => Promise<readonly PlannedPart[]>;
 
+export interface AgreedPlan<Facts> {
+  readonly plan: SharedPlan<Facts>;
+  readonly partOf: PartReader;
+}
+
 /** A shard that has not made its plan in this time is taken for dead. */
 const claimMs = 30_000;
+/** A claim ends by itself, so the wait for a plan needs no limit. */
+const patience: Patience = { withinMs: Number.POSITIVE_INFINITY, everyMs: 100, longestPauseMs: 2_000 };
 /** How many streams show whether a restore is still there, and how many progress objects are read at a time for them. */
 const sampled = { objects: 8, streams: 24 };
 
@@ -82,42 +89,51 @@ export async function newestPlan<Facts>(repository: Repository, request: PlanReq
  * docs/design/shards.md. A dry run stores no plan. Throws CANCELLED, the store's errors, and what `request` throws.
  */
 export async function agreeOnPlan<Facts>(
+  context: Context,
   repository: Repository,
   request: PlanRequest<Facts>,
   { dryRun }: { readonly dryRun?: boolean | undefined },
-): Promise<{ readonly plan: SharedPlan<Facts>; readonly partOf: PartReader }> {
-  const { store } = repository;
-  for (let pauseMs = 100; ; pauseMs = Math.min(2 * pauseMs, 2_000)) {
-    request.signal?.throwIfAborted();
+): Promise<AgreedPlan<Facts>> {
+  const agree = async (): Promise<AgreedPlan<Facts> | undefined> => {
+    throwIfCancelled(context);
     const { next, plan, objects } = await newestPlan(repository, request);
     const verdict = plan && (request.id === undefined ? await judge(repository, request, plan, objects) : "open");
     if (plan && verdict === "open") return { plan, partOf: (index) => readPart(repository, plan, index) };
-    const follows = verdict === "ended" ? plan?.name : undefined;
-    if (dryRun) {
-      const { made, parts } = await makePlan(repository, request, next, follows);
-      return { plan: made, partOf: async (index) => parts[index] ?? [] };
-    }
-    const claim = claimName(`${next}-claim-`, randomBytes(16));
-    const rivals = async (): Promise<readonly StoredObject[] | undefined> => {
-      const listed = await listOwn(store, `${next}-`);
-      if (listed.some(({ name }) => name === `${next}-plan`)) return undefined;
-      const claims = openClaims(listed.filter(({ name }) => name.includes("-claim-") && name !== claim));
-      const now = claims.length > 0 ? Number(await store.now()) : 0;
-      return claims.filter(({ modified }) => now - Number(modified) < claimMs);
-    };
-    const isFree = (await rivals())?.length === 0;
-    if (!isFree || !(await winClaim(store, { name: claim, content: new Uint8Array(), rivals }, systemClock))) {
-      await systemClock.sleep(pauseMs, request.signal);
-      continue;
-    }
-    try {
-      const { made, parts } = await makePlan(repository, request, next, follows);
-      await inParallel([...parts.entries()], 8, ([at, part]) => repository.writeNote(partName(made, at), { part }));
-      // Another shard may have taken this one for dead. Whichever plan is stored first counts.
-      await repository.writeNote(`${next}-plan`, made).catch(ignoring("OBJECT_EXISTS"));
-    } finally {
-      await withdrawClaim(store, claim).catch(() => {});
-    }
+    const make = () => makePlan(repository, request, next, verdict === "ended" ? plan?.name : undefined);
+    if (!dryRun) return (await storePlan(context, repository, next, make)) ? await agree() : undefined;
+    const { made, parts } = await make();
+    return { plan: made, partOf: async (index) => parts[index] ?? [] };
+  };
+  return (await until(context, patience, agree)) as AgreedPlan<Facts>;
+}
+
+/** Makes the plan of this name under a claim. Returns false if another shard has the claim or has made it. */
+async function storePlan(
+  context: Context,
+  repository: Repository,
+  next: string,
+  make: () => Promise<{ readonly made: SharedPlan<unknown>; readonly parts: readonly (readonly PlannedPart[])[] }>,
+): Promise<boolean> {
+  const { store } = repository;
+  const claim = claimName(`${next}-claim-`, randomBytes(16));
+  const rivals = async (): Promise<readonly StoredObject[] | undefined> => {
+    const listed = await listOwn(store, `${next}-`);
+    if (listed.some(({ name }) => name === `${next}-plan`)) return undefined;
+    const claims = openClaims(listed.filter(({ name }) => name.includes("-claim-") && name !== claim));
+    const now = claims.length > 0 ? Number(await store.now()) : 0;
+    return claims.filter(({ modified }) => now - Number(modified) < claimMs);
+  };
+  const isFree = (await rivals())?.length === 0;
+  if (!isFree || !(await winClaim(store, { name: claim, content: new Uint8Array(), rivals }, clockOf(context))))
+    return false;
+  try {
+    const { made, parts } = await make();
+    await inParallel([...parts.entries()], 8, ([at, part]) => repository.writeNote(partName(made, at), { part }));
+    // Another shard may have taken this one for dead. Whichever plan is stored first counts.
+    await repository.writeNote(`${next}-plan`, made).catch(ignoring("OBJECT_EXISTS"));
+    return true;
+  } finally {
+    await withdrawClaim(store, claim).catch(() => {});
   }
 }
 

@@ -5,31 +5,18 @@ import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { runTasks } from "../job/schedule.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { known } from "../restore-run.ts";
-import { compareSite, type SiteComparison } from "./compare-site.ts";
+import { compareSite } from "./compare-site.ts";
 import { listLeftOut, listRemainders } from "./list-remainders.ts";
 import { type PlannedSite, planSite } from "./plan-site.ts";
 import { Resolvers } from "./resolvers.ts";
+import type { RestoredSite } from "./restored-site.ts";
 import { failed, runStep } from "./run-step.ts";
-import { isChanging, isSent, type Remainder, type SitePlan } from "./site-plan.ts";
+import { isChanging, isSent, type SitePlan } from "./site-plan.ts";
 import { type RestoreSiteOptions, SiteRun, type SiteStreamResult } from "./site-run.ts";
 import type { SiteStream } from "./site-streams.ts";
 import { Tally } from "./tally.ts";
 
 export type { RestoreSiteOptions, SiteStreamResult };
-
-export interface RestoredSite {
-  readonly plan: SitePlan;
-  /** False after a dry run, and if the site cannot hold it all. Nothing was changed then. */
-  readonly isCarriedOut: boolean;
-  /** The names of the accounts whose JWTs were pushed. */
-  readonly pushed: readonly string[];
-  /** Accounts that the site did not get. */
-  readonly failedAccounts: readonly { readonly name: string; readonly error: RelightError }[];
-  readonly results: readonly SiteStreamResult[];
-  /** Undefined if the run was cancelled. */
-  readonly comparison: SiteComparison | undefined;
-  readonly remainders: readonly Remainder[];
-}
 
 /**
  * Small steps share the streams that are under way, each of which holds some memory. A step with many streams or a large

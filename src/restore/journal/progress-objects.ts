@@ -3,8 +3,11 @@ import type { Repository } from "../../repository/repository.ts";
 import { isUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { listOwn } from "../../repository/store/object-names.ts";
 import type { StoredObject } from "../../repository/store/store.ts";
+import type { Clock } from "../../system/clock.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
-import type { JournalLine } from "../pending/journal-lines.ts";
+import type { LineWriter, RunHead } from "./run-place.ts";
+import type { StreamLine } from "./stream-line.ts";
 
 /** "stopped": another try may succeed. "failed": it cannot, until a person has changed something. */
 export type ShardState = "running" | "stopped" | "failed" | "done";
@@ -28,15 +31,11 @@ export interface OnServer {
   readonly created?: string | undefined;
 }
 
-export interface ShardLine extends JournalLine {
-  readonly account: string;
-  /** Set if an earlier restore has finished the stream: what the backup of this one has. */
-  readonly inherited?: { readonly messages: number; readonly lastSequence: number } | undefined;
-}
-
 /** What a shard has done since its last object. */
 export interface ProgressNote {
-  readonly lines: readonly ShardLine[];
+  /** Only in the first object of a run without shards. Shards have a plan instead. */
+  readonly head?: RunHead | undefined;
+  readonly lines: readonly StreamLine[];
   readonly ready: readonly ReadyStream[];
 }
 
@@ -72,47 +71,81 @@ export async function readProgress(repository: Repository, names: readonly Progr
       return { lines: [], ready: [] };
     });
   const notes = (await Array.fromAsync(readAhead(names, 8, read))) as ProgressNote[];
-  return { lines: notes.flatMap(({ lines }) => lines), ready: notes.flatMap(({ ready }) => ready) };
+  return {
+    head: notes[0]?.head,
+    lines: notes.flatMap(({ lines }) => lines),
+    ready: notes.flatMap(({ ready }) => ready),
+  };
 }
 
 /** Streams that are complete within this time share an object. */
 const gatherMs = 3_000;
 /** A shard that works on one large stream shows this often that it lives. */
-export const aliveMs = 30_000;
+const aliveMs = 30_000;
+/** Streams are noted as begun this many at a time, so that few wait for the store. */
+const notedAhead = 32;
+
+/** Whose objects a writer adds to. */
+export interface ProgressPlace {
+  /** The start of the names of one restore. */
+  readonly restore: string;
+  readonly index: number;
+  /** That of the shard's last object. */
+  readonly number?: number | undefined;
+}
 
 /** Writes what one shard does. Disposing it writes nothing. */
 export class ProgressWriter implements Disposable {
+  readonly #clock: Clock;
   readonly #repository: Repository;
   readonly #prefix: string;
-  readonly #alive = setInterval(() => this.flushSoon(0), aliveMs).unref();
+  readonly #stopAlive: () => void;
+  readonly #written = new Set<string>();
   #number: number;
   #state: ShardState = "running";
-  #lines: ProgressNote["lines"][number][] = [];
+  #head: RunHead | undefined;
+  #lines: StreamLine[] = [];
   #ready: ReadyStream[] = [];
-  #timer: NodeJS.Timeout | undefined;
+  #stopTimer: (() => void) | undefined;
   #writing: Promise<void> = Promise.resolve();
   #next: Promise<void> | undefined;
   /** The last object, if it was only a sign of life. */
   #empty: string | undefined;
 
-  /** `number`: that of the shard's last object. */
-  constructor(repository: Repository, restore: string, index: number, number = 0) {
+  constructor(context: Context, repository: Repository, { restore, index, number = 0 }: ProgressPlace) {
+    this.#clock = clockOf(context);
     this.#repository = repository;
     this.#prefix = `${restore}-shard-${index}-`;
     this.#number = number;
+    this.#stopAlive = this.#clock.every(aliveMs, () => this.flushSoon(0));
   }
 
-  add({ lines = [], ready = [] }: Partial<ProgressNote>): void {
-    this.#lines.push(...lines);
+  add({ head, lines = [], ready = [] }: Partial<ProgressNote>): void {
+    this.#head ??= head;
+    this.#lines = this.#lines.concat(lines);
     this.#ready.push(...ready);
     this.flushSoon(gatherMs);
+  }
+
+  /** `account`: what the backup of a shard calls the account of the lines. */
+  lineWriter(account?: string): LineWriter {
+    const add = (lines: readonly StreamLine[]): void =>
+      this.add({ lines: lines.map((line) => ({ ...line, account })) });
+    return {
+      ahead: notedAhead,
+      add,
+      write: (lines) => {
+        add(lines);
+        return this.flush();
+      },
+    };
   }
 
   /** What the store does not take is written with the next object. */
   flushSoon(ms: number): void {
     const flush = (): void => void this.flush().catch(() => {});
     if (ms === 0) flush();
-    else this.#timer ??= setTimeout(flush, ms).unref();
+    else this.#stopTimer ??= this.#clock.after(ms, flush, { inBackground: true });
   }
 
   /** Makes all that was added durable. Calls that come during a write share the next one. Throws the store's errors. */
@@ -127,21 +160,33 @@ export class ProgressWriter implements Disposable {
     return this.#next;
   }
 
+  /** Disposes it, and waits for the writes that are under way. Returns the names of its objects, oldest first. */
+  async close(): Promise<readonly string[]> {
+    this[Symbol.dispose]();
+    await (this.#next ?? this.#writing).catch(() => {});
+    return [...this.#written];
+  }
+
   async #write(): Promise<void> {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
-    const note = { lines: [...this.#lines], ready: [...this.#ready] };
+    this.#stopTimer?.();
+    this.#stopTimer = undefined;
+    const note: ProgressNote = { head: this.#head, lines: [...this.#lines], ready: [...this.#ready] };
     const number = String(++this.#number).padStart(8, "0");
     const name = `${this.#prefix}${number}-${randomBytes(4).toString("hex")}-${this.#state}`;
     await this.#repository.writeNote(name, note);
+    this.#written.add(name);
+    this.#head = undefined;
     this.#lines = this.#lines.slice(note.lines.length);
     this.#ready = this.#ready.slice(note.ready.length);
-    if (this.#empty) await this.#repository.store.delete(this.#empty).catch(() => {});
-    this.#empty = note.lines.length + note.ready.length === 0 ? name : undefined;
+    if (this.#empty) {
+      await this.#repository.store.delete(this.#empty).catch(() => {});
+      this.#written.delete(this.#empty);
+    }
+    this.#empty = !note.head && note.lines.length + note.ready.length === 0 ? name : undefined;
   }
 
   [Symbol.dispose](): void {
-    clearInterval(this.#alive);
-    clearTimeout(this.#timer);
+    this.#stopAlive();
+    this.#stopTimer?.();
   }
 }

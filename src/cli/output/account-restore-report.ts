@@ -1,0 +1,55 @@
+import { type ExitCode, RelightError } from "../../errors.ts";
+import type { AccountBackupEvent, RestoredAccountBackup } from "../../restore/restore-account-backup.ts";
+import { exitCodeOf } from "../../results/exit-code-of.ts";
+import { configurationResultJson, restoreResultJson, unreadableBackupJson } from "../../results/restore-result-json.ts";
+import { countText } from "../../text/text.ts";
+import { printJson, printMessage, printSummary, printText, reportError } from "./print-text.ts";
+import type { Renderer } from "./renderer.ts";
+import { type PrintTimes, restoreEvents } from "./restore-events.ts";
+import { printConfigured, printRestoreWarnings } from "./restore-report.ts";
+
+function tally({ unreadable, configured, results }: RestoredAccountBackup): { errors: RelightError[]; total: number } {
+  const all = [...unreadable, ...configured, ...results];
+  return { errors: all.flatMap((one) => ("error" in one && one.error ? one.error : [])), total: all.length };
+}
+
+export function exitCodeOfAccountBackup(restored: RestoredAccountBackup): ExitCode {
+  const { errors, total } = tally(restored);
+  return exitCodeOf(errors, total);
+}
+
+/** Renders `relight account restore`. */
+export function accountBackupRenderer(printTimes: PrintTimes): Renderer<RestoredAccountBackup, AccountBackupEvent> {
+  const { eventText, eventJson } = restoreEvents(printTimes);
+  return {
+    eventText: (event, screen) => {
+      if (event.kind === "note") printMessage(`${event.text}\n`);
+      else if (event.kind === "configured") printConfigured(event.configured);
+      else if (event.kind === "unreadable") {
+        const { path, error } = event.failure;
+        reportError(new RelightError(error.code, `${path}: ${error.message}`));
+      } else eventText(event, screen);
+    },
+    eventJson: (event) => {
+      if (event.kind === "note") printMessage(`${event.text}\n`);
+      else if (event.kind === "configured") printJson({ type: "result", ...configurationResultJson(event.configured) });
+      else if (event.kind === "unreadable") printJson({ type: "result", ...unreadableBackupJson(event.failure) });
+      else eventJson(event);
+    },
+    text: (restored) => {
+      if (restored.layout === "configuration") return;
+      const { errors, total } = tally(restored);
+      const failed = errors.length > 0 ? `, ${errors.length} FAILED` : "";
+      printRestoreWarnings(restored.results);
+      printText(`${countText(total - errors.length, "stream")} of ${total} done${failed}\n`);
+    },
+    json: ({ results, configured, unreadable }, exitCode) =>
+      printSummary("account restore", exitCode, {
+        streams: [
+          ...results.map(restoreResultJson),
+          ...configured.map(configurationResultJson),
+          ...unreadable.map(unreadableBackupJson),
+        ],
+      }),
+  };
+}

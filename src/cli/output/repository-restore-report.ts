@@ -1,0 +1,101 @@
+import { ExitCode } from "../../errors.ts";
+import type { AccountEvent, RestoredAccount } from "../../restore/repository/restore-account.ts";
+import type { RestoredAccounts, SiteEvent } from "../../restore/repository/restore-all-accounts.ts";
+import type { ShardEnd } from "../../restore/shards/restore-shard.ts";
+import { lateShardsJson } from "../../results/repository-json.ts";
+import { restoreResultJson } from "../../results/restore-result-json.ts";
+import { restoredSiteJson, siteResultJson } from "../../results/site-restore-json.ts";
+import type { ShardJson } from "../../results/summary-json.ts";
+import { countText, timeText } from "../../text/text.ts";
+import { printLateShards, printUnfinishedShards } from "./late-shards.ts";
+import { lostJson, printLost } from "./left-out.ts";
+import { printJson, printMessage, printNotice, printSummary, printText } from "./print-text.ts";
+import type { Renderer } from "./renderer.ts";
+import { isNotice, type PrintTimes, printRunNotice, restoreEvents, showJobProgress } from "./restore-events.ts";
+import { printRestoreWarnings } from "./restore-report.ts";
+import { restoredSiteText, sitePlanText } from "./site-restore-report.ts";
+
+/** What the results of one account and of all have in common. */
+type RunEnd = Pick<RestoredAccount, "lost" | "late" | "isPartial" | "shard">;
+
+/** `alone`: the exit code of its streams, if it is no shard. */
+export const exitCodeOfEnd = ({ shard, isPartial }: RunEnd, alone: ExitCode): ExitCode =>
+  (shard?.exitCode ?? alone) || (isPartial ? ExitCode.incomplete : ExitCode.ok);
+
+/** Renders `relight restore` into one account. */
+export function accountRenderer(printTimes: PrintTimes, dryRun: boolean): Renderer<RestoredAccount, AccountEvent> {
+  return {
+    ...restoreEvents(printTimes),
+    text: (restored) => {
+      printRestoreWarnings(restored.results);
+      printEnd(restored, dryRun);
+    },
+    json: (restored, exitCode) => {
+      printLateShards(restored.late, { withCure: false });
+      printSummary("restore", exitCode, { streams: restored.results.map(restoreResultJson), ...endJson(restored) });
+    },
+  };
+}
+
+/** Renders `relight restore --all-accounts`. */
+export function siteRenderer(printTimes: PrintTimes, dryRun: boolean): Renderer<RestoredAccounts, SiteEvent> {
+  const printOther = (event: SiteEvent): void => {
+    if (event.kind === "chosen") printChosen(event);
+    else if (isNotice(event)) printRunNotice(event, printTimes);
+  };
+  return {
+    eventText: (event, screen) => {
+      if (event.kind === "plan") printText(`${sitePlanText(event.plan, event.leftOut, dryRun)}\n`);
+      else if (event.kind === "progress") showJobProgress(event.progress, screen);
+      else printOther(event);
+    },
+    eventJson: (event) => {
+      if (event.kind === "plan") printJson({ type: "plan", ...event.plan });
+      else if (event.kind === "site-result") printJson({ type: "result", ...siteResultJson(event.result) });
+      else printOther(event);
+    },
+    text: (restored) => {
+      if (restored.isCarriedOut) printText(restoredSiteText(restored, restored.seconds));
+      else if (dryRun) printText("Nothing was changed.\n");
+      else {
+        const refused = countText(restored.plan.streams.filter(({ action }) => action === "refuse").length, "stream");
+        printNotice({
+          text: "the site cannot hold it all, so nothing was changed",
+          hint: `Follow the hints above. To restore all but ${refused} now, pass --what-fits.`,
+        });
+      }
+      printEnd(restored, dryRun);
+    },
+    json: (restored, exitCode) => {
+      printLateShards(restored.late, { withCure: false });
+      printSummary("restore --all-accounts", exitCode, { ...restoredSiteJson(restored, dryRun), ...endJson(restored) });
+    },
+  };
+}
+
+function printChosen({ lostAt, lost }: Extract<SiteEvent, { kind: "chosen" }>): void {
+  if (lostAt) printMessage(`Backups since ${timeText(lostAt)} found no stream, so "latest" is the one before them.\n`);
+  if (lost.length === 0) return;
+  printMessage(
+    `A backup ran after the site was lost. The ${countText(lost.length, "stream")} that it found missing\nor created again ${lost.length > 1 ? "count" : "counts"} as lost, not as deleted.\n`,
+  );
+}
+
+function printEnd({ late, lost, shard }: RunEnd, dryRun: boolean): void {
+  printLateShards(late, { withCure: false });
+  printLost(lost);
+  if (shard && !dryRun) printUnfinishedShards(shardJson(shard));
+}
+
+const endJson = ({ lost, late, shard }: RunEnd) => ({
+  lost: lost.map(lostJson),
+  ...lateShardsJson(late),
+  ...(shard && { shard: shardJson(shard) }),
+});
+
+const shardJson = ({ index, count, plannedAt, unfinished }: ShardEnd): ShardJson => ({
+  index,
+  count,
+  planned_at: plannedAt,
+  unfinished,
+});

@@ -1,0 +1,140 @@
+import { shardText } from "../../repository/snapshots/shard.ts";
+import type { JobProgress } from "../../restore/job-meter.ts";
+import type { Times } from "../../restore/journal/run-place.ts";
+import type { StreamRestoreEvent } from "../../restore/plan/restore-plan.ts";
+import type { JoinEvent, RunEvent } from "../../restore/repository/join-run.ts";
+import type { AccountEvent } from "../../restore/repository/restore-account.ts";
+import type { ProgressEvent, RecordEvent } from "../../restore/restore-sources.ts";
+import { keysPlanText } from "../../restore/undo/keys-report.ts";
+import { mergePlanText } from "../../restore/undo/merge-report.ts";
+import { restoreResultJson } from "../../results/restore-result-json.ts";
+import { countText, formatBytes, groupDigits, timeText } from "../../text/text.ts";
+import { jsonEvents } from "./json-events.ts";
+import { printGone } from "./left-out.ts";
+import { printJson, printMessage, printText } from "./print-text.ts";
+import type { Renderer, Screen } from "./renderer.ts";
+import { printRestoreResult } from "./restore-report.ts";
+
+/** Says how the times of the command line were understood. `by`: who has settled them. */
+export type PrintTimes = (times: Times, by?: "another shard") => void;
+
+/** Renders the events of a restore into one account. */
+export function restoreEvents(
+  printTimes: PrintTimes = () => {},
+): Required<Pick<Renderer<unknown, AccountEvent>, "eventText" | "eventJson">> {
+  const printStreamJson = jsonEvents(["checking", "sending"]);
+  let isJob = false;
+  let progress: JobProgress | undefined;
+  const printNotice = (event: AccountEvent): void => {
+    if (event.kind === "gone") printGone(event.streams);
+    else if (isNotice(event)) printRunNotice(event, printTimes);
+  };
+  return {
+    eventJson: (event) => {
+      if (event.kind === "stream") printStreamJson(event.event);
+      else if ("result" in event) printJson({ type: "result", ...restoreResultJson(event.result) });
+      else printNotice(event);
+    },
+    eventText: (event, screen) => {
+      switch (event.kind) {
+        case "starting":
+          [isJob, progress] = [event.isJob, undefined];
+          break;
+        case "progress":
+          progress = event.progress;
+          break;
+        case "stream":
+          if (!isJob || toldInJobs.includes(event.event.kind)) printStreamEvent(event.event, screen);
+          break;
+        case "asking":
+          for (const plan of event.plans) {
+            if (plan.merge) printText(mergePlanText(plan, plan.merge));
+            if (plan.keys) printText(keysPlanText(plan, plan.keys));
+          }
+          return;
+        case "result":
+          printRestoreResult(event.result);
+          break;
+        case "given-up": {
+          const { message, hint } = event.error;
+          printMessage(`relight: "${event.result.stream}" is not restored: ${message}\n   hint: ${hint}\n`);
+          return;
+        }
+        default:
+          return printNotice(event);
+      }
+      // Each event removes the bar.
+      if (isJob && progress) showJobProgress(progress, screen);
+    },
+  };
+}
+
+const toldInJobs: readonly StreamRestoreEvent["kind"][] = [
+  "safety-backup",
+  "safety-snapshot",
+  "put-back",
+  "putting-back",
+];
+
+type Notice = RunEvent | Extract<ProgressEvent, { kind: "unrecorded" }>;
+
+export const isNotice = (event: { readonly kind: string }): event is Notice =>
+  ["recorded", "joined", "awaits", "unrecorded"].includes(event.kind);
+
+/** What every kind of restore says on stderr, also with `--json`. */
+export function printRunNotice(event: Notice, printTimes: PrintTimes): void {
+  if (event.kind === "recorded") printRecorded(event, printTimes);
+  else if (event.kind === "joined") printJoined(event, printTimes);
+  else if (event.kind === "awaits") printMessage(`Waiting until shard ${event.shard} has restored ${event.origin}.\n`);
+  else printMessage(`warning: ${event.warning}\n`);
+}
+
+function printRecorded({ times, continues, finished }: RecordEvent, printTimes: PrintTimes): void {
+  printTimes(times);
+  if (!continues) return;
+  const done = finished === undefined ? "" : `, which finished ${countText(finished, "stream")}`;
+  printMessage(`Continuing the restore of ${timeText(continues)}${done}.\n`);
+}
+
+function printJoined({ shard, plan, part, continues }: JoinEvent, printTimes: PrintTimes): void {
+  printTimes(plan.facts.times, "another shard");
+  if (plan.follows && !continues) printMessage("The last restore with this command has ended, so this is a new one.\n");
+  const bytes = part.reduce((sum, one) => sum + one.bytes, 0);
+  printMessage(
+    `Shard ${shardText(shard)} ${continues ? "continues" : "has"} ${groupDigits(part.length)} of ${countText(plan.streams, "stream")}, ` +
+      `${formatBytes(bytes)} of ${formatBytes(plan.bytes)}.\nAll shards restore the backups that were chosen at ${timeText(plan.since)}.\n`,
+  );
+}
+
+export function showJobProgress({ streams, totalStreams, bytes, totalBytes }: JobProgress, screen: Screen): void {
+  const note = `${streams}/${totalStreams} streams, ${formatBytes(bytes)} of ${formatBytes(totalBytes)}`;
+  screen.showProgress().update({ label: "", phase: "restoring", done: bytes, total: totalBytes, note });
+}
+
+function printStreamEvent(event: StreamRestoreEvent, screen: Screen): void {
+  if (event.kind === "checking" || event.kind === "sending") {
+    screen
+      .showProgress()
+      .update({ label: event.stream, phase: event.kind, done: event.bytes, total: event.totalBytes });
+  } else if (event.kind !== "planned") printMessage(`${event.stream}: ${eventText(event)}\n`);
+}
+
+function eventText(event: Exclude<StreamRestoreEvent, { kind: "checking" | "sending" | "planned" }>): string {
+  switch (event.kind) {
+    case "finishing":
+      return "all data is sent; the server builds the stream";
+    case "replicating":
+      return "proven on its leader; the other replicas catch up";
+    case "safety-backup":
+      return `making a safety backup of the live stream in ${event.directory}`;
+    case "safety-snapshot":
+      return `${event.because ? `${event.because}; ` : ""}making a safety backup of the live stream in the repository`;
+    case "blocking":
+      return "publishers get errors from now on";
+    case "opened":
+      return "publishers are served again";
+    case "putting-back":
+    case "put-back":
+      return "the restore failed; restoring the safety backup";
+  }
+}
