@@ -40,7 +40,7 @@ export async function renewLocks(
   if (rule instanceof RemoteFailure) {
     // The usual roles do not show a bucket's settings. That matters only if its objects are locked.
     const signs = await signsOfLocks(bucket, store, isNeeded, locks);
-    const text = "the locks were not renewed, because this user may not read the bucket's retention";
+    const text = "no lock was renewed, because this user may not read the bucket's retention";
     if (signs === "locks") throw notRenewed(bucket, text, rule, inTime(locks.ruleHint), 0);
     if (signs === "none") return { renewed: 0 };
     const doubt = "this user may not ask whether the bucket has locks. If it has, they were not renewed";

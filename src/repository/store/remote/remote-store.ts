@@ -20,7 +20,13 @@ import { RemoteBucket } from "./remote-bucket.ts";
 import type { Attempt, RemoteOptions } from "./remote-connection.ts";
 import { RemoteHistory } from "./remote-history.ts";
 import { renewLocks } from "./remote-locks.ts";
-import { type ArchivedObject, type Purpose, type RemotePlace, unlessReason } from "./remote-service.ts";
+import {
+  type ArchivedObject,
+  type Purpose,
+  type RemoteFailure,
+  type RemotePlace,
+  unlessReason,
+} from "./remote-service.ts";
 
 /** The prefix of objects that are written only to read the store's clock. */
 const clockPrefix = "clock-";
@@ -130,7 +136,11 @@ export class RemoteStore implements Store {
       .catch(async (failure: unknown) => {
         // A service may refuse to replace an object before it looks at the condition.
         unlessReason("exists", "locked", "permission")(failure);
-        const there = await this.history.getOriginal(name).catch(unlessReason("missing", "permission", "archived"));
+        const there = await this.history.getOriginal(name).catch((unread: unknown) => {
+          // The object may be our own, so the refusal to show it is what has gone wrong.
+          if ((failure as RemoteFailure).reason === "exists") return unlessReason("missing", "archived")(unread);
+          return unlessReason("missing", "archived", "permission")(unread);
+        });
         if (there === undefined) throw failure;
         // If the first response was lost, the retry finds the object that the first attempt wrote.
         if (!Buffer.from(there).equals(content)) throw objectExists(this, name);

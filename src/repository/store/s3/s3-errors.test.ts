@@ -65,6 +65,23 @@ describe("an S3 store that cannot be used", () => {
     assert.equal(server.requests.length, 4);
   });
 
+  it("reports a refusal to show an object that may be its own", async () => {
+    await using server = await UnrulyS3.start();
+    const store = s3Store(address, { endpoint: server.endpoint });
+    await store.put("config", Buffer.from("here"));
+    server.amazon.denied.add("kms:Decrypt");
+    await assert.rejects(store.put("config", Buffer.from("here")), { code: "STORE_DENIED", hint: /kms:Decrypt/ });
+  });
+
+  it("takes a missing permission to delete for a lock, but not a disabled account", async () => {
+    await using server = await UnrulyS3.start();
+    const store = s3Store(address, { endpoint: server.endpoint });
+    server.fault = () => s3Error(403, "AccessDenied");
+    await store.delete("config");
+    server.fault = () => s3Error(403, "AllAccessDisabled");
+    await assert.rejects(store.delete("config"), { code: "STORE_DENIED", message: /AllAccessDisabled/ });
+  });
+
   it("gives up where two regions point to each other", async () => {
     await using server = await UnrulyS3.start();
     server.fault = ({ headers }) => {

@@ -89,7 +89,12 @@ export class S3Service implements RemoteService {
   }
 
   async delete(key: string, signal: AbortSignal): Promise<void> {
-    const isDeleted = await this.#bucket.brief.delete(this.#call(signal), key);
+    const isDeleted = await this.#bucket.brief.delete(this.#call(signal), key).catch((error: unknown) => {
+      // A plain lack of permission is no error here. So this is a refusal of the whole account, which must be reported.
+      const failure = this.failureOf(error);
+      if (failure.reason !== "permission") throw failure;
+      throw new RemoteFailure("credentials", failure.message, failure.hint, { cause: error });
+    });
     if (!isDeleted) throw new RemoteFailure("locked", "the object is locked, or this user may not delete it");
   }
 
