@@ -10,6 +10,7 @@ const keptOriginals = 10_000;
 export interface LockedObject extends StoredObject {
   /** Undefined also if the service's listings show no locks. */
   readonly lock?: Lock | undefined;
+  readonly isOverwritten?: boolean;
 }
 
 type RemoteVersion = ObjectVersion & LockedObject;
@@ -51,11 +52,12 @@ export class RemoteHistory implements StoreHistory {
 
   /** For each object, the version that Relight wrote, with its lock. Throws a RemoteFailure. */
   async originals(objects: readonly StoredObject[]): Promise<readonly LockedObject[]> {
-    const originals = new Map<string, RemoteVersion | undefined>();
+    const originals = new Map<string, LockedObject>();
     // The folders of leases are left out, where old versions may pile up.
     for (const folder of new Set(objects.map(({ name }) => folderOf(name)))) {
       for (const [name, versions] of Map.groupBy(await this.#versions(folder), ({ name }) => name)) {
-        originals.set(name, originalOf(versions));
+        const original = originalOf(versions);
+        if (original) originals.set(name, { ...original, isOverwritten: original !== versions.at(-1) });
       }
     }
     return objects.map((object) => originals.get(object.name) ?? object);

@@ -64,7 +64,7 @@ export async function renewLocks(
     const lock = { until, isFinal: object.lock?.isFinal ?? rule.isFinal };
     try {
       if (object.lock === undefined || object.lock.until < until) {
-        const at = bucket.at(object.name, object.version);
+        const at = { ...bucket.at(object.name, object.version), isOverwritten: object.isOverwritten ?? false };
         await connection.run(({ service, signal }) => service.locks.set(at, lock, signal));
       }
       renewed++;

@@ -27,6 +27,12 @@ export interface ListedObject extends ObjectKey, Pick<StoredObject, "bytes" | "m
   readonly created?: Date | undefined;
 }
 
+/** The version of an object that Relight wrote. */
+export interface OriginalKey extends ObjectKey {
+  /** Another version lies on top of it. */
+  readonly isOverwritten: boolean;
+}
+
 /** An object that was listed with an archive tier. */
 export interface ArchivedObject extends ObjectKey {
   readonly archiveTier?: ArchiveTier | undefined;
@@ -96,7 +102,7 @@ export interface RemoteLocks {
   /** Undefined if new objects get no lock. `spareKey` is free for a trial. */
   rule(spareKey: string, signal: AbortSignal): Promise<LockRule | undefined>;
   readonly ruleHint: string;
-  set(object: ObjectKey, lock: Lock, signal: AbortSignal): Promise<void>;
+  set(object: OriginalKey, lock: Lock, signal: AbortSignal): Promise<void>;
   readonly setHint: string;
   /** The failures of `set` that concern only that object. Default: all that a retry cannot mend. */
   readonly refusals?: readonly Reason[];

@@ -44,6 +44,15 @@ describe("an S3 store with Amazon's answers", () => {
     assert.equal((await fetch(`${server.endpoint}/backups/other`, { method: "PUT", body: "x" })).status, 400);
   });
 
+  it("locks an object from before the bucket's versions, on a server that cannot name its version", async () => {
+    await using server = await UnrulyS3.start();
+    await open(server).put(pack, Buffer.from("old"));
+    server.amazon.lockedDays = 1;
+    server.fault = ({ query }) => (query.get("versionId") === "null" ? s3Error(404, "NoSuchVersion") : undefined);
+    assert.deepEqual(await open(server).renewLocks(() => true, new Date(Date.now() + dayMs)), { renewed: 1 });
+    assert.ok(Number(server.objects.get(pack)?.lockedUntil) > Date.now() + dayMs);
+  });
+
   it("names the permission that it lacks to renew locks, and fails only if locks are left to end", async () => {
     await using server = await UnrulyS3.start();
     const renew = (...denied: readonly string[]): Promise<RenewedLocks> => {

@@ -1,5 +1,5 @@
 import type { ObjectLockMode, ObjectLockRetention } from "@aws-sdk/client-s3";
-import type { Lock, LockSigns, ObjectKey } from "../remote/remote-service.ts";
+import type { Lock, LockSigns, ObjectKey, OriginalKey } from "../remote/remote-service.ts";
 import type { S3Call } from "./s3-client.ts";
 import { isDeclined, isUnsupported, statusOf } from "./s3-errors.ts";
 import { isVersionId } from "./s3-listings.ts";
@@ -23,8 +23,14 @@ export async function lockRule({
 }
 
 /** A longer lock that the object has already stays. */
-export async function lockObject(call: S3Call, object: ObjectKey, lock: Lock): Promise<void> {
+export async function lockObject(
+  call: S3Call,
+  { key, version, isOverwritten }: OriginalKey,
+  lock: Lock,
+): Promise<void> {
   const { sdk, send, Bucket } = call;
+  // versitygw does not find the version "null" of an object that is older than the bucket's versions.
+  const object = { key, version: isOverwritten ? version : undefined };
   const Retention = { Mode: lockMode(lock), RetainUntilDate: lock.until };
   try {
     await send(new sdk.PutObjectRetentionCommand({ Bucket, Key: object.key, VersionId: object.version, Retention }));
