@@ -21,6 +21,11 @@ export function thingsWithDisks(status: ClusterStatus): readonly AlarmedThing[] 
     const reason = `it has lost the messages of ${what}, as when it returns with an empty disk: ${names}`;
     return { subject: "disk", name, light: "red", reason };
   });
-  const keys = new Set(lost.map(({ key }) => key));
+  // A blocked stream has an alarm of its own.
+  const blocked = status.streams.filter(({ state }) => state === "blocked");
+  const keys = new Set([
+    ...lost.map(({ key }) => key),
+    ...blocked.map(({ account, stream }) => `${account}/${stream}`),
+  ]);
   return [...disks, ...watchedThings(status).filter(({ subject, name }) => subject !== "stream" || !keys.has(name))];
 }

@@ -33,6 +33,8 @@ export class RepositoryView {
   /** Set while this process does the agent's work. Alarms name these as their causes. */
   failures: WorkFailures | undefined;
 
+  /** Set while this process watches the servers for what killed restores have left. */
+  seen: RepositoryFacts["seen"];
   /** The flags for suggested commands about an account. */
   readonly whereabouts: (account: string | null) => Whereabouts;
 
@@ -133,6 +135,6 @@ export class RepositoryView {
   get alarms(): readonly Alarm[] {
     const repository = this.#trouble && failureOf(this.#trouble);
     const failures = this.failures && { ...this.failures, repository };
-    return alarmsOf({ ...this.facts, failures }, this.overview, this.whereabouts);
+    return alarmsOf({ ...this.facts, failures, seen: this.seen }, this.overview, this.whereabouts);
   }
 }

@@ -10,6 +10,7 @@ import type { JobContext } from "./job-context.ts";
 import type { Jobs } from "./jobs.ts";
 import { targetsOf } from "./named-targets.ts";
 import { AlarmRound } from "./notifications/alarm-round.ts";
+import { UnfinishedWatch } from "./unfinished-watch.ts";
 import { retain, type UpkeepResult, verify } from "./upkeep.ts";
 
 export const tickMs = 2_000;
@@ -38,12 +39,13 @@ export class RepositoryWork {
   async start(): Promise<void> {
     const pause = (ms: number): Promise<void> => systemClock.sleep(ms, this.#signal);
     const watching = this.#watch?.run(this.#signal, pause);
+    const unfinished = new UnfinishedWatch(this.#context).run({ signal: this.#signal });
     // If the store failed, the last agent may have sent alarms that it could not record. Those that still hold before
     // the first backup are sent again, so that their end is sent too.
     await this.#context.view.refresh({ atOnce: true }).catch(() => {});
     await this.#alarms.tell();
     // Alarms have their own loop, because a store that hangs blocks the scheduler's.
-    this.#loops = [watching, this.#alarms.run(() => pause(tickMs))];
+    this.#loops = [watching, unfinished, this.#alarms.run(() => pause(tickMs))];
   }
 
   /** Resolves some time after the signal is aborted. */

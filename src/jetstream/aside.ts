@@ -8,6 +8,8 @@ import type { StreamConfig } from "./api-types.ts";
 export type AsideStage = "blocked" | "restored";
 
 const prefixes: Readonly<Record<AsideStage, string>> = { blocked: "_RELIGHT.BLOCKED.", restored: "_RELIGHT.RESTORED." };
+/** Matches the subjects of every stream that is set aside, and those of temporary streams. */
+export const anyAsideSubject = "_RELIGHT.>";
 const stages = Object.keys(prefixes) as readonly AsideStage[];
 const sourceSuffix = "_relight_blocked";
 

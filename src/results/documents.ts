@@ -8,6 +8,7 @@ import type { ClusterState } from "../cluster/state/cluster-state.ts";
 import type { Manifest } from "../formats/directory/manifest.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
 import type { StreamList } from "../jetstream/jetstream-api.ts";
+import type { UnfinishedRestore } from "../jetstream/unfinished-restore.ts";
 import type { StreamRestoreEvent } from "../restore/plan/restore-plan.ts";
 import type { ArchiveOverviewJson, ArchiveVerdictJson } from "./archive-json.ts";
 import type { BackupResultJson } from "./backup-result-json.ts";
@@ -82,10 +83,10 @@ export interface Documents {
   status: Ended<"status">;
   /** Events, and a summary last. @title relight stream backup --json */
   "stream-backup": EventJson<StreamBackupEvent> | Ended<"stream backup">;
-  /** @title relight stream info --json */
+  /** What the server says, and `unfinished` as in `stream ls` if a restore has not ended. @title relight stream info --json */
   "stream-info": StreamInfo | FailureJson;
   /** @title relight stream ls --json */
-  "stream-list": StreamList | FailureJson;
+  "stream-list": (StreamList & { readonly unfinished?: readonly UnfinishedRestore[] }) | FailureJson;
   /** Events, a result for each stream, and a summary last. @title relight [stream] restore --json */
   "stream-restore": EventJson<StreamRestoreEvent> | RestoreResultJson | Ended<"stream restore" | "restore">;
   /** Events, the result of the stream, and a summary last. @title relight undo --json */

@@ -1,10 +1,10 @@
 import { ignoring, type RelightError } from "../../errors.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { asideStage } from "../../jetstream/aside.ts";
 import type { StreamList } from "../../jetstream/jetstream-api.ts";
 import { isTemporary } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { type UnfinishedRestore, unfinishedRestores } from "../../jetstream/unfinished-restore.ts";
 import { isUnusedName } from "../../jetstream/unused-name.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
@@ -45,8 +45,8 @@ export interface AccountStreams {
   readonly present: readonly Pick<StreamEntry, "account" | "stream">[];
   /** Last backups of streams that the account no longer has. */
   readonly vanished: readonly StreamEntry[];
-  /** Streams of the account whose subjects a merge has set aside, selected or not. */
-  readonly blocked: readonly Pick<StreamEntry, "account" | "stream">[];
+  /** Streams of the account whose subjects a restore has set aside, selected or not. */
+  readonly blocked: readonly (Pick<StreamEntry, "account" | "stream"> & Pick<UnfinishedRestore, "run">)[];
 }
 
 export const isSelected = (
@@ -108,8 +108,8 @@ export async function accountStreams(
     }),
     present: [...present].map((stream) => ({ account, stream })),
     vanished: before.filter((one) => !present.has(one.stream) && isInShard(one, shard)),
-    blocked: streams
-      .flatMap(({ config }) => (asideStage(config) ? [{ account, stream: config.name }] : []))
+    blocked: (await unfinishedRestores(session.api, streams))
+      .flatMap(({ name, kind, run }) => (kind === "blocked" ? [{ account, stream: name, run }] : []))
       .filter((one) => isInShard(one, shard)),
   };
 }

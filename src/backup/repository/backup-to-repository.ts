@@ -11,7 +11,13 @@ import { damagedPacks } from "../../repository/verify/verify-repository.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { countText } from "../../text/text.ts";
-import { type AccountStreams, type BackupSelection, type FailedStream, selectedLosses } from "./account-streams.ts";
+import {
+  type AccountStreams,
+  type BackupSelection,
+  type FailedStream,
+  isSelected,
+  selectedLosses,
+} from "./account-streams.ts";
 import { type AccountSource, accountsOfRun } from "./accounts-of-run.ts";
 import { defaultCompareWithinMs } from "./due-slice.ts";
 import { FollowedLosses } from "./followed-losses.ts";
@@ -152,8 +158,10 @@ export async function backupToRepository(
     failedAccounts,
     started: run.started.toISOString(),
   });
-  const blocked = options.listed ? undefined : done.flatMap((one) => one.blocked);
-  const stored = new Set(results.map(keyOf));
+  const blocked = done
+    .flatMap((one) => one.blocked)
+    .filter((one) => one.run === "killed" || (one.run === "unknown" && !restores.isBusy(one)))
+    .map(({ account, stream }) => ({ account, stream }));
   const server = parseServerVersion(connection?.info?.version ?? "")?.text ?? "";
   return {
     snapshot: await run.commit({
@@ -161,7 +169,7 @@ export async function backupToRepository(
       server,
       site,
       siteRecord,
-      blocked,
+      blocked: options.listed ? undefined : blocked,
       beforeReplacing: options.beforeReplacing,
       ...content,
     }),
@@ -171,7 +179,7 @@ export async function backupToRepository(
     names: ofRun.names,
     goneAccounts: visited.goneAccounts,
     present,
-    blocked: (blocked ?? []).filter((one) => stored.has(keyOf(one)) && !restores.isBusy(one)),
+    blocked: blocked.filter((one) => isSelected(one, options)),
     clockWarning: run.clockWarning,
     archiveWarning: archiveWarning(run.archived.size),
     losses: selectedLosses(content.streams, accounts, { ...options, restores: restores.records }),

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import type { StreamList } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { unfinishedRestore, unfinishedRestores } from "../../jetstream/unfinished-restore.ts";
 import { formatBytes, groupDigits, shortNameList } from "../../text/text.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { shortJsonOption } from "../options/shared-options.ts";
@@ -10,6 +11,7 @@ import type { Column } from "../output/fit-columns.ts";
 import { printJson, printMessage, printText, writeStdout } from "../output/print-text.ts";
 import { renderStreamInfo } from "../output/stream-details.ts";
 import { renderTable } from "../output/table.ts";
+import { printUnfinished } from "../output/unfinished-restores.ts";
 import { performCommand } from "../perform-command.ts";
 import { withSession } from "../run-command.ts";
 
@@ -41,12 +43,14 @@ export function registerStreamList(parent: Command): void {
         withSession(context, {}, async ({ session }) => {
           const { streams, missing, offline } = await session.api.streams();
           streams.sort((a, b) => a.config.name.localeCompare(b.config.name));
-          return { list: { streams, missing, offline }, session };
+          const unfinished = await unfinishedRestores(session.api, streams);
+          return { list: { streams, missing, offline, unfinished }, session };
         }),
       exitCode: ({ list }) => (list.missing.length > 0 ? ExitCode.incomplete : ExitCode.ok),
       renderer: {
         text: ({ list, session }) => (flags.names ? printNames(list) : printStreams(list, session)),
         json: ({ list }) => printJson(list),
+        remarks: ({ list }) => printUnfinished(list.unfinished),
       },
     }),
   );
@@ -93,8 +97,16 @@ export function registerStreamInfo(parent: Command): void {
     );
   addConnectionOptions(command).action((stream: string) =>
     performCommand(command, {
-      call: (context) => withSession(context, {}, ({ session }) => session.api.streamInfo(stream)),
-      renderer: { text: (info) => printText(renderStreamInfo(info)), json: (info) => printJson(info) },
+      call: (context) =>
+        withSession(context, {}, async ({ session }) => {
+          const info = await session.api.streamInfo(stream);
+          return { ...info, unfinished: await unfinishedRestore(session.api, info.config) };
+        }),
+      renderer: {
+        text: (info) => printText(renderStreamInfo(info)),
+        json: (info) => printJson(info),
+        remarks: ({ unfinished }) => printUnfinished(unfinished ? [unfinished] : []),
+      },
     }),
   );
 }

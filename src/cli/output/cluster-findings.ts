@@ -4,6 +4,7 @@ import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
 import { countText } from "../../text/text.ts";
 import { paint } from "./print-text.ts";
 import { readableTimes } from "./step-names.ts";
+import { suggest } from "./suggest.ts";
 
 /** A finding shows this many lines of evidence; --json has all. */
 const shownLines = 12;
@@ -41,7 +42,8 @@ function renderFinding({ id, severity, title, evidence, cure }: Finding, color: 
     `${paint(colors[severity], marks[severity], color)} ${id}: ${title}`,
     ...evidence.slice(0, shownLines).map((line) => `    ${readableTimes(line)}`),
     ...(rest > 0 ? [`    and ${rest} more (--json has all)`] : []),
-    `  Hint: ${cure}`,
+    // An undo needs the connection that was typed here.
+    `  Hint: ${id === "D19" ? suggest(cure) : cure}`,
   ];
 }
 

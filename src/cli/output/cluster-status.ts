@@ -9,6 +9,7 @@ import { notSeenLines } from "./cluster-findings.ts";
 import type { Column } from "./fit-columns.ts";
 import { paint, terminalWidth } from "./print-text.ts";
 import { readableTimes } from "./step-names.ts";
+import { suggest } from "./suggest.ts";
 import { renderTable } from "./table.ts";
 
 export interface StatusView {
@@ -62,7 +63,17 @@ function headline(status: ClusterStatus, { later }: ClusterState, view: StatusVi
   // A stream with healthy replicas can have other trouble: it was emptied, or its consumers deliver nothing.
   const stateOf = ({ state, light }: StreamStatus): keyof typeof words =>
     state === "healthy" && light !== "green" ? "other" : state;
-  const states = ["gone", "no-quorum", "no-leader", "other", "unknown", "short", "healthy"] as const;
+  const states = [
+    "gone",
+    "no-quorum",
+    "no-leader",
+    "blocked",
+    "other",
+    "leftover",
+    "unknown",
+    "short",
+    "healthy",
+  ] as const;
   const counts = states.flatMap((state) => {
     const count = status.streams.filter((stream) => stateOf(stream) === state).length;
     return count === 0 ? [] : [`${groupDigits(count)} ${words[state]}`];
@@ -92,6 +103,8 @@ const words: Readonly<Record<StreamStatus["state"] | "other", string>> = {
   gone: "gone",
   "no-quorum": "without quorum",
   "no-leader": "without a leader",
+  blocked: "blocked",
+  leftover: "left by a restore",
   other: "in other trouble",
   unknown: "unknown",
   short: "short of a replica",
@@ -173,7 +186,12 @@ function notes(status: ClusterStatus, { earlier, later }: ClusterState): string 
       lines.push(`Consumers of ${stream} without a leader: ${nameList(leaderlessConsumers.slice(0, 10))}`);
     }
   }
-  for (const { stream, hint } of status.streams.filter(({ hint }) => hint).slice(0, shortList)) {
+  const { blocked = [], mirrors = [] } = Object.groupBy(
+    status.streams.filter(({ hint }) => hint),
+    ({ state }) => (state === "blocked" ? "blocked" : "mirrors"),
+  );
+  for (const { stream, hint = "" } of blocked.slice(0, shortList)) lines.push(`${stream} is blocked. ${suggest(hint)}`);
+  for (const { stream, hint } of mirrors.slice(0, shortList)) {
     lines.push(
       `${stream} may have messages that its origin has lost. Back it up, and make it again without its consumers:`,
       `  ${hint}`,
@@ -182,7 +200,7 @@ function notes(status: ClusterStatus, { earlier, later }: ClusterState): string 
   lines.push(...notSeenLines(status.notSeen));
   // A plan needs the system account and a cluster.
   const isPlanned = [status.meta, ...status.servers, ...status.streams].some(
-    (one) => one.light !== "green" && !("hint" in one),
+    (one) => one.light !== "green" && !("hint" in one) && !("state" in one && one.state === "leftover"),
   );
   if (status.light !== "green" && isPlanned && isKnown(later.sight.system) && !later.sight.standalone) {
     lines.push("Next: relight cluster plan, with the same flags. It shows the steps and changes nothing.");

@@ -1,4 +1,5 @@
 import { shellCommand } from "../../hints/shell-command.ts";
+import { finishHint, unfinishedText } from "../../jetstream/unfinished-restore.ts";
 import { nameList } from "../../text/text.ts";
 import { type BlindSpot, blindSpots } from "../state/blind-spots.ts";
 import { allStreams, type ClusterState, clusterStateOf, type Probe, streamIn } from "../state/cluster-state.ts";
@@ -12,10 +13,13 @@ import { diagnoseServer, removedAndBack, type ServerVerdict } from "./diagnose-s
 import { diagnoseStreams, type StreamState, type StreamVerdict, silentConsumers } from "./diagnose-stream.ts";
 import { type DifferingMirror, remakeMirrorCommand } from "./differing-mirrors.ts";
 import { claimants } from "./meta-health.ts";
+import { nameForCommand } from "./name-for-command.ts";
 import { differenceText, replicaDifferences } from "./replica-differences.ts";
 
 /** The state of a stream, with other facts for a person. */
-export interface StreamStatus extends StreamVerdict {
+export interface StreamStatus extends Omit<StreamVerdict, "state"> {
+  /** `blocked`: it takes no messages, because a restore has not ended. `leftover`: a restore has left it half-made or temporary. */
+  readonly state: StreamState | "blocked" | "leftover";
   readonly light: Light;
   /** The configured number of replicas; null: not known. */
   readonly replicas: number | null;
@@ -26,7 +30,7 @@ export interface StreamStatus extends StreamVerdict {
   readonly leaderlessConsumers: readonly string[];
   /** Two probes show that it has lost what it held, although it has the same creation time. */
   readonly emptied?: true;
-  /** For a mirror that differs from its origin: the commands that back it up and make it again. */
+  /** For a mirror that differs from its origin: the commands that back it up and make it again. For a blocked stream: how to finish its restore. */
   readonly hint?: string;
 }
 
@@ -65,7 +69,7 @@ export function clusterStatus(
   const meta = diagnoseMeta(later);
   const servers = later.servers.map((server) => diagnoseServer(server, later, ledger));
   const streams = [...diagnoseStreams(clusterState), ...unlisted].map((verdict) =>
-    asMirror(worseFor(streamStatus(verdict, clusterState), less), mirrors),
+    asUnfinished(asMirror(worseFor(streamStatus(verdict, clusterState), less), mirrors), later),
   );
   // A stable sort: within one light they stay in the probe's order.
   streams.sort((a, b) => byLight(a.light, b.light));
@@ -99,6 +103,20 @@ function asMirror(status: StreamStatus, mirrors: readonly DifferingMirror[]): St
   return { ...status, light: "red", reason: `this mirror differs: ${found.text}; ${status.reason}`, hint };
 }
 
+/** The replicas of a stream may be well although a restore has left it useless. A restore that is alive is no fault. */
+function asUnfinished(status: StreamStatus, probe: Probe): StreamStatus {
+  const stream = streamIn(probe, status.account, status.stream);
+  if (!stream?.unfinished) return status;
+  const { kind, run } = stream.unfinished;
+  const text = unfinishedText(stream.unfinished);
+  const works = status.state === "healthy" || status.state === "short";
+  if (run === "running" || !works) return { ...status, reason: `${status.reason}; ${text}` };
+  const light = worstLight([status.light, run === "killed" && kind !== "origin" ? "red" : "yellow"]);
+  const reason = status.light === "green" ? text : `${status.reason}; ${text}`;
+  if (kind !== "blocked") return { ...status, state: "leftover", light, reason };
+  return { ...status, state: "blocked", light, reason, hint: finishHint(nameForCommand(stream, probe)) };
+}
+
 function streamStatus(verdict: StreamVerdict, { earlier, later }: ClusterState): StreamStatus {
   const stream = streamIn(later, verdict.account, verdict.stream);
   const state = stream && isKnown(stream.state) ? stream.state : undefined;
@@ -125,9 +143,13 @@ function streamStatus(verdict: StreamVerdict, { earlier, later }: ClusterState):
   };
 }
 
-/** Whether one probe already shows that all is well, so that a second one is not needed. */
+/** Whether one probe already shows that servers and replicas are well, so that a second one is not needed. */
 export function isPlainlyHealthy(probe: Probe, ledger: Ledger = emptyLedger): boolean {
-  const clusterState = clusterStateOf(probe);
+  // A second probe would tell nothing new about a restore that has not ended.
+  const accounts = probe.accounts.map((account) => {
+    return { ...account, streams: account.streams.map(({ unfinished: _, ...stream }) => stream) };
+  });
+  const clusterState = clusterStateOf({ ...probe, accounts });
   return clusterStatus(clusterState, ledger, vanishedStreams(ledger, clusterState)).light === "green";
 }
 

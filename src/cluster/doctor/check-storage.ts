@@ -1,7 +1,5 @@
-import { originOf } from "../../jetstream/restore-leftovers.ts";
-import { allStreams } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
-import { type Check, finding, streamLabel } from "./finding.ts";
+import { type Check, finding } from "./finding.ts";
 
 /** Below this free part of its limit a server is short of storage. */
 const little = 0.1;
@@ -67,24 +65,6 @@ export const checkDurability: Check = {
       cure: later.sight.standalone
         ? "If you cannot accept that, set sync_interval: always."
         : "Spread the replicas over places that do not fail together. If that is not enough, set sync_interval: always.",
-    });
-  },
-};
-
-/** D19: streams that a killed restore of a stream in memory leaves behind. Nobody uses them, and they take room. */
-export const checkLeftovers: Check = {
-  id: "D19",
-  title: "streams that a killed restore left",
-  needs: [],
-  examine: ({ later }) => {
-    const left = allStreams(later).filter(
-      ({ name, answer }) => answer.kind !== "not-found" && originOf(name) !== undefined,
-    );
-    return finding("D19", "warning", {
-      title:
-        "Restores leave these streams behind when they are killed. Unless a restore runs now, its stream is incomplete.",
-      evidence: left.map((stream) => `${streamLabel(stream)}, for ${originOf(stream.name)?.stream}`),
-      cure: "When no restore runs, delete each of them (nats stream rm NAME --force), and restore its stream again.",
     });
   },
 };

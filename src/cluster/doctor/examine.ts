@@ -2,12 +2,13 @@ import type { ClusterState } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
 import { checkAccounts } from "./check-accounts.ts";
 import { checkBackups, checkRegressions } from "./check-backups.ts";
+import { checkLeftovers } from "./check-leftovers.ts";
 import { checkMembers, checkReturned } from "./check-members.ts";
 import { checkMirrors } from "./check-mirrors.ts";
 import { checkContent, checkDivergence, checkLeaders, checkReplicas, checkSpread } from "./check-replicas.ts";
 import { checkAnswers, checkBacklog, checkClocks, checkLoad, checkMonitoring, checkVersions } from "./check-servers.ts";
 import { checkSingleCopies, checkSlack } from "./check-slack.ts";
-import { checkDurability, checkLeftovers, checkStorage } from "./check-storage.ts";
+import { checkDurability, checkStorage } from "./check-storage.ts";
 import type { Background, Check, Finding, Need, Severity } from "./finding.ts";
 
 /** All checks, by number. */

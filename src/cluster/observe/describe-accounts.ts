@@ -1,5 +1,6 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { unfinishedRestore } from "../../jetstream/unfinished-restore.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { nameList } from "../../text/text.ts";
 import { nameless, type ObservedAccount, type UnopenedAccount } from "../state/cluster-state.ts";
@@ -80,7 +81,9 @@ async function describeAccount(
           mayHaveSome: !view || info === undefined || info.state.consumer_count > 0,
           timeoutMs,
         });
-    streams[index] = describeStream({ account, name, answer, info, replicas, consumers });
+    const unfinished = config && (await unfinishedRestore(info && api, config));
+    const stream = describeStream({ account, name, answer, info, replicas, consumers });
+    streams[index] = unfinished ? { ...stream, unfinished } : stream;
   });
   return { name: account, inventory: isKnown(names) ? "complete" : names, streams };
 }

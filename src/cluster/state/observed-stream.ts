@@ -1,5 +1,6 @@
 import type { Placement } from "../../jetstream/api-types.ts";
 import { keepsUp } from "../../jetstream/keeps-up.ts";
+import type { UnfinishedRestore } from "../../jetstream/unfinished-restore.ts";
 import { isKnown, type Known, knownOr } from "./known.ts";
 import type { ObservedPeer } from "./observed-server.ts";
 
@@ -37,6 +38,8 @@ export interface ObservedStream {
    */
   readonly desired: DesiredGroup | null;
   readonly consumers: Known<readonly ObservedConsumer[]>;
+  /** Only present if it bears the mark of a restore that has not ended. */
+  readonly unfinished?: UnfinishedRestore;
 }
 
 export type StreamAnswer =

@@ -19,15 +19,17 @@ export function userPermissions({ purpose, domain, inboxPrefix = "_INBOX", publi
   readonly publish: readonly string[];
   readonly subscribe: readonly string[];
 } {
-  const subscribe = [`${inboxPrefix}.>`];
+  // Restores hold their lock here. A backup asks it whether the restore of a blocked stream is alive.
+  const lock = [...new Set(["_INBOX", inboxPrefix])].map((prefix) => `${prefix}.relight-turn`);
+  const subscribe = [`${inboxPrefix}.>`, ...(inboxPrefix === "_INBOX" ? [] : ["_INBOX.relight-turn"])];
   if (purpose !== "backup" && publishes) return { publish: [">"], subscribe };
   // A server checks the subject of its own domain after it has mapped it to $JS.API.
   const prefixes = domain === null ? ["$JS.API"] : ["$JS.API", `$JS.${domain}.API`];
   const api = prefixes.flatMap((prefix) => (purpose === "backup" ? reading : [">"]).map((one) => `${prefix}.${one}`));
-  const merging = [`${inboxPrefix}.relight-merge`, `${inboxPrefix}.relight-merge.*`, "$KV.>", "$O.>"];
-  const more =
-    purpose === "backup"
-      ? ["$JS.SNAPSHOT.ACK.>"]
-      : ["$JS.SNAPSHOT.>", "$JS.ACK.>", `${inboxPrefix}.relight-turn`, ...merging];
-  return { publish: [...api, ...more, "$JS.FC.>", "$SYS.REQ.USER.INFO"], subscribe };
+  const merging = [`${inboxPrefix}.relight-merge.*`, "$KV.>", "$O.>"];
+  const more = purpose === "backup" ? ["$JS.SNAPSHOT.ACK.>"] : ["$JS.SNAPSHOT.>", "$JS.ACK.>", ...merging];
+  return {
+    publish: [...api, ...more, ...lock, `${inboxPrefix}.relight-merge`, "$JS.FC.>", "$SYS.REQ.USER.INFO"],
+    subscribe,
+  };
 }

@@ -8,11 +8,12 @@ import { spanText } from "../../time/duration.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { type Alarm, type AlarmChanges, causedBy, overdue, overdueSince, type RaisedAlarm } from "./alarm.ts";
 import type { NewStream, RepositoryFacts } from "./facts.ts";
-import { contentAlarms, historyAlarms, mergeAlarms } from "./history-alarms.ts";
+import { contentAlarms, historyAlarms } from "./history-alarms.ts";
 import { streamsWithoutBackup } from "./new-streams.ts";
 import type { RepositoryOverview, StreamOverview } from "./overview.ts";
 import { sharedAlarms } from "./shared-alarms.ts";
 import { siteAlarms } from "./site-alarms.ts";
+import { unfinishedAlarms } from "./unfinished-alarms.ts";
 import { upkeepAlarms } from "./upkeep-alarms.ts";
 
 /**
@@ -55,7 +56,7 @@ export function alarmsOf(
       .filter(({ account, stream }) => !shared.streams.has(`${account}/${stream}`) && !unread.has(account ?? ""))
       .filter(({ id, account }) => told.has(id) || !late.has(account)),
     ...upkeepAlarms(facts, overview),
-    ...mergeAlarms(facts),
+    ...unfinishedAlarms(facts),
     ...historyAlarms(facts, overview),
     ...contentAlarms(facts, overview),
     // Only the agent sees the cluster.

@@ -138,8 +138,14 @@ export interface RepositoryFacts extends FollowedFacts {
   readonly restores: readonly RestoreRecord[];
   /** Merges that have begun and not ended, and that no process works on. */
   readonly abandoned: readonly Pick<MergeNote, "account" | "stream" | "since">[];
-  /** The streams that the last run found blocked by a merge. */
-  readonly blocked: NonNullable<Snapshot["blocked"]>;
+  /** The others that have not ended. Each one runs, or was killed in the last minutes. */
+  readonly merging: RepositoryFacts["abandoned"];
+  /** The streams that the last run found blocked by a restore that does not run. `at`: when that run began. */
+  readonly blocked: readonly (NonNullable<Snapshot["blocked"]>[number] & { readonly at: string })[];
+  /** Only the agent that does the work has it: the accounts that it has just looked into, and what killed restores left there. */
+  readonly seen?:
+    | { readonly accounts: ReadonlySet<string>; readonly left: readonly Pick<StreamEntry, "account" | "stream">[] }
+    | undefined;
   /** By "ACCOUNT/STREAM". */
   readonly drills: ReadonlyMap<string, StreamDrills>;
   /** Undefined if no backup and no agent has asked the system account. */
@@ -159,6 +165,7 @@ export const noFacts: RepositoryFacts = {
   unexpected: [],
   restores: [],
   abandoned: [],
+  merging: [],
   blocked: [],
   drills: new Map(),
   newest: {},
@@ -243,28 +250,33 @@ export class FactReader {
       shards: await this.#shards.read(newest, now),
       ...(await followedFacts(repository, streams, targets, now)),
       restores: await readRestores(repository, { after: streams, reports }),
-      abandoned: await abandonedMerges(repository, reports, now),
-      blocked: newestCover(snapshots.filter(({ blocked }) => blocked)).items.flatMap(({ blocked = [] }) => blocked),
+      ...(await unendedMerges(repository, reports, now)),
+      blocked: newestCover(snapshots.filter(({ blocked }) => blocked)).items.flatMap(({ blocked = [], started }) =>
+        blocked.map((one) => ({ ...one, at: started })),
+      ),
       unexpected: snapshots.flatMap(({ finished, unexpected }) => unexpected.map((one) => ({ ...one, at: finished }))),
     };
   }
 }
 
-async function abandonedMerges(
+async function unendedMerges(
   repository: Repository,
   reports: readonly ReportName[],
   now: Date,
-): Promise<RepositoryFacts["abandoned"]> {
+): Promise<Pick<RepositoryFacts, "abandoned" | "merging">> {
   const underWay = await readUnderWay(repository, reports, now);
-  // A notice has just gone, so its restore was running a moment ago.
-  if (underWay === undefined) return [];
   const begun = await readMergeReports(repository, reports);
-  if (begun.length === 0) return [];
-  const busy = new Set(underWay.flatMap(({ account, streams }) => streams.map((stream) => keyOf({ account, stream }))));
-  const notes = unfinishedMerges(begun, await readRestores(repository, { reports }));
-  return [...notes.values()]
-    .filter((note) => !busy.has(keyOf(note)))
-    .map(({ account, stream, since }) => ({ account, stream, since }));
+  if (begun.length === 0) return { abandoned: [], merging: [] };
+  const busy = new Set(
+    underWay?.flatMap(({ account, streams }) => streams.map((stream) => keyOf({ account, stream }))),
+  );
+  const notes = [...unfinishedMerges(begun, await readRestores(repository, { reports })).values()];
+  const { abandoned = [], merging = [] } = Object.groupBy(
+    notes.map(({ account, stream, since }) => ({ account, stream, since })),
+    // If a notice has just gone, its restore was running a moment ago.
+    (note) => (underWay === undefined || busy.has(keyOf(note)) ? "merging" : "abandoned"),
+  );
+  return { abandoned, merging };
 }
 
 function streamDrills({ latest, proven }: FoundDrills): StreamDrills {

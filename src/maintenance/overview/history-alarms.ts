@@ -1,5 +1,4 @@
 import { shellCommand } from "../../hints/shell-command.ts";
-import { noticeValidMs } from "../../repository/restores/restores-under-way.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isLoss } from "../../repository/snapshots/snapshot.ts";
@@ -9,6 +8,7 @@ import type { Alarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { curesOfLostTogether } from "./lost-together.ts";
 import type { RepositoryOverview } from "./overview.ts";
+import { isUnfinished } from "./unfinished-alarms.ts";
 
 /** The losses of the streams that the agent backs up. Pure. */
 export function coveredLosses(facts: RepositoryFacts, { streams }: RepositoryOverview): readonly UnreleasedLoss[] {
@@ -19,7 +19,7 @@ export function coveredLosses(facts: RepositoryFacts, { streams }: RepositoryOve
 /** An alarm for each loss, until it is undone or released. Its words come from the run that found it. Pure. */
 export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOverview): readonly Alarm[] {
   const raised = (facts.newest.alarms?.content.lasting ?? []).filter(
-    ({ kind, id }) => kind === "history" && !id.startsWith("unfinished "),
+    (alarm) => alarm.kind === "history" && !isUnfinished(alarm),
   );
   const found = facts.unexpected.filter(isLoss).map(({ code, at, text, ...one }) => alarmOf(one, { code, at, text }));
   const all = new Map([...raised, ...found].map((alarm) => [alarm.id, alarm]));
@@ -75,28 +75,6 @@ function alarmOf(
     until: null,
     cure: cureOf(key),
   };
-}
-
-/** An alarm for each merge that was killed, unless a backup has since seen its stream take messages. Pure. */
-export function mergeAlarms({ abandoned, blocked, streams }: RepositoryFacts): readonly Alarm[] {
-  return abandoned.flatMap(({ account, stream, since }): readonly Alarm[] => {
-    const key = keyOf({ account, stream });
-    const last = streams.find((one) => keyOf(one) === key);
-    const isSeenSince = last?.vanishedAt === null && Date.parse(last.takenAt) > Date.parse(since) + noticeValidMs;
-    if (isSeenSince && !blocked.some((one) => keyOf(one) === key)) return [];
-    return [
-      {
-        id: `unfinished ${key} ${since}`,
-        kind: "history",
-        account,
-        stream,
-        since,
-        until: null,
-        text: `${key}: a merge that began at ${timeText(since)} has not ended, so the stream may be blocked or missing`,
-        cure: `Continue it with \`${shellCommand`relight undo ${key}`}\`.`,
-      },
-    ];
-  });
 }
 
 /** A difference is repaired at once, so its alarm has no reason that could go away. */

@@ -112,12 +112,19 @@ export class PageView {
 
   /** Differs when the page would show something else, apart from the time. */
   get #state(): string {
-    const { streams, drills, newest, restores, abandoned, followed, shards } = this.#view.facts;
+    const { streams, drills, newest, restores, abandoned, merging, followed, shards } = this.#view.facts;
     const last = newestTime([...streams, ...(followed?.streams.values() ?? [])].map(({ takenAt }) => takenAt));
     const reports = [...Object.values(newest).map((one) => one?.at), ...(shards ?? []).map((one) => one.isRunning)];
     const drilled = newestTime([...drills.values()].map(({ lastAt }) => lastAt));
-    return [this.#trouble?.code, streams.length, last, drilled, restores.at(-1)?.at, abandoned.length, ...reports].join(
-      " ",
-    );
+    return [
+      this.#trouble?.code,
+      streams.length,
+      last,
+      drilled,
+      restores.at(-1)?.at,
+      abandoned.length,
+      merging.length,
+      ...reports,
+    ].join(" ");
   }
 }

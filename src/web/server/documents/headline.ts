@@ -1,3 +1,4 @@
+import { shellCommand } from "../../../hints/shell-command.ts";
 import type { Alarm } from "../../../maintenance/overview/alarm.ts";
 import type { OverviewTotal } from "../../../maintenance/overview/overview.ts";
 import { groupDigits, shortNameList } from "../../../text/text.ts";
@@ -21,6 +22,8 @@ export interface HeadlineFacts {
   readonly mayNotRestore?: boolean;
   /** Accounts and servers that the last backup could not read, and whether an alarm says so. */
   readonly unseen?: readonly { readonly name: string; readonly isTold: boolean }[];
+  /** Streams of restores that have not ended, and that no alarm is about. Only the servers know whether those are alive. */
+  readonly restoring?: readonly string[];
   /** Shards that do not run. */
   readonly stopped?: readonly Pick<ShardRow, "shard" | "state">[];
 }
@@ -40,6 +43,7 @@ export function headline(facts: HeadlineFacts): readonly string[] {
     mayNotRestore = false,
     stopped = [],
     unseen = [],
+    restoring = [],
   } = facts;
   if (facts.isUnreadable) return [unreadableTitle, "What you see here may be out of date."];
   const [worst] = alarms;
@@ -70,7 +74,14 @@ export function headline(facts: HeadlineFacts): readonly string[] {
     ...(total && safe > 0 ? [`${counted(safe, "stream is", "streams are")} ${good}.`] : []),
     ...(total && isCostKnown ? costOf(total, now) : []),
     ...(mayNotRestore ? ["If everything were lost now, some messages might not come back."] : []),
+    ...(restoring.length > 0 ? restoringWords(restoring) : []),
   ];
+}
+
+function restoringWords(streams: readonly string[]): readonly string[] {
+  const command = shellCommand`relight undo ${streams.length > 1 ? undefined : streams[0]}`;
+  const advice = streams.length > 1 ? "see how to finish it" : "finish it";
+  return [`A restore of ${shortNameList(streams)} has not ended yet.`, `If it was killed, ${advice} with: ${command}`];
 }
 
 function costOf({ lossMs, restoreMs, provenAt }: OverviewTotal, now: Date): readonly string[] {

@@ -7,6 +7,7 @@ import { streamsWithoutBackup } from "../../../maintenance/overview/new-streams.
 import { overviewOf, type RepositoryOverview } from "../../../maintenance/overview/overview.ts";
 import { sharedAlarms } from "../../../maintenance/overview/shared-alarms.ts";
 import { siteFaults, streamsLeftOut } from "../../../maintenance/overview/site-alarms.ts";
+import { isUnfinished } from "../../../maintenance/overview/unfinished-alarms.ts";
 import { keyOf } from "../../../repository/snapshots/latest-entries.ts";
 import { shardText } from "../../../repository/snapshots/shard.ts";
 import { dayMs, hourMs } from "../../../time/duration.ts";
@@ -69,6 +70,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     .sort((a, b) => rankOf(a) - rankOf(b))
     .map((alarm): AlarmRow => ({ ...alarm, state: kinds[alarm.kind].state }));
   const faults = faultsOf(alarms, facts, overview);
+  const unfinished = new Set(alarms.filter(isUnfinished).map(({ account, stream }) => `${account}/${stream}`));
   const times = histories.since === "" ? [] : trendTimes(histories.since, now);
   const nameOf = (account: string): string => facts.site?.names.nameOf(account) ?? account;
   const rows = overview.streams.map((stream): StreamRow => {
@@ -76,8 +78,8 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     const fault = faults.get(key);
     // A backup that cannot be read is not safe, however new it is.
     const usual = trouble ? unreadable : { state: "safe" as const, note: stream.vanishedAt === null ? "" : "deleted" };
-    const isDeleted = fault === "history" && stream.vanishedAt !== null;
-    const { state, note } = fault ? { ...kinds[fault], ...(isDeleted && { note: "deleted" }) } : usual;
+    const closer = unfinished.has(key) ? "its restore has not ended" : stream.vanishedAt !== null && "deleted";
+    const { state, note } = fault ? { ...kinds[fault], ...(fault === "history" && closer && { note: closer }) } : usual;
     const accountName = nameOf(stream.account);
     return {
       ...stream,
@@ -125,6 +127,9 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
       withoutBackup,
       deleted,
       mayNotRestore,
+      restoring: facts.merging
+        .filter((one) => !unfinished.has(keyOf(one)))
+        .map(({ account, stream }) => keyOf({ account: nameOf(account), stream })),
       stopped: [...stopped, ...missed],
       unseen,
     }),

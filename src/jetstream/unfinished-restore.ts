@@ -1,0 +1,96 @@
+import { ignoring } from "../errors.ts";
+import { shellCommand } from "../hints/shell-command.ts";
+import type { StreamConfig } from "./api-types.ts";
+import { asideStage } from "./aside.ts";
+import type { JetStreamApi } from "./jetstream-api.ts";
+import { leftoverText, restoreLeftover } from "./restore-leftovers.ts";
+import { isLocked } from "./stream-lock.ts";
+import { onRefusedPublish } from "./wire/wire.ts";
+
+/** A stream that bears the mark of a restore that has not ended. */
+export interface UnfinishedRestore {
+  /** The stream with the mark. */
+  readonly name: string;
+  /** The stream that was to be restored. */
+  readonly of: string;
+  /** `blocked`: it takes no messages. `half-made`: it is incomplete. `origin`: it is a temporary stream. */
+  readonly kind: "blocked" | "half-made" | "origin";
+  /** `unknown`: this user may not ask whether the restore is alive. */
+  readonly run: "killed" | "running" | "unknown";
+}
+
+function markOf(config: StreamConfig): Omit<UnfinishedRestore, "run"> | undefined {
+  return asideStage(config) ? { name: config.name, of: config.name, kind: "blocked" } : restoreLeftover(config);
+}
+
+/**
+ * Decides for every view whether a restore has left this stream unfinished, and whether that restore is alive. `api`:
+ * that of the stream's account, if there is a user of it. For a stream without a mark it sends no request. Never throws.
+ */
+export async function unfinishedRestore(
+  api: JetStreamApi | undefined,
+  config: StreamConfig,
+): Promise<UnfinishedRestore | undefined> {
+  const mark = markOf(config);
+  if (mark === undefined || api === undefined) return mark && { ...mark, run: "unknown" };
+  const run = await restoreRun(api, mark.of);
+  if (run !== "killed") return { ...mark, run };
+  try {
+    // The restore may have ended well since the configuration was read.
+    const now = await api.streamInfo(config.name).catch(ignoring("STREAM_NOT_FOUND"));
+    const still = now && markOf(now.config);
+    return still && { ...still, run };
+  } catch {
+    return { ...mark, run: "unknown" };
+  }
+}
+
+/** The same for many streams. */
+export async function unfinishedRestores(
+  api: JetStreamApi,
+  streams: readonly { readonly config: StreamConfig }[],
+): Promise<readonly UnfinishedRestore[]> {
+  const marked = streams.filter(({ config }) => markOf(config));
+  return (await Promise.all(marked.map(({ config }) => unfinishedRestore(api, config)))).flatMap((one) => one ?? []);
+}
+
+/** Whether a restore of this stream is alive. `killed` only means that none is. Never throws. */
+export async function restoreRun(api: JetStreamApi, stream: string): Promise<UnfinishedRestore["run"]> {
+  let isRefused = false;
+  const listening = onRefusedPublish(api.connection, (subject) => {
+    isRefused ||= subject.endsWith(".relight-turn");
+  });
+  try {
+    // A busy process may miss one question.
+    if ((await isLocked(api, stream)) || (!isRefused && (await isLocked(api, stream)))) return "running";
+    return isRefused || (await mayRunEarlierRelease(api)) ? "unknown" : "killed";
+  } catch {
+    return "unknown";
+  } finally {
+    listening.stop();
+  }
+}
+
+/** A merge of an earlier release holds no lock, but listens on this subject. The server says at once if nobody does. */
+async function mayRunEarlierRelease({ connection, inboxPrefix = "_INBOX" }: JetStreamApi): Promise<boolean> {
+  return await connection.request(`${inboxPrefix}.relight-merge`, "", { timeout: 250 }).then(
+    () => true,
+    (error: Error) => error.name === "TimeoutError",
+  );
+}
+
+const blockedTexts: Readonly<Record<UnfinishedRestore["run"], string>> = {
+  killed: "it takes no messages, because a restore was killed",
+  running: "it takes no messages while a restore is changing it",
+  unknown: "it takes no messages, because a restore was killed or is still running",
+};
+
+/** Says what is the matter with the stream. For a stream that is not blocked, it ends with what to do. Pure. */
+export function unfinishedText({ name, of, kind, run }: UnfinishedRestore): string {
+  if (kind === "blocked") return blockedTexts[run];
+  return run === "running" ? "a restore is working with it" : leftoverText({ name, of, kind });
+}
+
+/** How to finish the restore of a blocked stream. The server does not know its backup. `stream` may name its account. */
+export const finishHint = (stream: string): string =>
+  `Run the killed command again. If it used a repository, this finishes it too: ${shellCommand`relight undo ${stream}`}`;
