@@ -35,13 +35,11 @@ const order: Readonly<Record<string, string>> = {
 
 /** The source that the rule about real time does not cover yet, as beginnings of paths. */
 const notOnTheClock: readonly string[] = [
-  "agent/",
   "backup/repository/",
   "cli/",
   "cluster/",
   "drill/",
   "hints/",
-  "jetstream/accounts/",
   "jetstream/stream-lock.ts",
   "library/",
   "maintenance/",
@@ -51,7 +49,7 @@ const notOnTheClock: readonly string[] = [
   "source/",
   "text/",
   "time/",
-  "web/",
+  "web/server/changes/",
 ];
 
 /** What may use the real clock and real timers all the same, and why. */

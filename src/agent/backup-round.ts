@@ -11,9 +11,10 @@ import type { Repository } from "../repository/repository.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { isInShard, type Shard } from "../repository/snapshots/shard.ts";
 import type { AccountProbe, AgentAccount, AgentAccounts } from "./agent-accounts.ts";
+import type { AgentContext } from "./job-context.ts";
 import { type RoundSite, selectionOf, sourceOf } from "./site-round.ts";
 
-export interface BackupRound {
+export interface BackupRound extends AgentContext {
   readonly accounts: AgentAccounts;
   readonly repository: Repository;
   readonly facts: RepositoryFacts;
@@ -21,7 +22,6 @@ export interface BackupRound {
   /** Undefined: all streams. */
   readonly shard?: Shard | undefined;
   readonly tool: string;
-  readonly signal: AbortSignal;
   /** Set with all accounts. */
   readonly site?: RoundSite | undefined;
   /** Whether an account may still wait for its cluster to be well. */
@@ -54,7 +54,7 @@ const atOnce = { named: 16, issued: 6 };
  * trouble wait. Throws what the repository throws, and CANCELLED.
  */
 export async function backUpRound(due: readonly AgentAccount[], round: BackupRound): Promise<RoundResult> {
-  const { repository, facts, targets, shard, tool, signal, giveWay } = round;
+  const { repository, facts, targets, shard, tool, signal, clock, giveWay } = round;
   const probes: AccountProbe[] = [];
   const unreachable: FailedAccount[] = [...(round.site?.failed ?? [])];
   const obstacles = new Map<AgentAccount, readonly string[]>();
@@ -63,7 +63,7 @@ export async function backUpRound(due: readonly AgentAccount[], round: BackupRou
   const isCovered = coverage(targets);
   const request = { accounts: due, atOnce: round.site ? atOnce.issued : atOnce.named };
   const { failed } = await inEachAccount(round, request, async (one) => {
-    const probe = await round.accounts.probe({ signal }, one, shard);
+    const probe = await round.accounts.probe({ signal, clock }, one, shard);
     if (probes.some(({ account }) => account === probe.account)) throw sameAccount(one, probe.account);
     const names = [
       ...probe.list.streams.map(({ config }) => config.name),
@@ -89,7 +89,7 @@ export async function backUpRound(due: readonly AgentAccount[], round: BackupRou
   const { large, count, ...chosen } = chooseStreams(probes, targets, stored, shard);
   const sessions = probes.map(({ session }) => session);
   const { expectPurges, compareWithinMs } = targets;
-  const usual = { tool, signal, shard, expectPurges, compareWithinMs, giveWay };
+  const usual = { tool, signal, clock, shard, expectPurges, compareWithinMs, giveWay };
   const run = (also: Partial<Parameters<typeof backupToRepository>[2]>): Promise<RepositoryBackup> =>
     backupToRepository(repository, sessions, { ...usual, allowEmpty: round.site !== undefined, ...also });
   const fresh = large.filter((name) => !round.underWay.has(name));
@@ -114,6 +114,7 @@ export async function backUpRound(due: readonly AgentAccount[], round: BackupRou
     const backup = await backupToRepository(repository, [], {
       tool,
       signal,
+      clock,
       shard,
       unreachable: [{ account, error: failed }],
     });

@@ -30,7 +30,6 @@ interface BackupsOptions {
 /** The backups of a scheduler, and why some of them wait. */
 export class Backups {
   readonly #context: JobContext;
-  readonly #signal: AbortSignal;
   readonly #begin: BeginJob;
   readonly #following: Following | undefined;
   readonly #site: SiteWatch | undefined;
@@ -44,21 +43,15 @@ export class Backups {
   #hasMetArchive = false;
   /** A backup has met archived packs. Only a verification raises the alarm, so it should not wait for its time. */
   wantsVerification = false;
-  /** No backup should begin before that, by `performance.now()`. */
+  /** No backup should begin before that, by `clock.monotonic()`. */
   restsUntil = 0;
 
   /** `begin`: begins a job beside this one. */
-  constructor(
-    context: JobContext,
-    signal: AbortSignal,
-    begin: BeginJob,
-    { following, site, isLeading }: BackupsOptions = {},
-  ) {
+  constructor(context: JobContext, begin: BeginJob, { following, site, isLeading }: BackupsOptions = {}) {
     this.#following = following;
     this.#site = site;
     this.#isLeading = isLeading ?? (() => true);
     this.#context = context;
-    this.#signal = signal;
     this.#begin = begin;
   }
 
@@ -68,10 +61,10 @@ export class Backups {
 
   /** Backs up these accounts, and those that are new. Returns whether all went well. Throws what `backUpRound` throws. */
   async run(due: readonly AgentAccount[]): Promise<boolean> {
-    const { repository, settings, view, tool } = this.#context;
-    const [began, since] = [view.now.toISOString(), performance.now()];
+    const { repository, settings, view, tool, signal, clock } = this.#context;
+    const [began, since] = [view.now.toISOString(), clock.monotonic()];
     const site = settings.site?.allAccounts ? this.#site : undefined;
-    const accounts = site ? await site.begin(due, this.#signal) : due;
+    const accounts = site ? await site.begin(due) : due;
     if (!site) await this.#lookAround();
     const round = await backUpRound(accounts, {
       accounts: this.#context.accounts,
@@ -80,7 +73,8 @@ export class Backups {
       targets: targetsOf(this.#context),
       site,
       tool,
-      signal: this.#signal,
+      signal,
+      clock,
       shard: settings.shard,
       mayWait: (account) => this.#mayWait(account),
       underWay: this.#first,
@@ -96,7 +90,7 @@ export class Backups {
     for (const account of tried) account.triedAt = began;
     if (site && this.#isLeading()) await site.noteFaults(tried, round.backup?.failedAccounts ?? []);
     this.#sayTrouble(accounts, round.obstacles);
-    if (round.waiting.size > 0) this.restsUntil = performance.now() + obstacleMs;
+    if (round.waiting.size > 0) this.restsUntil = clock.monotonic() + obstacleMs;
     if (round.large.length > 0) this.#begin("first-backup", () => this.#runLarge(round.large, round.beginLarge));
     return round.backup === undefined || (await this.#say(round.backup, since));
   }
@@ -106,21 +100,21 @@ export class Backups {
     const isKnown = this.#context.view.facts.site !== undefined;
     if (isKnown && !this.#isLeading()) return;
     // The backup that follows meets the same fault of the repository, and tells it.
-    const looking = this.#site?.look(this.#signal).catch(() => {});
+    const looking = this.#site?.look().catch(() => {});
     if (!isKnown) await looking;
   }
 
   async #runLarge(streams: readonly string[], begin: () => Promise<RepositoryBackup>): Promise<boolean> {
     for (const stream of streams) this.#first.add(stream);
     try {
-      const since = performance.now();
+      const since = this.#context.clock.monotonic();
       return await this.#say(await begin(), since);
     } finally {
       for (const stream of streams) this.#first.delete(stream);
     }
   }
 
-  /** `since`: before the run, by `performance.now()`. */
+  /** `since`: before the run, by `clock.monotonic()`. */
   async #say(backup: RepositoryBackup, since: number): Promise<boolean> {
     const { snapshot, results, failedAccounts, clockWarning, archiveWarning, postponed } = backup;
     const { report, settings, view } = this.#context;
@@ -152,9 +146,11 @@ export class Backups {
     await view.refresh({ atOnce: true });
     const hasStreams = settings.shard ? view.overview.total !== null : results.length > 0;
     if (settings.heartbeat !== undefined && hasStreams && snapshot.unexpected.length === 0 && this.#isAllWell()) {
-      await request(settings.heartbeat, { method: "GET" }).catch(({ message, hint }: RelightError) => {
-        report("trouble", `the heartbeat did not arrive: ${message}`, hint);
-      });
+      await request(settings.heartbeat, { method: "GET", clock: this.#context.clock }).catch(
+        ({ message, hint }: RelightError) => {
+          report("trouble", `the heartbeat did not arrive: ${message}`, hint);
+        },
+      );
     }
     return true;
   }

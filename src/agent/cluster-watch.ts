@@ -8,6 +8,8 @@ import { watchCluster } from "../cluster/watch/watch-cluster.ts";
 import { asRelightError } from "../errors.ts";
 import { shellCommand } from "../hints/shell-command.ts";
 import type { Alarm } from "../maintenance/overview/alarm.ts";
+import type { Clock } from "../system/clock.ts";
+import { type Context, clockOf } from "../system/context.ts";
 import { agentLogins } from "./agent-logins.ts";
 import { clusterWords } from "./agent-whereabouts.ts";
 import { type AlarmedThing, thingsWithDisks } from "./emptied-servers.ts";
@@ -19,7 +21,7 @@ const retryMs = 30_000;
 /** How often the repository gets what is remembered of the cluster. */
 const shareEveryMs = 5 * 60_000;
 
-type WatchContext = Pick<JobContext, "settings" | "repository" | "tool" | "report">;
+type WatchContext = Pick<JobContext, "settings" | "repository" | "tool" | "report" | "signal" | "clock">;
 
 /** Watches the cluster with a user of the system account. It changes nothing. */
 export class ClusterWatch {
@@ -33,7 +35,7 @@ export class ClusterWatch {
 
   constructor(context: WatchContext) {
     this.#context = context;
-    this.#alarms = new ClusterAlarms(clusterWords(context.settings));
+    this.#alarms = new ClusterAlarms(clusterWords(context.settings), context);
   }
 
   /** What has been wrong for a while. `raised`: the cluster's alarms so far. */
@@ -42,11 +44,11 @@ export class ClusterWatch {
   }
 
   /** Ends when the signal is aborted. Never throws: what cannot be reached is an alarm, too. */
-  async run(signal: AbortSignal, sleep: (ms: number) => Promise<void>): Promise<void> {
-    const { settings, tool } = this.#context;
+  async run(): Promise<void> {
+    const { settings, tool, signal, clock } = this.#context;
     // An account that cannot be reached has an alarm of its own.
     const open = async (told: readonly string[]): Promise<ClusterSession> =>
-      await openCluster({ signal }, { ...agentLogins(settings), told }, { purpose: "backup" });
+      await openCluster({ signal, clock }, { ...agentLogins(settings), told }, { purpose: "backup" });
     while (!signal.aborted) {
       try {
         const first = await open([]);
@@ -63,6 +65,7 @@ export class ClusterWatch {
         };
         await watchCluster(request, {
           signal,
+          clock,
           onEvent: (event) => {
             if (event.kind === "probed") {
               this.#alarms.see(thingsWithDisks(event.status));
@@ -74,7 +77,7 @@ export class ClusterWatch {
         });
       } catch (error) {
         this.#alarms.loseSight((error as Error).message);
-        await sleep(retryMs);
+        await clock.sleep(retryMs, signal);
       }
     }
     await this.#remembering;
@@ -82,15 +85,15 @@ export class ClusterWatch {
 
   /** Notes what each server has, where `relight cluster status` does, too: a dead server cannot tell. */
   async #remember(cluster: string, clusterState: ClusterState): Promise<void> {
-    const { repository, report } = this.#context;
+    const { repository, report, clock } = this.#context;
     try {
       const path = await findLedgerPath(cluster);
       // Until now the agent of another host may have watched.
       if (this.#sharedAt === undefined) await takeOverLedger(repository, cluster, path);
       const ledger = await mergeLedgerFile(path, clusterState);
-      if (performance.now() - (this.#sharedAt ?? Number.NEGATIVE_INFINITY) > shareEveryMs) {
+      if (clock.monotonic() - (this.#sharedAt ?? Number.NEGATIVE_INFINITY) > shareEveryMs) {
         await shareLedger(repository, ledger);
-        this.#sharedAt = performance.now();
+        this.#sharedAt = clock.monotonic();
       }
       this.#unwritten = "";
     } catch (error) {
@@ -108,32 +111,34 @@ const passingMs = 60_000;
 
 const idOf = ({ subject, name }: AlarmedThing): string => `cluster ${subject} ${name}`;
 
-/** Turns probes of a cluster into alarms. Times are those of `performance.now()`. */
+/** Turns probes of a cluster into alarms. Times are those of `clock.monotonic()`. */
 export class ClusterAlarms {
   #red: ReadonlyMap<string, { readonly thing: AlarmedThing; readonly since: number }> = new Map();
   #unknown: ReadonlySet<string> = new Set();
   #isSeen = false;
+  readonly #clock: Clock;
   readonly #typed: readonly string[];
 
   /** `typed`: the flags that lead `relight cluster` to this cluster and its backups. */
-  constructor(typed: readonly string[] = []) {
+  constructor(typed: readonly string[] = [], context: Context = {}) {
+    this.#clock = clockOf(context);
     this.#typed = typed;
   }
 
-  see(things: readonly AlarmedThing[], now = performance.now()): void {
+  see(things: readonly AlarmedThing[], now = this.#clock.monotonic()): void {
     const red = things.filter(({ light }) => light === "red");
     this.#red = new Map(red.map((thing) => [idOf(thing), this.#red.get(idOf(thing)) ?? { thing, since: now }]));
     this.#unknown = new Set(things.filter(({ light }) => light === "unknown").map(idOf));
     this.#isSeen = true;
   }
 
-  loseSight(reason: string, now = performance.now()): void {
+  loseSight(reason: string, now = this.#clock.monotonic()): void {
     this.see([{ subject: "meta", name: "unseen", light: "red", reason: `it cannot be seen: ${reason}` }], now);
     this.#isSeen = false;
   }
 
   /** An alarm in `raised`, which another agent may have raised, ends only when a probe shows that its cause is gone. */
-  open(raised: readonly Alarm[], now = performance.now()): readonly Alarm[] {
+  open(raised: readonly Alarm[], now = this.#clock.monotonic()): readonly Alarm[] {
     const kept = raised.filter(({ id }) => !this.#isSeen || this.#red.has(id) || this.#unknown.has(id));
     const known = new Set(kept.map(({ id }) => id));
     const added = [...this.#red]
@@ -146,7 +151,7 @@ export class ClusterAlarms {
           account: null,
           stream: null,
           until: null,
-          since: new Date(Date.now() - (now - since)).toISOString(),
+          since: new Date(this.#clock.now() - (now - since)).toISOString(),
           ...wordsOf(thing, this.#typed),
         }),
       );

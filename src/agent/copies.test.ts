@@ -27,7 +27,7 @@ async function copyOnce(story: RepositoryStory, open: () => Promise<Repository>)
   const said: string[] = [];
   const report = (_kind: string, text: string): void => void said.push(text);
   const context = { repository: story.repository, view, tool: "test", report, openRepository: open };
-  await new Copies(context, new AbortController().signal).run(offsite);
+  await new Copies({ ...context, signal: new AbortController().signal }).run(offsite);
   return said.at(-1) ?? "";
 }
 

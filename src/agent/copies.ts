@@ -13,24 +13,21 @@ import { thinOut } from "./upkeep.ts";
 /** Copies may run every few minutes, but retention is needed only once a day. */
 const retainEveryMs = dayMs;
 
-type CopyContext = Pick<JobContext, "repository" | "view" | "tool" | "report" | "openRepository">;
+type CopyContext = Pick<JobContext, "repository" | "view" | "tool" | "report" | "openRepository" | "signal">;
 
 /** Copies the backups to further repositories, and deletes there what is too old. */
 export class Copies {
   readonly #context: CopyContext;
-  readonly #signal: AbortSignal;
   /** Open repositories by name. They are kept, because deriving a key from a password is slow. */
   readonly #opened = new Map<string, Repository>();
 
-  constructor(context: CopyContext, signal: AbortSignal) {
+  constructor(context: CopyContext) {
     this.#context = context;
-    this.#signal = signal;
   }
 
   /** Returns whether everything is there. Writes down what came of it. Throws what opening and copying throw. */
   async run({ name, repository: settings, policy }: CopySettings): Promise<boolean> {
-    const { repository, view, tool, report, openRepository } = this.#context;
-    const signal = this.#signal;
+    const { repository, view, tool, report, openRepository, signal } = this.#context;
     const kind = `copy-${name}` as const;
     const place = settings.repository;
     const last = copyReport(view.facts.newest, { name, place });

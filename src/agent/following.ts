@@ -21,7 +21,6 @@ const retryMs = { first: 4_000, most: 60_000 };
 /** Follows the streams with a strict `lose at most` between the agent's backups. */
 export class Following {
   readonly #context: JobContext;
-  readonly #signal: AbortSignal;
   /** Undefined if no stream is followed. */
   readonly #follower: Follower | undefined;
   readonly #confirmations: ConfirmationWriter;
@@ -31,23 +30,24 @@ export class Following {
   #asked = { reasons: new Set<string>(), pauseMs: 0, againAt: 0 };
   /** The connections that the follower has. */
   #sessions = new Set<Session>();
-  #mergedAt = performance.now();
+  #mergedAt: number;
   #merging: Promise<void> | undefined;
 
   /** Both follow the names of accounts, which each backup may find anew. */
   #isWanted = (_stream: Record<"account" | "stream", string>): boolean => false;
   readonly #expectPurges: string[] = [];
 
-  constructor(context: JobContext, signal: AbortSignal) {
+  constructor(context: JobContext) {
     const { repository, settings, report } = context;
     this.#context = context;
-    this.#signal = signal;
+    this.#mergedAt = context.clock.monotonic();
     this.#confirmations = new ConfirmationWriter(repository);
     if (strictestLossMs(settings.targets) >= followedBelowMs) return;
     this.#follower = new Follower(repository, {
       // A quiet stream counts as safe only up to its last poll.
       pollWithinMs: strictestLossMs(settings.targets) / 2 - 500,
       shard: settings.shard,
+      clock: context.clock,
       isWanted: (stream) => this.#isWanted(stream),
       expectPurges: this.#expectPurges,
       onEvent: (event) =>
@@ -90,9 +90,10 @@ export class Following {
     const reasons = new Set([...this.#follower.waiting.map(({ key }) => key), ...closed.map(({ label }) => label)]);
     const before = this.#asked;
     const isNew = [...reasons].some((one) => !before.reasons.has(one));
-    const isDue = isNew || (reasons.size > 0 && performance.now() >= before.againAt);
+    const now = this.#context.clock.monotonic();
+    const isDue = isNew || (reasons.size > 0 && now >= before.againAt);
     const pauseMs = isNew ? retryMs.first : Math.min(2 * before.pauseMs, retryMs.most);
-    this.#asked = isDue ? { reasons, pauseMs, againAt: performance.now() + pauseMs } : { ...before, reasons };
+    this.#asked = isDue ? { reasons, pauseMs, againAt: now + pauseMs } : { ...before, reasons };
     return isDue;
   }
 
@@ -117,7 +118,7 @@ export class Following {
     }
   }
 
-  /** `began`: before the backup's run, by `performance.now()`. Never rejects: the next backup tries again. */
+  /** `began`: before the backup's run, by `clock.monotonic()`. Never rejects: the next backup tries again. */
   async learn(backup: RepositoryBackup, began: number): Promise<void> {
     const { repository, accounts } = this.#context;
     if (this.#follower === undefined) return;
@@ -129,9 +130,9 @@ export class Following {
     await this.#follower.learn(backup, sessions, began).then(() => {
       this.#sessions = new Set(sessions.map(({ session }) => session));
     }, this.#say);
-    if (this.#merging || performance.now() < this.#mergedAt + mergeEveryMs) return;
-    this.#mergedAt = performance.now();
-    this.#merging = mergeLog(repository, backup.snapshot, { signal: this.#signal })
+    if (this.#merging || this.#context.clock.monotonic() < this.#mergedAt + mergeEveryMs) return;
+    this.#mergedAt = this.#context.clock.monotonic();
+    this.#merging = mergeLog(repository, backup.snapshot, { signal: this.#context.signal })
       .catch(this.#say)
       .finally(() => {
         this.#merging = undefined;
@@ -140,6 +141,6 @@ export class Following {
 
   readonly #say = (error: unknown): void => {
     const { message, hint } = asRelightError(error);
-    if (!this.#signal.aborted) this.#context.report("trouble", `following: ${message}`, hint);
+    if (!this.#context.signal.aborted) this.#context.report("trouble", `following: ${message}`, hint);
   };
 }

@@ -1,5 +1,6 @@
 import type { AlarmOrigin } from "../maintenance/overview/alarm.ts";
 import type { Repository } from "../repository/repository.ts";
+import type { Context } from "../system/context.ts";
 import type { AgentAccounts } from "./agent-accounts.ts";
 import type { AgentSettings, RepositorySettings } from "./configuration/settings.ts";
 import type { RepositoryView } from "./repository-view.ts";
@@ -52,8 +53,11 @@ export type Report = (
 
 export type JobName = "backup" | "first-backup" | "verification" | "retention" | "drill" | "copy";
 
-/** What the jobs of a scheduler share. It is valid while this process has the lease. */
-export interface JobContext {
+/** The agent's work goes on until it is cancelled, so it always has a signal. */
+export type AgentContext = { readonly [Key in keyof Context]-?: NonNullable<Context[Key]> };
+
+/** What the jobs of a scheduler share. Its signal is aborted when this process no longer has the lease. */
+export interface JobContext extends AgentContext {
   readonly settings: AgentSettings;
   readonly repository: Repository;
   readonly view: RepositoryView;

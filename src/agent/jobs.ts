@@ -8,12 +8,11 @@ import type { JobContext, JobName } from "./job-context.ts";
 /** The pause after a failure of the repository. A strict `lose at most` shortens it. */
 const againAfterMs = 30_000;
 
-export interface Job {
+/** After its signal is aborted, an error is no failure. */
+export interface Job extends Pick<JobContext, "signal"> {
   readonly job: JobName;
   /** Its name in the log; default: `job`. */
   readonly called?: string;
-  /** After that, an error is no failure. */
-  readonly signal: AbortSignal;
   /** Called when it has ended, also after a failure. */
   readonly onEnd?: (ok: boolean) => void;
 }
@@ -52,9 +51,9 @@ export class Jobs {
 
   /** Begins a job that does not run, unless it failed a moment ago. `work` returns whether all went well. */
   begin({ job, called = job, signal, onEnd }: Job, work: () => Promise<boolean>): void {
-    const { report, repository, view, onDone } = this.#context;
-    if (this.#running.has(called) || performance.now() < (this.#notBefore.get(called) ?? 0)) return;
-    const began = performance.now();
+    const { report, repository, view, onDone, clock } = this.#context;
+    if (this.#running.has(called) || clock.monotonic() < (this.#notBefore.get(called) ?? 0)) return;
+    const began = clock.monotonic();
     const isBackup = job === "backup" || job === "first-backup";
     const running = repository
       .checkPlace()
@@ -68,7 +67,7 @@ export class Jobs {
         const { message, hint } = asRelightError(thrown);
         report("trouble", `${called} failed: ${message}`, hint);
         this.failures[job] = { text: message, hint };
-        this.#notBefore.set(called, performance.now() + (isBackup ? this.againAfterMs : 60 * againAfterMs));
+        this.#notBefore.set(called, clock.monotonic() + (isBackup ? this.againAfterMs : 60 * againAfterMs));
         return false;
       })
       .then((ok) => {
@@ -77,14 +76,14 @@ export class Jobs {
         view.outdate();
         // Collect garbage now. Otherwise the buffers of several jobs pile up.
         new GarbageNudge({ everyBytes: 1 }).used(1);
-        if (!signal.aborted) onDone(job, (performance.now() - began) / 1_000, ok);
+        if (!signal.aborted) onDone(job, (clock.monotonic() - began) / 1_000, ok);
       });
     this.#running.set(called, running);
   }
 
   /** A report that cannot be written must not hold up the backups. Throws WRONG_KEY, LEASE_LOST. */
   async record(what: string, write: () => Promise<void>): Promise<void> {
-    if (performance.now() < (this.#notBefore.get(what) ?? 0)) return;
+    if (this.#context.clock.monotonic() < (this.#notBefore.get(what) ?? 0)) return;
     try {
       await write();
       this.#notBefore.delete(what);
@@ -93,7 +92,7 @@ export class Jobs {
       const { text, hint } = failureOf(asRelightError(thrown));
       if (!this.#notBefore.has(what)) this.#context.report("trouble", `cannot store the ${what}: ${text}`, hint);
       this.failures.reports = { text, hint };
-      this.#notBefore.set(what, performance.now() + this.againAfterMs);
+      this.#notBefore.set(what, this.#context.clock.monotonic() + this.againAfterMs);
     }
   }
 }

@@ -4,12 +4,15 @@ import { type AgentHost, openConfigured } from "./agent-host.ts";
 import { describeSettings } from "./configuration/describe-settings.ts";
 import { type AgentSettings, loadSettings } from "./configuration/settings.ts";
 import type { AgentEvent } from "./job-context.ts";
-import { type RunOptions, runAgent } from "./run-agent.ts";
+import { type RunContext, runAgent } from "./run-agent.ts";
 
 /** An agent that fails this soon after its start is not restarted, because it would fail again. */
 const soonMs = 10_000;
 
-export interface KeepOptions extends RunOptions {
+export interface KeepRequest {
+  /** The configuration's file. */
+  readonly path: string;
+  readonly host: AgentHost;
   /** `keepAgent` sets this function. Call it to reload the configuration. */
   readonly reload: { now: () => void };
   /** Replaces the shard that the file names. */
@@ -21,14 +24,14 @@ export interface KeepOptions extends RunOptions {
  * what reading the first one and `runAgent` throw.
  */
 export async function keepAgent(
-  path: string,
-  host: AgentHost,
-  { signal, onEvent, reload, shard }: KeepOptions,
+  { signal, clock, onEvent = () => {} }: RunContext,
+  { path, host, reload, shard }: KeepRequest,
 ): Promise<void> {
   const say = (kind: AgentEvent["kind"], text: string, hint: string): void =>
-    onEvent({ kind, at: new Date().toISOString(), text, hint });
+    onEvent({ kind, at: new Date(clock.now()).toISOString(), text, hint });
   const describe = (): void => {
-    for (const { what, text } of describeSettings(settings, new Date())) say("settings", `${what}: ${text}`, "");
+    for (const { what, text } of describeSettings(settings, new Date(clock.now())))
+      say("settings", `${what}: ${text}`, "");
     for (const warning of settings.warnings) say("warning", warning, "");
   };
   let settings = await loadSettings(path, shard);
@@ -51,16 +54,18 @@ export async function keepAgent(
         say("trouble", `the agent keeps the old configuration, because the new one has errors:\n${message}`, hint);
       }
     };
-    const began = performance.now();
+    const began = clock.monotonic();
     const tried = settings;
     try {
-      await runAgent(tried, host, {
+      const context: RunContext = {
+        clock,
         signal: AbortSignal.any([signal, renewal.signal]),
         onEvent: (event) => {
           if (event.kind === "page") good = tried;
           onEvent(event);
         },
-      });
+      };
+      await runAgent(context, tried, host);
     } catch (error) {
       renewal.abort();
       // Some faults show only at the start, such as a port that is taken.
@@ -71,7 +76,7 @@ export async function keepAgent(
         continue;
       }
       // After `relight key rotate` the repository has to be opened again.
-      if (!isRelightError(error, "WRONG_KEY") || performance.now() - began < soonMs) throw error;
+      if (!isRelightError(error, "WRONG_KEY") || clock.monotonic() - began < soonMs) throw error;
       say("trouble", "the repository has new keys, and is opened again", "");
     }
   }

@@ -9,6 +9,8 @@ import { strictestLossMs } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import type { Snapshot } from "../repository/snapshots/snapshot.ts";
+import type { Clock } from "../system/clock.ts";
+import { type Context, clockOf } from "../system/context.ts";
 import { endsWithin } from "../system/ends-within.ts";
 import { silentStore } from "./store-faults.ts";
 
@@ -24,11 +26,13 @@ export class RepositoryView {
   readonly #reader: FactReader;
   #aheadMs = 0;
   #readAt = Number.NEGATIVE_INFINITY;
-  #changedAt = 0;
+  #changedAt = Number.NEGATIVE_INFINITY;
   #confirmed: ReadonlyMap<string, string> = new Map();
   #trouble: RelightError | undefined;
   /** A read that took too long and has not ended yet. */
   #overdue: Promise<void> | undefined;
+  /** This host's clock. {@link now} corrects it by the store's. */
+  readonly clock: Clock;
   facts: RepositoryFacts = noFacts;
   /** Set while this process does the agent's work. Alarms name these as their causes. */
   failures: WorkFailures | undefined;
@@ -41,18 +45,20 @@ export class RepositoryView {
   constructor(
     repository: Repository,
     whereabouts: (facts: RepositoryFacts, account: string | null) => Whereabouts = () => nowhere,
+    context: Context = {},
   ) {
+    this.clock = clockOf(context);
     this.whereabouts = (account) => whereabouts(this.facts, account);
     this.#repository = repository;
     this.#reader = new FactReader(repository);
   }
 
   get now(): Date {
-    return new Date(Date.now() + this.#aheadMs);
+    return new Date(this.clock.now() + this.#aheadMs);
   }
 
   get isRead(): boolean {
-    return this.#readAt > 0;
+    return Number.isFinite(this.#readAt);
   }
 
   /** Why the last read failed; undefined: it succeeded. */
@@ -62,7 +68,7 @@ export class RepositoryView {
 
   /** Call it after a write, so that the next refresh reads the repository. */
   outdate(): void {
-    this.#changedAt = performance.now();
+    this.#changedAt = this.clock.monotonic();
   }
 
   /** Adds a backup that this process made, in case the next read of the repository fails. */
@@ -90,7 +96,7 @@ export class RepositoryView {
 
   /** Throws what the repository throws; then the facts stay as they were. */
   async refresh({ atOnce = false } = {}): Promise<void> {
-    const began = performance.now();
+    const began = this.clock.monotonic();
     const hasLoss = this.facts.newest.alarms?.content.lasting.some(({ kind }) => kind === "history");
     // A process that does all the work learns of each backup without reading.
     const knowsAll = this.failures !== undefined && !this.facts.shards;
@@ -100,10 +106,10 @@ export class RepositoryView {
     try {
       await this.#repository.checkPlace();
       // This errs towards a later time, so that the loss is never understated.
-      const asked = Date.now();
+      const asked = this.clock.now();
       const storeTime = (await this.#repository.store.now()).getTime();
       // A slow answer would move the clock far ahead, and raise false alarms.
-      if (!this.isRead || Date.now() - asked < promptMs) this.#aheadMs = storeTime - asked;
+      if (!this.isRead || this.clock.now() - asked < promptMs) this.#aheadMs = storeTime - asked;
       const facts = await this.#reader.read(this.now);
       // A read that began later may have finished first.
       if (began < this.#readAt) return;
@@ -119,7 +125,7 @@ export class RepositoryView {
   /** Reads the repository, but gives up waiting if the store hangs. It sets `trouble` and never throws. */
   async tryRefresh(timeoutMs: number): Promise<void> {
     const reading = this.#overdue ?? this.refresh({ atOnce: true }).catch(() => {});
-    const isAnswered = await endsWithin(reading, timeoutMs);
+    const isAnswered = await endsWithin(reading, timeoutMs, { clock: this.clock });
     this.#overdue = isAnswered ? undefined : reading;
     if (isAnswered) return;
     void reading.then(() => {

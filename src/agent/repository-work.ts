@@ -2,7 +2,6 @@ import { isDeepStrictEqual } from "node:util";
 import { reportOf } from "../maintenance/overview/facts.ts";
 import { coveredAccounts, storedAccounts } from "../maintenance/overview/site-facts.ts";
 import type { Targets } from "../repository/reports/targets.ts";
-import { systemClock } from "../system/clock.ts";
 import { ClusterWatch } from "./cluster-watch.ts";
 import { Copies } from "./copies.ts";
 import type { DueWork } from "./due-work.ts";
@@ -13,39 +12,34 @@ import { AlarmRound } from "./notifications/alarm-round.ts";
 import { UnfinishedWatch } from "./unfinished-watch.ts";
 import { retain, type UpkeepResult, verify } from "./upkeep.ts";
 
-export const tickMs = 2_000;
-
 /** What one agent does for the whole repository, however many shards there are. It needs the repository's lease. */
 export class RepositoryWork {
   readonly #context: JobContext;
   readonly #jobs: Jobs;
-  readonly #signal: AbortSignal;
   readonly #alarms: AlarmRound;
   readonly #copies: Copies;
   /** Undefined without a user of the system account. */
   readonly #watch: ClusterWatch | undefined;
   #loops: readonly (Promise<void> | undefined)[] = [];
 
-  constructor(context: JobContext, jobs: Jobs, signal: AbortSignal) {
+  constructor(context: JobContext, jobs: Jobs) {
     this.#context = context;
     this.#jobs = jobs;
-    this.#signal = signal;
     this.#watch = context.settings.site && new ClusterWatch(context);
-    this.#alarms = new AlarmRound(context, this.#watch, signal);
-    this.#copies = new Copies(context, signal);
+    this.#alarms = new AlarmRound(context, this.#watch);
+    this.#copies = new Copies(context);
   }
 
   /** Begins to watch and to send alarms, which goes on until the signal is aborted. Never throws. */
   async start(): Promise<void> {
-    const pause = (ms: number): Promise<void> => systemClock.sleep(ms, this.#signal);
-    const watching = this.#watch?.run(this.#signal, pause);
-    const unfinished = new UnfinishedWatch(this.#context).run({ signal: this.#signal });
+    const watching = this.#watch?.run();
+    const unfinished = new UnfinishedWatch(this.#context).run();
     // If the store failed, the last agent may have sent alarms that it could not record. Those that still hold before
     // the first backup are sent again, so that their end is sent too.
     await this.#context.view.refresh({ atOnce: true }).catch(() => {});
     await this.#alarms.tell();
     // Alarms have their own loop, because a store that hangs blocks the scheduler's.
-    this.#loops = [watching, unfinished, this.#alarms.run(() => pause(tickMs))];
+    this.#loops = [watching, unfinished, this.#alarms.run()];
   }
 
   /** Resolves some time after the signal is aborted. */
@@ -80,15 +74,14 @@ export class RepositoryWork {
 
   /** Begins what is due. `onVerifying` is called when a verification begins. */
   begin(due: DueWork, onVerifying: () => void): void {
-    const [jobs, signal] = [this.#jobs, this.#signal];
-    const upkeep = { ...this.#context, signal };
+    const [jobs, signal] = [this.#jobs, this.#context.signal];
     if (jobs.mayReadMuch && due.retention) {
-      jobs.begin({ job: "retention", signal }, () => this.#say("retention", retain(upkeep)));
+      jobs.begin({ job: "retention", signal }, () => this.#say("retention", retain(this.#context)));
     }
     if (jobs.mayReadMuch && due.verification) {
       jobs.begin({ job: "verification", signal }, () => {
         onVerifying();
-        return this.#say("verification", verify(upkeep));
+        return this.#say("verification", verify(this.#context));
       });
     }
     // Copies run beside the other jobs, because they mostly wait for the network.

@@ -5,7 +5,7 @@ import { strictestLossMs } from "../repository/reports/targets.ts";
 import { shardText } from "../repository/snapshots/shard.ts";
 import { guardedStore } from "../repository/store/guarded-store.ts";
 import type { Store } from "../repository/store/store.ts";
-import { systemClock } from "../system/clock.ts";
+import type { EventContext } from "../system/context.ts";
 import { AgentAccounts } from "./agent-accounts.ts";
 import { type AgentHost, openConfigured } from "./agent-host.ts";
 import { agentLeases, holderText } from "./agent-lease.ts";
@@ -13,7 +13,7 @@ import { agentWhereabouts } from "./agent-whereabouts.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 import { Metrics } from "./http/metrics.ts";
 import { serveStatus } from "./http/status-server.ts";
-import type { AgentEvent, JobContext, Report } from "./job-context.ts";
+import type { AgentContext, AgentEvent, JobContext, Report } from "./job-context.ts";
 import { channelsOf, publishOnce } from "./notifications/channels.ts";
 import { alarmOrigin } from "./notifications/messages.ts";
 import { StartAlarm } from "./notifications/start-alarm.ts";
@@ -25,11 +25,8 @@ import { rememberPlace } from "./store-faults.ts";
 import { waitAtStart } from "./wait-at-start.ts";
 import { workUnderLease } from "./work-under-lease.ts";
 
-export interface RunOptions {
-  /** Ends the agent. */
-  readonly signal: AbortSignal;
-  readonly onEvent: (event: AgentEvent) => void;
-}
+/** The signal ends the agent. */
+export type RunContext = AgentContext & EventContext<AgentEvent>;
 
 /** An agent that stands by reads the repository this often, for its metrics. */
 const standByMs = 30_000;
@@ -42,13 +39,19 @@ const hangingMs = 15 * 60_000;
  * Does the agent's work until the signal ends it. Of several agents of one shard, one works. It waits for a store
  * that fails. Throws what else opening the repository throws, and USAGE if the port is taken. Later errors are events.
  */
-export async function runAgent(settings: AgentSettings, host: AgentHost, options: RunOptions): Promise<void> {
-  const { signal, onEvent } = options;
+export async function runAgent(running: RunContext, settings: AgentSettings, host: AgentHost): Promise<void> {
+  const { signal, clock, onEvent } = running;
   const whereabouts = agentWhereabouts(settings, noFacts, null);
   let inText = (text: string): string => text;
   const report: Report = (kind, said, given, outcome) => {
     const [text, hint] = [inText(said), given && withWhereabouts(inText(given), whereabouts)];
-    onEvent({ kind, at: new Date().toISOString(), text, ...(hint === undefined ? {} : { hint }), ...outcome });
+    onEvent?.({
+      kind,
+      at: new Date(clock.now()).toISOString(),
+      text,
+      ...(hint === undefined ? {} : { hint }),
+      ...outcome,
+    });
   };
   const confirm = async (): Promise<void> => await lease?.confirm();
   let lease: AgentLease | undefined;
@@ -56,10 +59,11 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
   const announce = (port: number): { readonly origin: AlarmOrigin; readonly startAlarm: StartAlarm } => {
     report("page", `the page is at ${prepared.address(port)}`);
     const origin = alarmOrigin(settings, prepared.address(port));
-    const channels = channelsOf(settings.alarms, origin, publishOnce(options, settings));
+    const channels = channelsOf(settings.alarms, origin, publishOnce({ signal, clock }, settings), running);
     return {
       origin,
       startAlarm: new StartAlarm(
+        clock,
         channels,
         report,
         Math.min(startMs, strictestLossMs(settings.targets)),
@@ -68,11 +72,10 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
     };
   };
   let announced: ReturnType<typeof announce> | undefined;
-  const usedPort = await waitAtStart(await host.openStore(settings.repository), {
+  const usedPort = await waitAtStart(running, await host.openStore(settings.repository), {
     listen: settings.listen,
     page: prepared,
     report,
-    signal,
     alarmAt: (port) => {
       announced = announce(port);
       return announced.startAlarm;
@@ -90,7 +93,7 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
   const { shard } = settings;
   const { own, whole } = agentLeases(store, shard, report);
   lease = own;
-  const view = new RepositoryView(repository, (facts, account) => agentWhereabouts(settings, facts, account));
+  const view = new RepositoryView(repository, (facts, account) => agentWhereabouts(settings, facts, account), running);
   inText = (text) => view.facts.site?.names.inText(text) ?? text;
   let scheduler: Scheduler | undefined;
   const metrics = new Metrics({
@@ -109,14 +112,14 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
     tls: prepared.tls,
     others: page.handle,
     metrics: async () => ({ type: metrics.registry.contentType, text: await metrics.registry.metrics() }),
-    health: () => (scheduler && performance.now() - scheduler.tickedAt > hangingMs ? "the agent hangs" : undefined),
+    health: () => (scheduler && clock.monotonic() - scheduler.tickedAt > hangingMs ? "the agent hangs" : undefined),
     readiness: () => (view.isRead && !view.trouble ? undefined : "the repository has not been read, or cannot be read"),
   });
   const { origin, startAlarm } = announced ?? announce(server.port);
   const standBy = async (): Promise<void> => {
     while (!signal.aborted) {
       if (!scheduler) await view.refresh().catch(() => {});
-      await systemClock.sleep(standByMs, signal);
+      await clock.sleep(standByMs, signal);
     }
   };
   const standingBy = standBy();
@@ -126,19 +129,18 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
     const what = "alarms, verification, retention and copies";
     const onWait = (other?: Uint8Array): void =>
       report("settings", `another agent does the ${what}: ${holderText(other)}`);
-    await workUnderLease(of, { signal: end, onWait }, async (held) => {
+    await workUnderLease(of, { signal: end, clock, onWait }, async (held) => {
       report("working", `this shard does the ${what} for all shards`);
       const openRepository: JobContext["openRepository"] = (other) => openConfigured(host, other, guard);
-      await shard.lead(
-        { ...context, repository: repository.through(guard(store)), confirm: of.confirm, openRepository },
-        held,
-      );
+      const guarded = repository.through(guard(store));
+      await shard.lead({ ...context, signal: held, repository: guarded, confirm: of.confirm, openRepository });
     });
   };
   await workUnderLease(
     lease,
     {
       signal,
+      clock,
       onTrouble: ({ message, hint }) => report("trouble", message, hint),
       onAsked: (error) => startAlarm.see(error),
       onWait: (other) => report("waiting", `another agent works: ${holderText(other)}`),
@@ -147,6 +149,8 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
       report("working", `working on ${repository.store.address}${shard ? ` as shard ${shardText(shard)}` : ""}`);
       await using accounts = new AgentAccounts(settings);
       const context: JobContext = {
+        signal: held,
+        clock,
         settings,
         repository,
         view,
@@ -158,7 +162,7 @@ export async function runAgent(settings: AgentSettings, host: AgentHost, options
         openRepository: (other) => openConfigured(host, other, (store) => guardedStore(store, confirm)),
         onDone: (job, seconds, ok) => metrics.done(job, seconds, ok),
       };
-      scheduler = new Scheduler(context, held);
+      scheduler = new Scheduler(context);
       const stop = new AbortController();
       const leading = whole && lead(whole, scheduler, context, AbortSignal.any([held, stop.signal]));
       try {

@@ -9,6 +9,7 @@ import { RelightError } from "../errors.ts";
 import { unfinishedDrills } from "../maintenance/overview/drill-attempts.ts";
 import { streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
 import { listReports, writeReport } from "../repository/reports/reports.ts";
+import { systemClock } from "../system/clock.ts";
 import { AgentAccounts } from "./agent-accounts.ts";
 import { Backups } from "./backups.ts";
 import { readSettings } from "./configuration/settings.ts";
@@ -29,7 +30,10 @@ async function prepareScheduler(story: RepositoryStory, more: string, watch: Wat
   const settings = readSettings(text, "/relight.yaml");
   const repository = await story.open(watchedStore(story.store, watch));
   const log: string[] = [];
+  const end = new AbortController();
   const context: JobContext = {
+    signal: end.signal,
+    clock: systemClock,
     origin: { installation: "test", host: "here", page: "http://127.0.0.1/" },
     settings,
     repository,
@@ -41,8 +45,7 @@ async function prepareScheduler(story: RepositoryStory, more: string, watch: Wat
     accounts: new AgentAccounts(settings),
     report: (kind, said) => log.push(`${kind}: ${said}`),
   };
-  const end = new AbortController();
-  const scheduler = new Scheduler(context, end.signal);
+  const scheduler = new Scheduler(context);
   let running: Promise<void> | undefined;
   return {
     context,
@@ -177,7 +180,7 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     await using hooks = await startHooks();
     const beatsAfter = async (more: string): Promise<number> => {
       await using scheduler = await prepareScheduler(story, `heartbeat: ${hooks.url}\n${more}`);
-      await new Backups(scheduler.context, new AbortController().signal, () => {}).run(scheduler.context.accounts.all);
+      await new Backups(scheduler.context, () => {}).run(scheduler.context.accounts.all);
       return hooks.calls.length;
     };
     assert.equal(await beatsAfter("streams: ODRERS"), 0);

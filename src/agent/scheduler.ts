@@ -2,7 +2,6 @@ import { asRelightError, isRelightError } from "../errors.ts";
 import { failureOf } from "../maintenance/overview/alarm.ts";
 import { unfinishedDrills, unfinishedFailure } from "../maintenance/overview/drill-attempts.ts";
 import { wholeSite } from "../maintenance/overview/site-facts.ts";
-import { systemClock } from "../system/clock.ts";
 import { endsWithin } from "../system/ends-within.ts";
 import type { AgentWork, BackupState } from "./agent-host.ts";
 import { Backups } from "./backups.ts";
@@ -11,18 +10,18 @@ import { type DueAccount, dueWork, nextBackup, partOfShard } from "./due-work.ts
 import { Following } from "./following.ts";
 import type { JobContext } from "./job-context.ts";
 import { Jobs } from "./jobs.ts";
-import { RepositoryWork, tickMs } from "./repository-work.ts";
+import { RepositoryWork } from "./repository-work.ts";
 import { ShardPost } from "./shard-post.ts";
 import { drillWholeSite, isSiteDrillDue } from "./site-drills.ts";
 import { SiteWatch } from "./site-watch.ts";
 
 /** How long jobs may take to clean up when the scheduler ends. */
 const endMs = 6_000;
+const tickMs = 2_000;
 
 /** Does all work while this process has the lease. A shard does the work for the whole repository only in `lead`. */
 export class Scheduler implements AgentWork {
   readonly #context: JobContext;
-  readonly #signal: AbortSignal;
   readonly #jobs: Jobs;
   readonly #backups: Backups;
   readonly #following: Following;
@@ -36,23 +35,24 @@ export class Scheduler implements AgentWork {
   #isAsked = false;
   #lastBackup: BackupState["last"] = null;
 
-  constructor(context: JobContext, signal: AbortSignal) {
+  constructor(context: JobContext) {
     this.#context = context;
-    this.#signal = signal;
+    this.tickedAt = context.clock.monotonic();
+    const { signal } = context;
     const { shard } = context.settings;
     this.#jobs = new Jobs(context);
     this.#post = shard && new ShardPost(context, shard);
     this.#site = context.settings.site && new SiteWatch(context);
-    this.#following = new Following(context, signal);
-    this.#backups = new Backups(context, signal, (job, work) => this.#jobs.begin({ job, signal }, work), {
+    this.#following = new Following(context);
+    this.#backups = new Backups(context, (job, work) => this.#jobs.begin({ job, signal }, work), {
       following: this.#following,
       site: this.#site,
       isLeading: () => this.#whole !== undefined,
     });
   }
 
-  /** When the last tick began, by `performance.now()`. */
-  tickedAt = performance.now();
+  /** When the last tick began, by `clock.monotonic()`. */
+  tickedAt: number;
 
   get isPaused(): boolean {
     return this.#backups.isPaused;
@@ -88,7 +88,7 @@ export class Scheduler implements AgentWork {
     const { view } = this.#context;
     view.failures = this.#jobs.failures;
     const stop = new AbortController();
-    const following = this.#following.run(AbortSignal.any([this.#signal, stop.signal]));
+    const following = this.#following.run(AbortSignal.any([this.#context.signal, stop.signal]));
     await this.#run().finally(async () => {
       view.failures = undefined;
       stop.abort();
@@ -97,22 +97,22 @@ export class Scheduler implements AgentWork {
     });
   }
 
-  /** Lets a shard also work for the whole repository, until `signal` is aborted. `context` guards that with its lease. */
-  async lead(context: JobContext, signal: AbortSignal): Promise<void> {
-    const whole = new RepositoryWork(context, this.#jobs, signal);
+  /** Lets a shard also work for the whole repository, until the signal of `context` is aborted. That has its own lease. */
+  async lead(context: JobContext): Promise<void> {
+    const whole = new RepositoryWork(context, this.#jobs);
     await whole.start();
     this.#whole = whole;
     // Only this shard notes the new streams of all shards, which it does when it backs up.
     this.#isAsked = true;
-    while (!signal.aborted) await systemClock.sleep(60_000, signal);
+    while (!context.signal.aborted) await context.clock.sleep(60_000, context.signal);
     this.#whole = undefined;
-    await endsWithin(whole.ended(), endMs);
+    await endsWithin(whole.ended(), endMs, context);
   }
 
   async #run(): Promise<void> {
     const { settings, view, report } = this.#context;
     let isFailing = false;
-    const whole = settings.shard ? undefined : new RepositoryWork(this.#context, this.#jobs, this.#signal);
+    const whole = settings.shard ? undefined : new RepositoryWork(this.#context, this.#jobs);
     this.#whole ??= whole;
     await (whole?.start() ?? view.refresh({ atOnce: true }).catch(() => {}));
     const [attempt] = unfinishedDrills(partOfShard(view, settings.shard).facts).values();
@@ -120,8 +120,8 @@ export class Scheduler implements AgentWork {
       const { text, hint } = unfinishedFailure(attempt);
       report("paused", `${text}, so it is tried again later`, hint);
     }
-    while (!this.#signal.aborted) {
-      this.tickedAt = performance.now();
+    while (!this.#context.signal.aborted) {
+      this.tickedAt = this.#context.clock.monotonic();
       try {
         await this.#tick();
         isFailing = false;
@@ -129,34 +129,34 @@ export class Scheduler implements AgentWork {
         // The repository has new keys, which are read when it is opened again.
         if (isRelightError(thrown, "WRONG_KEY")) throw thrown;
         const { message, hint } = asRelightError(thrown);
-        if (!isFailing && !this.#signal.aborted) report("trouble", message, hint);
+        if (!isFailing && !this.#context.signal.aborted) report("trouble", message, hint);
         isFailing = true;
         if (this.#isAsked) this.#lastBackup = { at: view.now.toISOString(), ok: false };
         this.#isAsked = false;
       }
-      await systemClock.sleep(isFailing ? this.#jobs.againAfterMs : tickMs, this.#signal);
+      await this.#context.clock.sleep(isFailing ? this.#jobs.againAfterMs : tickMs, this.#context.signal);
     }
     // What does not end in time can be left: a killed backup loses nothing, and the next one goes on from there.
-    await endsWithin(Promise.all([whole?.ended(), this.#jobs.settled()]), endMs);
+    await endsWithin(Promise.all([whole?.ended(), this.#jobs.settled()]), endMs, this.#context);
   }
 
   async #tick(): Promise<void> {
     const { settings, view, accounts, repository } = this.#context;
-    const [jobs, signal, post] = [this.#jobs, this.#signal, this.#post];
+    const [jobs, signal, post] = [this.#jobs, this.#context.signal, this.#post];
     await view.refresh();
     const stored = view.facts.newest.targets?.content.accounts;
     for (const one of accounts.all) one.name ??= stored?.find(({ label }) => label === one.label)?.name ?? null;
     const request = await post?.openRequest();
     if (post) await jobs.record("state of the shard", () => post.write(jobs.failures));
     await this.#whole?.promise();
-    if (this.#following.wantsBackup() || performance.now() > (this.#site?.looksAgainAt ?? Infinity))
+    if (this.#following.wantsBackup() || this.#context.clock.monotonic() > (this.#site?.looksAgainAt ?? Infinity))
       this.#isAsked = true;
     if (request !== undefined && !jobs.isRunning("backup")) this.backUpNow();
     const { facts, overview } = partOfShard(view, settings.shard);
     const due = dueWork(settings, this.#accounts, facts, overview, view.facts.streams.length > 0);
     const late = accounts.all.filter(({ label }) => this.#isAsked || due.backups.includes(label));
     const isDue = late.length > 0 || due.backups.includes(wholeSite) || (this.#isAsked && accounts.all.length === 0);
-    const isResting = !this.#isAsked && performance.now() < this.#backups.restsUntil;
+    const isResting = !this.#isAsked && this.#context.clock.monotonic() < this.#backups.restsUntil;
     // A backup that is running may have passed a stream before somebody asked.
     if (!jobs.isRunning("backup")) this.#isAsked = false;
     const onEnd = (ok: boolean): void => {
@@ -168,10 +168,10 @@ export class Scheduler implements AgentWork {
       this.#backups.wantsVerification = false;
     });
     if (jobs.mayReadMuch && due.drills.length > 0 && repository.readsMessages) {
-      jobs.begin({ job: "drill", signal }, () => drill({ ...this.#context, signal }, due.drills));
+      jobs.begin({ job: "drill", signal }, () => drill(this.#context, due.drills));
     }
     if (jobs.mayReadMuch && repository.readsMessages && isSiteDrillDue(settings, view.facts, view.now)) {
-      jobs.begin({ job: "drill", signal }, () => drillWholeSite({ ...this.#context, signal }));
+      jobs.begin({ job: "drill", signal }, () => drillWholeSite(this.#context));
     }
     await this.#whole?.recordAlarms();
   }

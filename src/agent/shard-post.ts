@@ -35,8 +35,8 @@ export class ShardPost {
   async openRequest(): Promise<string | undefined> {
     const { repository, view, settings } = this.#context;
     // Only a page that may change something can ask.
-    if (settings.page.allow?.length && performance.now() - this.#lookedAt >= lookEveryMs) {
-      this.#lookedAt = performance.now();
+    if (settings.page.allow?.length && this.#context.clock.monotonic() - this.#lookedAt >= lookEveryMs) {
+      this.#lookedAt = this.#context.clock.monotonic();
       const after = reportPrefix + snapshotId(new Date(Number(view.now) - lookBackMs));
       const last = (await repository.store.list(reportPrefix, after)).findLast(({ name }) =>
         name.endsWith(requestKind),

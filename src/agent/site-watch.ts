@@ -40,7 +40,7 @@ export class SiteWatch implements RoundSite, AsyncDisposable {
   #failure: RelightError | undefined;
   /** When the last backup of all accounts began; RFC 3339. */
   triedAt: string | undefined;
-  /** When to look whether a fault has passed, by `performance.now()`. */
+  /** When to look whether a fault has passed, by `clock.monotonic()`. */
   looksAgainAt = Number.POSITIVE_INFINITY;
 
   constructor(context: JobContext) {
@@ -49,20 +49,20 @@ export class SiteWatch implements RoundSite, AsyncDisposable {
   }
 
   /** Surveys the site, unless it has just done that. Throws what the repository throws, and CANCELLED. */
-  async look(signal: AbortSignal): Promise<void> {
-    if (!this.#isWhole && performance.now() - this.#surveyedAt < surveyMs) return;
-    this.#looking ??= this.#look(signal).finally(() => {
+  async look(): Promise<void> {
+    if (!this.#isWhole && this.#context.clock.monotonic() - this.#surveyedAt < surveyMs) return;
+    this.#looking ??= this.#look().finally(() => {
       this.#looking = undefined;
     });
     await this.#looking;
   }
 
   /** Looks at the site, and returns the accounts for a backup: those that are due, and new ones. Throws like `look`. */
-  async begin(due: readonly AgentAccount[], signal: AbortSignal): Promise<readonly AgentAccount[]> {
+  async begin(due: readonly AgentAccount[]): Promise<readonly AgentAccount[]> {
     const { accounts, view } = this.#context;
     const began = view.now.toISOString();
     this.looksAgainAt = Number.POSITIVE_INFINITY;
-    await this.look(signal);
+    await this.look();
     this.triedAt = began;
     if (!isOutage(this.#failure)) return accounts.all.filter((one) => due.includes(one) || one.triedAt === undefined);
     // One failure stands for all accounts, which would each fail in the same way.
@@ -90,22 +90,22 @@ export class SiteWatch implements RoundSite, AsyncDisposable {
     const found = { gaps: this.#survey?.gaps ?? [], failure: this.#failure, failed, untried };
     const faults = nextFaults(before, found, view.now);
     // Backups may be hours apart, and neither the alarm nor the page should wait for the next one.
-    if (faults.some(({ isLasting }) => !isLasting)) this.looksAgainAt = performance.now() + lastingMs;
+    if (faults.some(({ isLasting }) => !isLasting)) this.looksAgainAt = this.#context.clock.monotonic() + lastingMs;
     if (isDeepStrictEqual(faults, before)) return;
     await ifWritable(reportOf(repository, "site-faults", { faults }));
   }
 
-  async #look(signal: AbortSignal): Promise<void> {
-    const { repository, view, report } = this.#context;
+  async #look(): Promise<void> {
+    const { repository, view, report, signal } = this.#context;
     const before = this.#survey;
     try {
-      this.#survey = await this.#ask(signal);
+      this.#survey = await this.#ask();
       this.#failure = undefined;
     } catch (error) {
       signal.throwIfAborted();
       this.#failure = asRelightError(error);
     }
-    this.#surveyedAt = performance.now();
+    this.#surveyedAt = this.#context.clock.monotonic();
     const { message = "", hint } = this.#failure ?? {};
     // With all accounts, the backup says it.
     if (!this.#isWhole && message !== "" && message !== this.#said) {
@@ -124,13 +124,14 @@ export class SiteWatch implements RoundSite, AsyncDisposable {
     if (this.#isWhole) await this.#keepAccounts(this.#facts);
   }
 
-  async #ask(signal: AbortSignal): Promise<SiteSurvey> {
+  async #ask(): Promise<SiteSurvey> {
+    const { signal } = this.#context;
     // The client hides a dead server while it reconnects. A new connection fails with the real cause.
     const survey = await this.#access?.survey(signal).catch((error: unknown) => {
       if (!isRelightError(error) || signal.aborted) throw error;
     });
     if (survey) return survey;
-    const fresh = await connectSite({ signal }, agentLogins(this.#context.settings, { asSite: true }));
+    const fresh = await connectSite(this.#context, agentLogins(this.#context.settings, { asSite: true }));
     await this.#access?.[Symbol.asyncDispose]();
     this.#access = fresh;
     return await fresh.survey(signal);

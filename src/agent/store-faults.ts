@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { asRelightError, type ErrorCode, RelightError } from "../errors.ts";
 import { lostRepository, Repository } from "../repository/repository.ts";
 import type { Store } from "../repository/store/store.ts";
-import { systemClock } from "../system/clock.ts";
+import { type Context, clockOf } from "../system/context.ts";
 import { endsWithin } from "../system/ends-within.ts";
 import { stateDirectory } from "../system/state-directory.ts";
 
@@ -19,18 +19,19 @@ const passing: readonly ErrorCode[] = ["STORE_FAILED", "STORE_DENIED", "FILE_SYS
  * Yields the store's fault every few seconds, and ends when the store answers or the signal is aborted. A wrong address
  * counts as an answer: opening the repository then throws the error for it.
  */
-export async function* storeFaults(store: Store, signal: AbortSignal): AsyncGenerator<RelightError> {
+export async function* storeFaults(context: Context, store: Store): AsyncGenerator<RelightError> {
+  const { signal } = context;
   let fault: RelightError | undefined;
-  while (!signal.aborted) {
+  while (!signal?.aborted) {
     const reading = Repository.readConfig(store).then(() => undefined, asRelightError);
-    while (!(await endsWithin(reading, answerMs))) {
-      if (signal.aborted) return;
+    while (!(await endsWithin(reading, answerMs, context))) {
+      if (signal?.aborted) return;
       yield fault ?? silentStore(store);
     }
     fault = lastingFault(store, await reading);
     if (fault === undefined) return;
     yield fault;
-    await systemClock.sleep(againMs, signal);
+    await clockOf(context).sleep(againMs, signal);
   }
 }
 

@@ -45,7 +45,7 @@ export function receiverChecks(context: Context, settings: AgentSettings, page: 
   const { host } = new URL(heartbeat.url);
   const tryHeartbeat = async (): Promise<string> => {
     // A GET would count as a heartbeat.
-    await knock(heartbeat, { followsAll: true, signal: context.signal }).catch(failureOf(host));
+    await knock(heartbeat, { ...context, followsAll: true }).catch(failureOf(host));
     return `${host} answers`;
   };
   return [...attempts, ["heartbeat", tryHeartbeat]];

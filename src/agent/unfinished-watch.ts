@@ -7,7 +7,6 @@ import type { Alarm } from "../maintenance/overview/alarm.ts";
 import { isUnfinished } from "../maintenance/overview/unfinished-alarms.ts";
 import { noticeValidMs } from "../repository/restores/restores-under-way.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
-import { type Context, clockOf } from "../system/context.ts";
 import type { AgentAccount } from "./agent-accounts.ts";
 import type { JobContext } from "./job-context.ts";
 
@@ -39,27 +38,27 @@ export class UnfinishedWatch {
   }
 
   /** Keeps `view.seen` up to date until the signal is aborted. Never throws. */
-  async run(context: Context): Promise<void> {
-    const clock = clockOf(context);
+  async run(): Promise<void> {
+    const { clock, signal } = this.#context;
     for (let tookMs = 0; ; ) {
       const ms = Math.min(Math.max(pauseMs.shortest, pausePerLook * tookMs), pauseMs.longest);
-      await clock.sleep(this.#since.size > 0 ? pauseMs.shortest : ms, context.signal);
-      if (context.signal?.aborted) break;
+      await clock.sleep(this.#since.size > 0 ? pauseMs.shortest : ms, signal);
+      if (signal.aborted) break;
       const began = clock.monotonic();
-      await this.look(context).catch(ignoring("CANCELLED"));
+      await this.#look().catch(ignoring("CANCELLED"));
       tookMs = clock.monotonic() - began;
     }
     this.#context.view.seen = undefined;
   }
 
   /** An account that does not answer counts as not seen. Throws CANCELLED. */
-  async look(context: Context): Promise<void> {
-    const { accounts, view } = this.#context;
+  async #look(): Promise<void> {
+    const { accounts, view, clock } = this.#context;
     const request = { accounts: accounts.all, atOnce: 8 };
-    const { done } = await inEachAccount(context, request, (account) => this.#lookInto(context, account));
+    const { done } = await inEachAccount(this.#context, request, (account) => this.#lookInto(account));
     const looked = done.flatMap((one) => one ?? []);
     const sightings = looked.flatMap((one) => one.sightings);
-    const now = clockOf(context).monotonic();
+    const now = clock.monotonic();
     const idOf = (one: Sighting): string => `${one.run} ${keyOf(one)}`;
     this.#since = new Map(sightings.map((one) => [idOf(one), this.#since.get(idOf(one)) ?? now]));
     const announced = new Set(view.facts.merging.map(keyOf));
@@ -74,14 +73,13 @@ export class UnfinishedWatch {
   }
 
   async #lookInto(
-    context: Context,
     from: AgentAccount,
   ): Promise<{ readonly account: string; readonly sightings: readonly Sighting[] } | undefined> {
-    const { accounts, view } = this.#context;
-    const now = clockOf(context).monotonic();
+    const { accounts, view, clock } = this.#context;
+    const now = clock.monotonic();
     if (accounts.connected([from]).length === 0 && now >= (this.#triedAt.get(from) ?? -Infinity) + reconnectMs) {
       this.#triedAt.set(from, now);
-      await accounts.session(context, from);
+      await accounts.session(this.#context, from);
     }
     const [connected] = accounts.connected([from]);
     if (connected === undefined || this.#refused.has(connected.session)) return undefined;

@@ -19,7 +19,7 @@ const reportsMs = 400 * dayMs;
 /** Some kinds may be written every few minutes, and only the newest report of them is ever read. */
 const supersededMs = dayMs;
 
-export type UpkeepContext = Pick<JobContext, "repository" | "settings" | "tool"> & { readonly signal: AbortSignal };
+export type UpkeepContext = Pick<JobContext, "repository" | "settings" | "tool" | "signal">;
 
 export interface UpkeepResult {
   /** A sentence for the log. */

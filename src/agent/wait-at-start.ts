@@ -4,7 +4,7 @@ import type { PreparedPage } from "./agent-host.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 import { waitingMetrics } from "./http/metrics.ts";
 import { serveStatus } from "./http/status-server.ts";
-import type { Report } from "./job-context.ts";
+import type { AgentContext, Report } from "./job-context.ts";
 import type { StartAlarm } from "./notifications/start-alarm.ts";
 import { storeFaults } from "./store-faults.ts";
 
@@ -14,16 +14,15 @@ interface Start {
   readonly report: Report;
   /** Called once the agent listens. */
   readonly alarmAt: (port: number) => StartAlarm;
-  readonly signal: AbortSignal;
 }
 
 /**
  * Waits while the store fails. An agent that ended instead would be restarted for ever, without a page or an alarm.
  * Returns the port that it has used meanwhile, or undefined if it did not wait. Throws USAGE if the port is taken.
  */
-export async function waitAtStart(store: Store, start: Start): Promise<number | undefined> {
-  const { listen, page, report, alarmAt, signal } = start;
-  const faults = storeFaults(store, signal);
+export async function waitAtStart(context: AgentContext, store: Store, start: Start): Promise<number | undefined> {
+  const { listen, page, report, alarmAt } = start;
+  const faults = storeFaults(context, store);
   const first = await faults.next();
   if (first.done) return undefined;
   let fault: RelightError = first.value;

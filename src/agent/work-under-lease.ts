@@ -1,18 +1,17 @@
 import { asRelightError, type RelightError } from "../errors.ts";
 import { renewEveryMs } from "../repository/leases/lease.ts";
-import { type Clock, systemClock } from "../system/clock.ts";
+import { type Context, clockOf } from "../system/context.ts";
+import type { AgentContext } from "./job-context.ts";
 import type { AgentLease } from "./optional-lease.ts";
 
-export interface LeaseOptions {
-  /** Ends the work, and gives up the lease. */
-  readonly signal: AbortSignal;
+/** The signal ends the work, and gives up the lease. */
+export interface LeaseContext extends Pick<AgentContext, "signal">, Pick<Context, "clock"> {
   /** The store does not answer; called once while the fault lasts. The work goes on, unless another agent takes over. */
   readonly onTrouble?: ((error: RelightError) => void) | undefined;
   /** Called after each request for the lease, with its error if it failed. */
   readonly onAsked?: ((error: RelightError | undefined) => void) | undefined;
   /** Called once for each time that another agent has the lease, with what it wrote. */
   readonly onWait?: ((holder: Uint8Array | undefined) => void) | undefined;
-  readonly clock?: Clock | undefined;
 }
 
 /**
@@ -21,9 +20,11 @@ export interface LeaseOptions {
  */
 export async function workUnderLease(
   lease: AgentLease,
-  { signal, onTrouble, onAsked, onWait, clock = systemClock }: LeaseOptions,
+  context: LeaseContext,
   work: (signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
+  const { signal, onTrouble, onAsked, onWait } = context;
+  const clock = clockOf(context);
   let tenure: Tenure | undefined;
   let isWaiting = false;
   let lastFault: string | undefined;

@@ -3,6 +3,7 @@ import { followedBelowMs, strictestLossMs, type Targets } from "../../repository
 import type { ForgetPolicy } from "../../repository/retention/forget.ts";
 import type { Shard } from "../../repository/snapshots/shard.ts";
 import { type StoreSettings, storeSettingsOf } from "../../repository/store/store-kinds.ts";
+import { systemClock } from "../../system/clock.ts";
 import { ambiguousUnit, dayMs, durationWords } from "../../time/duration.ts";
 import { longestGap, type Schedule } from "../schedule.ts";
 import { ConfigurationText, nameOf } from "./configuration-text.ts";
@@ -112,6 +113,9 @@ const backupsInTarget = 3;
 /** The default policy keeps at least one backup of each day. */
 const usualPolicy: ForgetPolicy = { withinMs: 2 * dayMs, hourly: 168, daily: 3650 };
 
+/** The gaps of a cron schedule depend on the date. */
+const gapOf = (schedule: Schedule): number => longestGap(schedule, new Date(systemClock.now()));
+
 function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSettings, "warnings"> {
   const { backup, verify, drill, retention, alarms, heartbeat, listen, page } = given;
   const exceptions = [...(given.targets ?? [])].map(([match, target]) => ({
@@ -121,7 +125,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
     ...(target.priority === undefined ? {} : { priority: target.priority }),
   }));
   const stated = scheduleOf(backup, ["backup"], text);
-  const gap = stated && longestGap(stated, new Date());
+  const gap = stated && gapOf(stated);
   const loseAtMostMs = given["lose at most"] ?? (gap === undefined ? usualLossMs : 2 * gap);
   const strictest = strictestLossMs({ loseAtMostMs, exceptions });
   if (strictest < leastLossMs) {
@@ -144,7 +148,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
     policy: withMoments(policyOf(retention) ?? usualPolicy, retention),
   };
   const copies = [...(given.copies ?? [])].map(([name, copy]): CopySettings => {
-    const policy = policyOf(copy) ?? (longestGap(retained.when, new Date()) < Infinity ? retained.policy : undefined);
+    const policy = policyOf(copy) ?? (gapOf(retained.when) < Infinity ? retained.policy : undefined);
     return {
       name,
       repository: copyRepositoryOf(copy, given),
@@ -231,7 +235,7 @@ const withMoments = (policy: ForgetPolicy, given: Pick<Configuration["retention"
 
 /** The time after which work is overdue, allowing for one missed run; null: the work never runs. */
 function twice(schedule: Schedule): number | null {
-  const ms = 2 * longestGap(schedule, new Date());
+  const ms = 2 * gapOf(schedule);
   return Number.isFinite(ms) ? ms : null;
 }
 

@@ -24,12 +24,12 @@ import { publishAlarms } from "./request.ts";
 
 /** An alarm waits this long for the store to confirm it. */
 const timeoutMs = 4_000;
+const roundMs = 2_000;
 
 /** Finds what is wrong, again and again. Each alarm is told once, and so is its end. */
 export class AlarmRound {
   readonly #context: JobContext;
   readonly #watch: ClusterWatch | undefined;
-  readonly #signal: AbortSignal;
   readonly #service: AlarmService;
   /** Told here, so that a restore is in the log before the end of its alarm. */
   readonly #restores: RestoreNews;
@@ -40,30 +40,34 @@ export class AlarmRound {
   /** What the repository has; undefined: it has not been read yet. */
   #written: Omit<AgentReports["alarms"], "ended"> | undefined;
   #writing: Promise<void> | undefined;
-  readonly #began = performance.now();
+  readonly #began: number;
 
-  constructor(context: JobContext, watch: ClusterWatch | undefined, signal: AbortSignal) {
+  constructor(context: JobContext, watch: ClusterWatch | undefined) {
     this.#context = context;
     this.#watch = watch;
-    this.#signal = signal;
+    this.#began = context.clock.monotonic();
     this.#restores = new RestoreNews(context.report);
     const publish = async (subject: string, message: string): Promise<void> => {
-      if (context.settings.site?.allAccounts) return await publishOnce({ signal }, context.settings)(subject, message);
-      const { api } = await context.accounts.session({ signal }, context.accounts.all[0] as AgentAccount);
+      if (context.settings.site?.allAccounts) return await publishOnce(context, context.settings)(subject, message);
+      const { api } = await context.accounts.session(context, context.accounts.all[0] as AgentAccount);
       await publishAlarms(api.connection, subject, message);
     };
-    this.#service = new AlarmService(channelsOf(context.settings.alarms, context.origin, publish), context.report);
+    this.#service = new AlarmService(
+      channelsOf(context.settings.alarms, context.origin, publish, context),
+      context.report,
+      () => context.clock.monotonic(),
+    );
   }
 
   /** Sends and records alarms until the scheduler ends. Never throws. */
-  async run(pause: () => Promise<void>): Promise<void> {
-    while (!this.#signal.aborted) {
+  async run(): Promise<void> {
+    while (!this.#context.signal.aborted) {
       await this.tell();
       // Most messages arrive at once, and then one report is enough.
-      await endsWithin(this.#service.settled(), 500);
+      await endsWithin(this.#service.settled(), 500, this.#context);
       // The scheduler also calls `write`, and logs its failures.
       if (!this.#writing) this.write().catch(() => {});
-      await pause();
+      await this.#context.clock.sleep(roundMs, this.#context.signal);
     }
     await Promise.allSettled([this.#service.settled(), this.#writing]);
     await this.write().catch(() => {});
@@ -86,9 +90,9 @@ export class AlarmRound {
     try {
       // Somebody else may have backed up since the repository was read, or may have the lease.
       await view.tryRefresh(timeoutMs);
-      await endsWithin(confirm(), timeoutMs);
+      await endsWithin(confirm(), timeoutMs, this.#context);
     } catch (error) {
-      if (this.#signal.aborted || isRelightError(error, "LEASE_LOST")) return;
+      if (this.#context.signal.aborted || isRelightError(error, "LEASE_LOST")) return;
     }
     this.#restores.tell(view.facts);
     const changes = this.#changes();
@@ -129,7 +133,7 @@ export class AlarmRound {
   /** Other alarms need the stored targets. This one is for an agent that can neither read nor store them. */
   #unusable(): readonly Alarm[] {
     const { view, settings } = this.#context;
-    if (performance.now() - this.#began <= strictestLossMs(settings.targets)) return [];
+    if (this.#context.clock.monotonic() - this.#began <= strictestLossMs(settings.targets)) return [];
     const { trouble, failures } = view;
     const failure = trouble ? failureOf(trouble) : failures?.backup;
     const words = failure

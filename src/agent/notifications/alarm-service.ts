@@ -6,6 +6,7 @@ import {
   type RaisedAlarm,
   type UnsentAlarms,
 } from "../../maintenance/overview/alarm.ts";
+import { systemClock } from "../../system/clock.ts";
 import type { Report } from "../job-context.ts";
 import { alarmsInMessage, type Channel } from "./channels.ts";
 
@@ -37,7 +38,7 @@ export class AlarmService {
   #lasting: AlarmChanges["lasting"] = [];
 
   /** `now`: a monotonic clock, in ms. */
-  constructor(channels: readonly Channel[], report: Report, now = (): number => performance.now()) {
+  constructor(channels: readonly Channel[], report: Report, now = systemClock.monotonic) {
     this.#report = report;
     this.#now = now;
     this.#queues = channels.map((channel) => ({

@@ -1,6 +1,6 @@
 import { logIn, logInAsSystem } from "../../jetstream/accounts/log-in.ts";
 import type { AlarmOrigin } from "../../maintenance/overview/alarm.ts";
-import type { Context } from "../../system/context.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import { visibleJson } from "../../text/visible-text.ts";
 import { userOf } from "../agent-logins.ts";
 import type { Receiver } from "../configuration/receiver.ts";
@@ -31,6 +31,7 @@ export function channelsOf(
   { slack = [], alertmanager = [], webhook = [], subject }: Omit<AgentSettings["alarms"], "name" | "link">,
   origin: AlarmOrigin,
   publish: Publish,
+  context: Context = {},
 ): readonly Channel[] {
   const hooks = (kind: string, all: readonly Receiver[], send: (to: Receiver, news: SentNews) => Promise<void>) =>
     all.map(
@@ -58,7 +59,7 @@ export function channelsOf(
       return request(to, { method: "POST", content: {}, accepted: [400] });
     }),
     ...hooks("Alertmanager", alertmanager, (to, news) =>
-      post(alertsOf(to), alertmanagerAlerts(news, origin, new Date())),
+      post(alertsOf(to), alertmanagerAlerts(news, origin, new Date(clockOf(context).now()))),
     ),
     // Many webhooks alert somebody at any POST, whatever it says.
     ...hooks("webhook", webhook, (to, news) => (isEmpty(news) ? knock(to) : post(to, plainMessage(news, origin)))),

@@ -3,13 +3,14 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
 import { permissionDenied } from "../../jetstream/permission-denied.ts";
 import { onRefusedPublish } from "../../jetstream/wire/wire.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import { visibleJson } from "../../text/visible-text.ts";
 import type { Receiver } from "../configuration/receiver.ts";
 
 const answerMs = 10_000;
 const mostRedirects = 5;
 
-export interface Call {
+export interface Call extends Context {
   readonly method: "GET" | "POST" | "OPTIONS";
   /** Sent as JSON. */
   readonly content?: object;
@@ -17,20 +18,26 @@ export interface Call {
   readonly accepted?: readonly number[];
   /** Whether it may follow the redirects that lose a POST. Default: only a GET may. */
   readonly followsAll?: boolean | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /** Throws CONNECT_FAILED unless the request itself got a 2xx. The error shows no more of an address than its host. */
 export async function request(receiver: Receiver, call: Call): Promise<void> {
-  const { method, content, accepted = [], followsAll = method === "GET", signal } = call;
-  const limit = AbortSignal.any([AbortSignal.timeout(answerMs), ...(signal ? [signal] : [])]);
+  const late = new AbortController();
+  const cancel = clockOf(call).after(answerMs, () => late.abort(new DOMException("no answer", "TimeoutError")));
+  await follow(receiver, { ...call, signal: AbortSignal.any([late.signal, call.signal ?? late.signal]) }).finally(
+    cancel,
+  );
+}
+
+async function follow(receiver: Receiver, call: Call): Promise<void> {
+  const { method, content, accepted = [], followsAll = method === "GET", signal = null } = call;
   let url = new URL(receiver.url);
   let { headers } = receiver;
   for (let redirects = 0; ; redirects++) {
     const response = await fetch(url, {
       method,
       redirect: "manual",
-      signal: limit,
+      signal,
       ...(content
         ? { headers: { "content-type": "application/json", ...headers }, body: visibleJson(content) }
         : { headers }),
@@ -56,7 +63,7 @@ export async function request(receiver: Receiver, call: Call): Promise<void> {
 }
 
 /** Tests an address without any effect there. A server that does not know OPTIONS has answered, too. */
-export const knock = (receiver: Receiver, call: Pick<Call, "followsAll" | "signal"> = {}): Promise<void> =>
+export const knock = (receiver: Receiver, call: Pick<Call, "followsAll" | keyof Context> = {}): Promise<void> =>
   request(receiver, { ...call, method: "OPTIONS", accepted: [400, 405, 501] });
 
 function refusal(status: number, redirect: URL | null): RelightError {

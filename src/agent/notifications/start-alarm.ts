@@ -2,6 +2,7 @@ import type { RelightError } from "../../errors.ts";
 import { type Alarm, causedBy, failureOf, type RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import { alarmChanges } from "../../maintenance/overview/alarms.ts";
 import { type Shard, shardText } from "../../repository/snapshots/shard.ts";
+import type { Clock } from "../../system/clock.ts";
 import type { Report } from "../job-context.ts";
 import { AlarmService } from "./alarm-service.ts";
 import type { Channel } from "./channels.ts";
@@ -11,24 +12,26 @@ import type { Channel } from "./channels.ts";
  * has the lease, and in a repository that nobody can write to there is none.
  */
 export class StartAlarm {
+  readonly #clock: Clock;
   readonly #service: AlarmService;
-  /** When the alarm is due, by `performance.now()`; Infinity: the store has answered. */
+  /** When the alarm is due, by `clock.monotonic()`; Infinity: the store has answered. */
   #dueAt: number;
   /** Shards cannot agree on one alarm without the repository, so each names itself. */
   readonly #shard: Shard | undefined;
   #lasting: readonly RaisedAlarm[] = [];
 
-  constructor(channels: readonly Channel[], report: Report, afterMs: number, shard?: Shard) {
+  constructor(clock: Clock, channels: readonly Channel[], report: Report, afterMs: number, shard?: Shard) {
+    this.#clock = clock;
     this.#shard = shard;
-    this.#service = new AlarmService(channels, report);
-    this.#dueAt = performance.now() + afterMs;
+    this.#service = new AlarmService(channels, report, () => clock.monotonic());
+    this.#dueAt = this.#clock.monotonic() + afterMs;
   }
 
   /** Call it after each request for the lease, with its error if it failed. */
   see(error: RelightError | undefined): void {
     if (error === undefined) this.#dueAt = Number.POSITIVE_INFINITY;
-    const open = error && performance.now() >= this.#dueAt ? [alarmOf(error, this.#shard)] : [];
-    const changes = alarmChanges(this.#lasting, open, new Date().toISOString());
+    const open = error && this.#clock.monotonic() >= this.#dueAt ? [alarmOf(error, this.#shard)] : [];
+    const changes = alarmChanges(this.#lasting, open, new Date(this.#clock.now()).toISOString());
     this.#lasting = changes.lasting;
     this.#service.announce(changes);
   }

@@ -5,11 +5,14 @@ import type { Tried } from "../../agent/try-receivers.ts";
 import { ExitCode } from "../../errors.ts";
 import { errorJson } from "../../results/error-json.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
+import type { Context } from "../../system/context.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { openRepository, storeOf } from "../options/repository-options.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
+import { jsonOption } from "../options/shared-options.ts";
 import { printJson, printSummary, printText } from "../output/print-text.ts";
-import { runCommand } from "../run-command.ts";
+import type { Renderer } from "../output/renderer.ts";
+import { type CommandContext, performCommand } from "../perform-command.ts";
 import { tool } from "../version.ts";
 
 interface AgentFlags extends ShardFlags {
@@ -37,7 +40,7 @@ export function registerAgent(parent: Command): void {
     .addOption(configOption())
     .addOption(shardOption("back up, follow and drill"))
     .option("--check", "look for errors in the configuration and try all that it names; change nothing")
-    .option("--json", "JSON lines, one for each event: schemas/agent-events.json")
+    .addOption(jsonOption("JSON lines, one for each event: schemas/agent-events.json"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -49,10 +52,14 @@ export function registerAgent(parent: Command): void {
         "works for each shard, and the others stand by.\n",
     );
   command.action(async (flags: AgentFlags) => {
-    if (flags.check) return await runCommand(command, {}, ({ signal }) => check(flags, signal));
+    if (flags.check) return await performCommand(command, { ...ofTrials, call: (context) => check(context, flags) });
     const reload = { now: (): void => {} };
-    const settings = { stopping: "stopping", onHangUp: () => reload.now() };
-    await runCommand(command, settings, ({ signal }) => run(flags, signal, reload));
+    await performCommand(command, {
+      stopping: "stopping",
+      onHangUp: () => reload.now(),
+      call: (context) => run(context, flags, reload),
+      renderer: logRenderer,
+    });
   });
   command
     .command("test-alarm")
@@ -62,11 +69,12 @@ export function registerAgent(parent: Command): void {
         "is on call gets it. It needs no repository and no running agent.",
     )
     .addOption(configOption())
-    .option("--json", "one JSON document on stdout: schemas/agent-events.json")
+    .addOption(jsonOption("one JSON document on stdout: schemas/agent-events.json"))
     .addHelpText("after", "\nExamples:\n  relight agent test-alarm --config relight.yaml\n")
     .action(async (_: unknown, test: Command) => {
       // `agent` has the same flags, and takes them wherever they stand.
-      await runCommand(test, {}, ({ signal }) => testAlarm(command.opts<AgentFlags>(), signal));
+      const { config, json = false } = command.opts<AgentFlags>();
+      await performCommand(test, { ...ofTrials, json, call: (context) => testAlarm(context, config) });
     });
   command
     .command("example")
@@ -93,30 +101,29 @@ const host: AgentHost = {
 const endMs = { all: 9_000, rest: 500 };
 
 async function run(
-  { config, shard, json = false }: AgentFlags,
-  signal: AbortSignal,
+  context: CommandContext<AgentEvent>,
+  { config, shard }: AgentFlags,
   reload: { now: () => void },
-): Promise<ExitCode> {
+): Promise<void> {
   keepHeapSmall();
   const { keepAgent } = await import("../../agent/keep-agent.ts");
   // Neither a store that does not answer nor work that was left behind may hold up the end.
-  const leaveAfter = (ms: number): unknown => setTimeout(() => process.exit(ExitCode.ok), ms).unref();
-  signal.addEventListener("abort", () => leaveAfter(endMs.all));
-  await keepAgent(config, host, {
-    signal,
-    reload,
-    shard,
-    onEvent: ({ kind, at, text, hint, failed }) => {
-      if (json) return printJson({ type: kind, time: at, text, hint, failed });
-      // A log can go on for days, so each line has its date. Further lines are indented, so that no
-      // name can pass for an event.
-      const lines = (hint ? `${text}\n${hint}` : text).replaceAll("\n", `\n${" ".repeat(21)}`);
-      printText(`${at.slice(0, 19).replace("T", " ")}  ${marks[failed ? "trouble" : kind] ?? "ok    "}  ${lines}\n`);
-    },
-  });
+  const leaveAfter = (ms: number): unknown =>
+    context.clock.after(ms, () => process.exit(ExitCode.ok), { inBackground: true });
+  context.signal.addEventListener("abort", () => leaveAfter(endMs.all));
+  await keepAgent(context, { path: config, host, reload, shard });
   leaveAfter(endMs.rest);
-  return ExitCode.ok;
 }
+
+const logRenderer: Renderer<void, AgentEvent> = {
+  eventJson: ({ kind, at, text, hint, failed }) => printJson({ type: kind, time: at, text, hint, failed }),
+  eventText({ kind, at, text, hint, failed }) {
+    // A log can go on for days, so each line has its date. Further lines are indented, so that no
+    // name can pass for an event.
+    const lines = (hint ? `${text}\n${hint}` : text).replaceAll("\n", `\n${" ".repeat(21)}`);
+    printText(`${at.slice(0, 19).replace("T", " ")}  ${marks[failed ? "trouble" : kind] ?? "ok    "}  ${lines}\n`);
+  },
+};
 
 const marks: Partial<Record<AgentEvent["kind"], string>> = {
   alarm: "ALARM ",
@@ -127,36 +134,57 @@ const marks: Partial<Record<AgentEvent["kind"], string>> = {
   waiting: "WAIT  ",
 };
 
-async function check({ config, shard, json = false }: AgentFlags, signal: AbortSignal): Promise<ExitCode> {
+/** How the file was understood. It is shown before anything is tried. */
+interface Understanding {
+  readonly understood: readonly Pick<Tried, "what" | "text">[];
+  readonly warnings: readonly string[];
+}
+
+interface Trials extends Partial<Understanding> {
+  readonly tried: readonly Tried[];
+}
+
+async function check(context: CommandContext<Understanding>, { config, shard }: AgentFlags): Promise<Trials> {
   const { loadSettings } = await import("../../agent/configuration/settings.ts");
   const { trySettings } = await import("../../agent/try-settings.ts");
   const { describeSettings } = await import("../../agent/configuration/describe-settings.ts");
+  const { signal, clock } = context;
   const settings = await loadSettings(config, shard);
-  const [understood, { warnings }] = [describeSettings(settings, new Date()), settings];
-  if (!json) for (const { what, text } of understood) printText(`ok      ${what}: ${text}\n`);
-  if (!json) for (const warning of warnings) printText(`NOTE    ${warning}\n`);
-  return printTried(await trySettings({ signal }, settings, host), json, { understood, warnings });
+  const understanding = { understood: describeSettings(settings, new Date(clock.now())), warnings: settings.warnings };
+  context.onEvent(understanding);
+  return { tried: await trySettings({ signal, clock }, settings, host), ...understanding };
 }
 
-async function testAlarm({ config, json = false }: AgentFlags, signal: AbortSignal): Promise<ExitCode> {
+async function testAlarm({ signal, clock }: Context, config: string): Promise<Trials> {
   const { loadSettings } = await import("../../agent/configuration/settings.ts");
   const { sendTestAlarm } = await import("../../agent/try-receivers.ts");
   const settings = await loadSettings(config);
   const page = (await host.preparePage(settings)).address(settings.listen.port);
-  return printTried(await sendTestAlarm({ signal }, settings, page), json);
+  return { tried: await sendTestAlarm({ signal, clock }, settings, page) };
 }
 
-function printTried(tried: readonly Tried[], json: boolean, more = {}): ExitCode {
-  const errors = tried.flatMap(({ error }) => error ?? []);
-  const exitCode = exitCodeOf(errors, tried.length);
-  if (json) {
+const trialsRenderer: Renderer<Trials, Understanding> = {
+  eventText({ understood, warnings }) {
+    for (const { what, text } of understood) printText(`ok      ${what}: ${text}\n`);
+    for (const warning of warnings) printText(`NOTE    ${warning}\n`);
+  },
+  text({ tried }) {
+    for (const { what, text, error } of tried) {
+      printText(`${error ? "FAILED" : "ok    "}  ${what}: ${text}\n`);
+      if (error) printText(`        ${error.hint}\n`);
+    }
+  },
+  json({ tried, ...understanding }, exitCode) {
     const results = tried.map(({ what, text, error }) => ({ what, text, error: error && errorJson(error) }));
-    printSummary("agent", exitCode, { tried: results, ...more });
-    return exitCode;
-  }
-  for (const { what, text, error } of tried) {
-    printText(`${error ? "FAILED" : "ok    "}  ${what}: ${text}\n`);
-    if (error) printText(`        ${error.hint}\n`);
-  }
-  return exitCode;
-}
+    printSummary("agent", exitCode, { tried: results, ...understanding });
+  },
+};
+
+const ofTrials = {
+  renderer: trialsRenderer,
+  exitCode: ({ tried }: Trials): ExitCode =>
+    exitCodeOf(
+      tried.flatMap(({ error }) => error ?? []),
+      tried.length,
+    ),
+};

@@ -6,10 +6,11 @@ import { countText, foldByCause, shortNameList, timeText } from "../../text/text
 import { momentText } from "../../time/moment.ts";
 import type { AlarmRow, PageState } from "../../web/server/api.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { jsonOption } from "../options/shared-options.ts";
 import { whereaboutsOf } from "../options/whereabouts.ts";
 import { printSummary, printText } from "../output/print-text.ts";
 import { suggest } from "../output/suggest.ts";
-import { runCommand } from "../run-command.ts";
+import { performCommand } from "../perform-command.ts";
 
 const exitCodes: Readonly<Record<PageState, ExitCode>> = {
   safe: ExitCode.ok,
@@ -27,39 +28,40 @@ export function registerStatus(parent: Command): void {
           "works while the agent or the servers are down. For the servers, see `relight cluster status`.",
       ),
   )
-    .option("--json", "one JSON document on stdout")
+    .addOption(jsonOption())
     .addHelpText(
       "after",
       examples("status -r /backups/nats", "status --json") +
         "\nExit codes: 0 all is safe, 3 something is due and nothing is lost, 1 something is wrong, 10 no repository,\n" +
         "12 wrong password.\n",
     );
-  command.action(async (flags: RepositoryFlags & { readonly json?: boolean }) => {
+  command.action(async (flags: RepositoryFlags) => {
     // The exit code matters also to somebody who reads only the first line, so this does not end with its reader.
-    await runCommand(command, {}, async () => {
-      if (!flags.repository && !process.env.RELIGHT_REPOSITORY) {
-        throw new RelightError("USAGE", "no repository is named", {
-          hint: "Pass -r <place>, or set RELIGHT_REPOSITORY or RELIGHT_CONFIG. For the servers: relight cluster status",
+    await performCommand(command, {
+      exitCode: ({ state }: Status) => exitCodes[state],
+      renderer: { text: printStatus, json: (status, exitCode) => printSummary("status", exitCode, statusJson(status)) },
+      call: async (context): Promise<Status> => {
+        if (!flags.repository && !process.env.RELIGHT_REPOSITORY) {
+          throw new RelightError("USAGE", "no repository is named", {
+            hint: "Pass -r <place>, or set RELIGHT_REPOSITORY or RELIGHT_CONFIG. For the servers: relight cluster status",
+          });
+        }
+        const { RepositoryView } = await import("../../agent/repository-view.ts");
+        const { overviewDocument } = await import("../../web/server/documents/overview-document.ts");
+        const repository = await openRepository(flags, { wrap: readOnlyStore });
+        const view = new RepositoryView(repository, () => whereaboutsOf(command), context);
+        await view.refresh();
+        const { facts, now, whereabouts } = view;
+        return overviewDocument({
+          facts,
+          now,
+          whereabouts,
+          address: repository.store.address,
+          trouble: undefined,
+          // Only the page's graphs need the older snapshots.
+          histories: { since: "", pointsOf: () => [], bytesOf: () => null },
         });
-      }
-      const { RepositoryView } = await import("../../agent/repository-view.ts");
-      const { overviewDocument } = await import("../../web/server/documents/overview-document.ts");
-      const repository = await openRepository(flags, { wrap: readOnlyStore });
-      const view = new RepositoryView(repository, () => whereaboutsOf(command));
-      await view.refresh();
-      const { facts, now, whereabouts } = view;
-      const status = overviewDocument({
-        facts,
-        now,
-        whereabouts,
-        address: repository.store.address,
-        trouble: undefined,
-        // Only the page's graphs need the older snapshots.
-        histories: { since: "", pointsOf: () => [], bytesOf: () => null },
-      });
-      if (flags.json) printSummary("status", exitCodes[status.state], statusJson(status));
-      else printStatus(status);
-      return exitCodes[status.state];
+      },
     });
   });
 }

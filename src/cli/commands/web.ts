@@ -1,23 +1,26 @@
 import type { Command } from "commander";
-import { ExitCode, RelightError } from "../../errors.ts";
+import { RelightError } from "../../errors.ts";
 import { connectionWords, optionWords, repositoryWords } from "../../hints/suggested-commands.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
 import { storeFlagsOf } from "../../repository/store/store-kinds.ts";
 import type { AccessFiles } from "../../web/server/access/access-settings.ts";
+import type { listChanges } from "../../web/server/changes/change-log.ts";
 import type { Servers } from "../../web/server/changes/servers.ts";
 import { askSecret } from "../ask-secret.ts";
 import { accountFlags, addClusterOptions, connectionFlags, systemFlags } from "../options/connection-options.ts";
 import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { jsonOption } from "../options/shared-options.ts";
 import { addSiteOptions, checkSiteFlags, siteFlags } from "../options/site-options.ts";
 import { printJson, printSummary, printText } from "../output/print-text.ts";
+import type { Renderer } from "../output/renderer.ts";
 import { renderTable } from "../output/table.ts";
-import { connectCluster, runCommand } from "../run-command.ts";
+import { performCommand } from "../perform-command.ts";
+import { connectCluster } from "../run-command.ts";
 import { tool } from "../version.ts";
 
 interface Flags extends RepositoryFlags, AccessFiles {
   readonly listen: string;
-  readonly json?: boolean;
 }
 
 export function registerWeb(parent: Command): void {
@@ -36,65 +39,79 @@ export function registerWeb(parent: Command): void {
     .option("--certificate <file>", "speak TLS, with this certificate")
     .option("--certificate-key <file>", "its key")
     .option("--behind-proxy <address>", "the address that people use, if a proxy speaks TLS for the page")
-    .option("--json", "JSON lines: the address of the page, and a summary at the end")
+    .addOption(jsonOption("JSON lines: the address of the page, and a summary at the end"))
     .addHelpText("after", examples("web -r /backups/nats", "web -r s3://backups/nats --listen 8080"));
   addSiteOptions(addClusterOptions(command)).action(async (flags: Flags) => {
-    await runCommand(command, { stopping: "stopping" }, async ({ signal }) => {
-      const { RepositoryView } = await import("../../agent/repository-view.ts");
-      const { WebPage } = await import("../../web/server/web-page.ts");
-      const { listenAddress, servePage } = await import("../../web/server/web-page.ts");
-      const { readAccess, refuseOpenDoor } = await import("../../web/server/access/access-settings.ts");
-      checkSiteFlags(command, { isWhole: true });
-      const [listen, access] = [listenAddress(flags.listen), await readAccess(flags)];
-      refuseOpenDoor(listen.host, access);
-      const repository = await openRepository(flags, { wrap: readOnlyStore });
-      const { passwordFile, passwordCommand, identity } = flags;
-      const place = {
-        repository: repository.store.address,
-        ...storeFlagsOf(flags),
-        passwordFile,
-        passwordCommand,
-        identity,
-      };
-      const connection = connectionWords({ ...connectionFlags(command) });
-      const further = optionWords({ ...accountFlags(command), ...systemFlags(command) });
-      const { allAccounts, signingKeys, credentialsCommand } = siteFlags(command);
-      // The page may be seen by others, and the arguments of a command may be secret.
-      const ways = {
-        signingKeys,
-        credentialsCommand: /\s/.test(credentialsCommand ?? "") ? undefined : credentialsCommand,
-      };
-      const site = allAccounts ? ["--all-accounts", ...further, ...optionWords(ways)] : [];
-      const asOf = flags.asOf?.toISOString();
-      const servers: Servers = {
-        tool,
-        repositoryOptions: repositoryWords({ ...place, asOf }),
-        openAccount: (account) => openAccount(command, account, signal),
-        openCluster: () => connectCluster(command, signal),
-        connectionOptions: (to) => {
-          if (to === "cluster") return [...connection, ...(allAccounts ? site : further)];
-          return [...connection, ...site.slice(1)];
-        },
-      };
-      const view = new RepositoryView(repository, () => ({
-        repository: repositoryWords(place),
-        connection,
-        site,
-        asOf,
-      }));
-      const log = (text: string): void => void process.stderr.write(`${new Date().toISOString()} ${text}\n`);
-      await using page = new WebPage({ repository, view, access, servers, log });
-      await using served = await servePage(page, listen, access);
-      if (flags.json) printJson({ type: "page", address: served.address });
-      else printText(`${served.address}\n`);
-      if (!signal.aborted) await new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
-      if (flags.json) printSummary("web", ExitCode.ok, { address: served.address });
-      return ExitCode.ok;
+    await performCommand(command, {
+      stopping: "stopping",
+      renderer: addressRenderer,
+      call: async ({ signal, clock, onEvent }) => {
+        const { RepositoryView } = await import("../../agent/repository-view.ts");
+        const { WebPage } = await import("../../web/server/web-page.ts");
+        const { listenAddress, servePage } = await import("../../web/server/web-page.ts");
+        const { readAccess, refuseOpenDoor } = await import("../../web/server/access/access-settings.ts");
+        checkSiteFlags(command, { isWhole: true });
+        const [listen, access] = [listenAddress(flags.listen), await readAccess(flags)];
+        refuseOpenDoor(listen.host, access);
+        const repository = await openRepository(flags, { wrap: readOnlyStore });
+        const { passwordFile, passwordCommand, identity } = flags;
+        const place = {
+          repository: repository.store.address,
+          ...storeFlagsOf(flags),
+          passwordFile,
+          passwordCommand,
+          identity,
+        };
+        const connection = connectionWords({ ...connectionFlags(command) });
+        const further = optionWords({ ...accountFlags(command), ...systemFlags(command) });
+        const { allAccounts, signingKeys, credentialsCommand } = siteFlags(command);
+        // The page may be seen by others, and the arguments of a command may be secret.
+        const ways = {
+          signingKeys,
+          credentialsCommand: /\s/.test(credentialsCommand ?? "") ? undefined : credentialsCommand,
+        };
+        const site = allAccounts ? ["--all-accounts", ...further, ...optionWords(ways)] : [];
+        const asOf = flags.asOf?.toISOString();
+        const servers: Servers = {
+          tool,
+          repositoryOptions: repositoryWords({ ...place, asOf }),
+          openAccount: (account) => openAccount(command, account, signal),
+          openCluster: () => connectCluster(command, signal),
+          connectionOptions: (to) => {
+            if (to === "cluster") return [...connection, ...(allAccounts ? site : further)];
+            return [...connection, ...site.slice(1)];
+          },
+        };
+        const view = new RepositoryView(
+          repository,
+          () => ({
+            repository: repositoryWords(place),
+            connection,
+            site,
+            asOf,
+          }),
+          { clock },
+        );
+        const log = (text: string): void =>
+          void process.stderr.write(`${new Date(clock.now()).toISOString()} ${text}\n`);
+        await using page = new WebPage({ repository, view, access, servers, log });
+        await using served = await servePage(page, listen, access);
+        onEvent(served.address);
+        if (!signal.aborted) await new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
+        return served.address;
+      },
     });
   });
   registerUser(command);
   registerChanges(command);
 }
+
+/** The address is an event when the page is ready, and the result when it has ended. */
+const addressRenderer: Renderer<string, string> = {
+  eventText: (address) => printText(`${address}\n`),
+  eventJson: (address) => printJson({ type: "page", address }),
+  json: (address, exitCode) => printSummary("web", exitCode, { address }),
+};
 
 /** Throws USAGE where the connection leads to another account. */
 async function openAccount(command: Command, account: string, signal: AbortSignal): Promise<Session> {
@@ -111,24 +128,30 @@ function registerUser(parent: Command): void {
     .description(
       "Asks for a password, and prints a line for a file of users, in which there is only a hash of it. Pass the file to `relight web --sign-in`.",
     )
-    .option("--json", "one JSON document on stdout")
+    .addOption(jsonOption())
     .addHelpText("after", examples("web user alice >> users"));
   command.action(async (name: string) => {
-    await runCommand(command, {}, async () => {
-      const { userLine } = await import("../../web/server/access/passwords.ts");
-      const variable = "RELIGHT_USER_PASSWORD";
-      const given = process.env[variable];
-      if (given === undefined && !process.stdin.isTTY) {
-        throw new RelightError("USAGE", "there is no terminal to ask for a password on", { hint: `Set ${variable}.` });
-      }
-      const password = given ?? (await askSecret(`Password of ${name}: `, variable));
-      const again = given ?? (await askSecret("Repeat the password: ", variable));
-      if (password !== again) throw new RelightError("USAGE", "the two passwords differ");
-      if (password.length < 8) throw new RelightError("USAGE", "a password needs 8 characters");
-      const line = await userLine(name, password);
-      if (command.optsWithGlobals().json) printSummary("web user", ExitCode.ok, { user: name, line });
-      else process.stdout.write(`${line}\n`);
-      return ExitCode.ok;
+    await performCommand(command, {
+      json: Boolean(command.optsWithGlobals().json),
+      renderer: {
+        text: (line: string) => process.stdout.write(`${line}\n`),
+        json: (line, exitCode) => printSummary("web user", exitCode, { user: name, line }),
+      },
+      call: async () => {
+        const { userLine } = await import("../../web/server/access/passwords.ts");
+        const variable = "RELIGHT_USER_PASSWORD";
+        const given = process.env[variable];
+        if (given === undefined && !process.stdin.isTTY) {
+          throw new RelightError("USAGE", "there is no terminal to ask for a password on", {
+            hint: `Set ${variable}.`,
+          });
+        }
+        const password = given ?? (await askSecret(`Password of ${name}: `, variable));
+        const again = given ?? (await askSecret("Repeat the password: ", variable));
+        if (password !== again) throw new RelightError("USAGE", "the two passwords differ");
+        if (password.length < 8) throw new RelightError("USAGE", "a password needs 8 characters");
+        return await userLine(name, password);
+      },
     });
   });
 }
@@ -139,26 +162,34 @@ function registerChanges(parent: Command): void {
       .command("changes")
       .summary("show who restored or recovered something on the page")
       .description("Shows what people began on the page, and how it ended. The repository keeps that."),
-  ).option("--json", "one JSON document on stdout");
+  ).addOption(jsonOption());
   command.addHelpText("after", examples("web changes -r /backups/nats"));
   command.action(async () => {
     // `relight web` has the same options, and takes them first.
     const flags = command.optsWithGlobals<RepositoryFlags & { readonly json?: boolean }>();
-    await runCommand(command, { endsWithReader: true }, async () => {
-      const { listChanges } = await import("../../web/server/changes/change-log.ts");
-      const changes = await listChanges(await openRepository(flags));
-      if (flags.json) {
-        const documents = changes.map((change) => ({ ...change, time: change.time.toISOString() }));
-        printSummary("web changes", ExitCode.ok, { changes: documents });
-      } else {
-        const rows = changes.map(({ time, user, what, state, text }) => [
-          time.toISOString().slice(0, 19).replace("T", " "),
-          user,
-          `${what}: ${state}${text === "" ? "" : `: ${text}`}`,
-        ]);
-        printText(renderTable(["Time (UTC)", "User", "Change"], rows));
-      }
-      return ExitCode.ok;
+    await performCommand(command, {
+      endsWithReader: true,
+      json: flags.json ?? false,
+      call: async () => {
+        const { listChanges } = await import("../../web/server/changes/change-log.ts");
+        return await listChanges(await openRepository(flags));
+      },
+      renderer: changesRenderer,
     });
   });
 }
+
+const changesRenderer: Renderer<Awaited<ReturnType<typeof listChanges>>> = {
+  text(changes) {
+    const rows = changes.map(({ time, user, what, state, text }) => [
+      time.toISOString().slice(0, 19).replace("T", " "),
+      user,
+      `${what}: ${state}${text === "" ? "" : `: ${text}`}`,
+    ]);
+    printText(renderTable(["Time (UTC)", "User", "Change"], rows));
+  },
+  json(changes, exitCode) {
+    const documents = changes.map((change) => ({ ...change, time: change.time.toISOString() }));
+    printSummary("web changes", exitCode, { changes: documents });
+  },
+};

@@ -78,7 +78,7 @@ export function clusterStatus(
   const told = [meta, ...servers].filter(({ light }) => !(blind && light === "unknown"));
   // An account that could not be opened may have lost streams that nobody else can see.
   const unopened = (later.sight.unopened ?? []).map(() => "yellow" as const);
-  const light = worstLight([...[...told, ...streams].map((verdict) => verdict.light), ...unopened]);
+  const light = worstLight([...told, ...streams].map((verdict) => verdict.light).concat(unopened));
   const returned = later.servers.filter((server) => {
     const back = removedAndBack(server, later, ledger);
     return back !== null && back.kind !== "member-again";

@@ -1,5 +1,6 @@
 import { isRelightError } from "../../errors.ts";
 import { connectedAs, connectedAsText } from "../../jetstream/connected-as.ts";
+import type { Context } from "../../system/context.ts";
 import type { ClusterSession } from "../apply/cluster-session.ts";
 import { mergeLedgerFile } from "../ledger/ledger-file.ts";
 import { type LedgerChoice, type OpenedLedger, openLedger } from "../ledger/open-ledger.ts";
@@ -15,9 +16,8 @@ export interface Notice {
 export type Notify = (notice: Notice) => void;
 
 /** What every probe of a cluster needs. */
-export interface ProbeRequest {
+export interface ProbeRequest extends Context {
   readonly connect: () => Promise<ClusterSession>;
-  readonly signal: AbortSignal;
   /** Called before the wait for the second probe. */
   readonly onWait: (ms: number) => void;
   readonly onNotice: Notify;

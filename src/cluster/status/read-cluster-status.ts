@@ -1,4 +1,5 @@
 import type { Repository } from "../../repository/repository.ts";
+import { clockOf } from "../../system/context.ts";
 import { observersOf } from "../apply/cluster-session.ts";
 import { findBackups } from "../apply/find-backups.ts";
 import { usableBackups } from "../apply/usable-backups.ts";
@@ -29,6 +30,7 @@ export async function readClusterStatus({
   ledger,
   once,
   signal,
+  clock,
   onWait,
   onNotice,
 }: RememberedProbeRequest): Promise<{ readonly status: ClusterStatus; readonly clusterState: ClusterState }> {
@@ -41,7 +43,7 @@ export async function readClusterStatus({
     mirror.answer.kind === "not-asked" && lastOf(mirror) > lastOf(origin);
   const enough = (first: ClusterState["later"]): boolean =>
     once || (isPlainlyHealthy(first, known) && !mirrorPairs(first).some(isUnsure));
-  const clusterState = await readClusterState({ ...observersOf(session), enough, onWait, signal });
+  const clusterState = await readClusterState({ ...observersOf(session), enough, onWait, signal, clock });
   await memory.remember(clusterState);
   await tellNoStreams(session, clusterState, onNotice);
   const vanished = known === undefined ? [] : vanishedStreams(known, clusterState);
@@ -66,13 +68,13 @@ interface ExamineRequest extends RememberedProbeRequest {
 export async function examineCluster(
   request: ExamineRequest,
 ): Promise<{ readonly examination: Examination; readonly clusterState: ClusterState }> {
-  const { ledger, once, backups, sample, signal, onWait, onNotice, onReading } = request;
+  const { ledger, once, backups, sample, signal, clock, onWait, onNotice, onReading } = request;
   await checkLedger(ledger);
   const found = (backups || request.repository) && (await findBackups(backups ?? [], request.repository));
   await using session = await request.connect();
   const observers = observersOf(session);
   const memory = await openClusterMemory(ledger, session, onNotice);
-  const clusterState = await readClusterState({ ...observers, enough: () => once, onWait, signal });
+  const clusterState = await readClusterState({ ...observers, enough: () => once, onWait, signal, clock });
   await tellNoStreams(session, clusterState, onNotice);
   await memory.remember(clusterState);
   const usable = found && (await usableBackups(found, clusterState.later, { all: true, signal, onReading }));
@@ -81,7 +83,7 @@ export async function examineCluster(
   const reading = { ...observers, clusterState, streams: [], deep: true, sample, signal };
   const verified = sample === undefined ? undefined : await verifyCluster(reading);
   const examination = examine(clusterState, {
-    now: new Date().toISOString(),
+    now: new Date(clockOf(request).now()).toISOString(),
     ledger: memory.before,
     backups: usable?.backups,
     mirrors: await compareMirrors(clusterState, { ...observers, signal }),
@@ -116,6 +118,7 @@ export async function compareReplicas(request: CompareRequest): Promise<Compared
     },
     onWait,
     signal: options.signal,
+    clock: options.clock,
   });
   const result = await verifyCluster({ ...options, ...observers, clusterState });
   return { result, clusterState, isEmpty: await tellNoStreams(session, clusterState, onNotice) };

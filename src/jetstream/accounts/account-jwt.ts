@@ -41,5 +41,5 @@ export function accountOfUser(jwt: string): string | undefined {
 export const isOlderJwt = (one: string, other: string): boolean =>
   (claimsOf(one).iat ?? 0) < (claimsOf(other).iat ?? 0);
 
-export const isExpiredJwt = (jwt: string): boolean =>
-  (claimsOf(jwt).exp || Number.POSITIVE_INFINITY) * 1_000 <= Date.now();
+export const isExpiredJwt = (jwt: string, now: number): boolean =>
+  (claimsOf(jwt).exp || Number.POSITIVE_INFINITY) * 1_000 <= now;

@@ -15,11 +15,17 @@ export async function connectAccounts(context: Context, logins: Logins): Promise
 }
 
 /** For work that needs the system account. Throws what `SiteAccess.connect` throws. */
-export async function connectSite({ signal }: Context, { users, system, site, told }: Logins): Promise<SiteAccess> {
+export async function connectSite(
+  { signal, clock }: Context,
+  { users, system, site, told }: Logins,
+): Promise<SiteAccess> {
   if (!system || !site) throw new RelightError("INTERNAL", "a site needs a user of the system account");
   // Loaded only here, because most commands work in one account and should start quickly.
   const { SiteAccess } = await import("./site-access.ts");
-  return await SiteAccess.connect({ ...site, system, told, users: users.map(({ settings }) => settings()) }, signal);
+  return await SiteAccess.connect(
+    { ...site, clock, system, told, users: users.map(({ settings }) => settings()) },
+    signal,
+  );
 }
 
 /**

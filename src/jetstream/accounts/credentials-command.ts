@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { RelightError } from "../../errors.ts";
 import { jsonIn } from "../../formats/json/server-json.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import type { Credentials } from "../connection/connection-settings.ts";
 import { findJwt, findSeed } from "../connection/load-credentials.ts";
 import { accountOfUser } from "./account-jwt.ts";
@@ -20,8 +21,12 @@ const mostBytes = 1024 * 1024;
  * Runs the user's command in a shell, and reads the credentials that it prints. The account reaches it as an argument
  * and in variables, never as a part of the shell's text. Throws CREDENTIALS_INVALID.
  */
-export async function runCredentialsCommand(command: string, request: CredentialsRequest): Promise<Credentials> {
-  const output = await outputOf(command, request);
+export async function runCredentialsCommand(
+  context: Context,
+  command: string,
+  request: CredentialsRequest,
+): Promise<Credentials> {
+  const output = await outputOf(context, command, request);
   const sourced = (value: string) => ({ value, origin });
   const [jwt, seed] = [findJwt(output), findSeed(output)];
   if (jwt !== undefined) {
@@ -35,7 +40,7 @@ export async function runCredentialsCommand(command: string, request: Credential
   return { kind: "user", user: sourced(user), password: sourced(password) };
 }
 
-function outputOf(command: string, { id, name, purpose }: CredentialsRequest): Promise<string> {
+function outputOf(context: Context, command: string, { id, name, purpose }: CredentialsRequest): Promise<string> {
   const line = /\$\{?[1@]|RELIGHT_ACCOUNT/.test(command) ? command : `${command} "$1"`;
   const env = { ...process.env, RELIGHT_ACCOUNT: id, RELIGHT_ACCOUNT_NAME: name, RELIGHT_PURPOSE: purpose };
   const { promise, resolve, reject } = Promise.withResolvers<string>();
@@ -47,7 +52,7 @@ function outputOf(command: string, { id, name, purpose }: CredentialsRequest): P
     // A child of the shell may keep the pipes open.
     for (const pipe of [child.stdout, child.stderr]) pipe.destroy();
   };
-  const timer = setTimeout(giveUp, longestMs, "did not end within a minute");
+  const cancelTimer = clockOf(context).after(longestMs, () => giveUp("did not end within a minute"));
   for (const pipe of ["stdout", "stderr"] as const) {
     child[pipe].setEncoding("utf8").on("data", (text: string) => {
       printed[pipe] += text;
@@ -61,7 +66,7 @@ function outputOf(command: string, { id, name, purpose }: CredentialsRequest): P
     const said = (printed.stderr.trim().split("\n").at(-1) ?? "").replace(/[\w.+/=-]{58,}/g, "...").slice(0, 200);
     reject(failed(`ended with ${code ?? signal}${said && `: ${said}`}`));
   });
-  return promise.finally(() => clearTimeout(timer));
+  return promise.finally(cancelTimer);
 }
 
 const failed = (why: string): RelightError =>

@@ -60,7 +60,7 @@ const hourMs = 3_600_000;
 export async function issueUser(
   { account, key, scope }: Issuer,
   needs: UserNeeds,
-  { dedicated }: { readonly dedicated: boolean },
+  { dedicated, now }: { readonly dedicated: boolean; readonly now: number },
 ): Promise<Credentials> {
   const user = nativeKey(createUser().getSeed());
   const { publish, subscribe } = userPermissions(needs);
@@ -69,7 +69,7 @@ export async function issueUser(
   // The server refuses a scoped user that has permissions or limits of its own.
   const claims = scope ? {} : { pub: { allow: [...publish] }, sub: { allow: [...subscribe] } };
   const jwt = await encodeUser(`relight-${needs.purpose}`, user, isIdentity ? key : account, claims, {
-    exp: Math.floor((Date.now() + lifetimeMs) / 1_000),
+    exp: Math.floor((now + lifetimeMs) / 1_000),
     scopedUser: scope !== undefined,
     ...(isIdentity ? {} : { signer: key }),
   });

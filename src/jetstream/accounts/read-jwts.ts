@@ -1,4 +1,5 @@
 import { ignoring } from "../../errors.ts";
+import { clockOf } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { claimsOf, isExpiredJwt, isOlderJwt } from "./account-jwt.ts";
 import type { ServerSurvey } from "./survey-server.ts";
@@ -65,7 +66,7 @@ export async function readJwt(
 async function isDeleted(link: SystemLink, id: string, serverIds: readonly string[]): Promise<boolean> {
   for (const server of serverIds) {
     const { expired, jwt = "" } = (await loadedAccount(link, server, id)) ?? {};
-    if (!expired || isExpiredJwt(jwt)) return false;
+    if (!expired || isExpiredJwt(jwt, clockOf(link).now())) return false;
   }
   return serverIds.length > 0;
 }

@@ -1,6 +1,6 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
-import type { Context } from "../../system/context.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import { announcedServers } from "../connection/announced-servers.ts";
 import type { ConnectionSettings } from "../connection/connection-settings.ts";
 import type { Session } from "../session.ts";
@@ -89,7 +89,10 @@ export class SiteAccess implements AccountAccess {
         );
       } catch (error) {
         if (!isRelightError(error) || signal?.aborted) throw error;
-        failure ??= jwt !== undefined && error.code === "AUTH_FAILED" ? refusedByAccount(error, jwt) : error;
+        failure ??=
+          jwt !== undefined && error.code === "AUTH_FAILED"
+            ? refusedByAccount(error, isExpiredJwt(jwt, clockOf(this.#options).now()))
+            : error;
       }
     }
     throw failure ?? this.#ways.noWayInto({ id, name, jwt });
@@ -111,7 +114,7 @@ export class SiteAccess implements AccountAccess {
 
   /** For requests of the system account. */
   link(signal: AbortSignal | undefined): SystemLink {
-    return { system: this.#system, timeoutMs: this.#options.system.timeoutMs, signal };
+    return { system: this.#system, timeoutMs: this.#options.system.timeoutMs, signal, clock: this.#options.clock };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -120,8 +123,8 @@ export class SiteAccess implements AccountAccess {
 }
 
 /** A server gives no reason, and the flags of an ordinary user are not the cure. */
-function refusedByAccount(error: RelightError, jwt: string): RelightError {
-  const hint = isExpiredJwt(jwt)
+function refusedByAccount(error: RelightError, isExpired: boolean): RelightError {
+  const hint = isExpired
     ? "The account's JWT has expired. Issue it again with the operator's key, and push it."
     : "Check the account's signing key or user. If the account was deleted from these servers, restart them, or issue its JWT again and push it.";
   return new RelightError(error.code, error.message, { cause: error, context: error.context, hint });

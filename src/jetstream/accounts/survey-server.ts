@@ -116,9 +116,23 @@ async function listStreams(link: SystemLink, id: string, loaded: readonly string
 
 /** The fields of VARZ that come from the configuration. */
 const settings = [
-  ...["host", "port", "http_port", "https_port", "tls_required", "tls_verify", "metadata"],
-  ...["max_connections", "max_subscriptions", "max_control_line", "max_payload", "max_pending"],
-  ...["cluster", "gateway", "leaf", "mqtt", "websocket"],
+  "host",
+  "port",
+  "http_port",
+  "https_port",
+  "tls_required",
+  "tls_verify",
+  "metadata",
+  "max_connections",
+  "max_subscriptions",
+  "max_control_line",
+  "max_payload",
+  "max_pending",
+  "cluster",
+  "gateway",
+  "leaf",
+  "mqtt",
+  "websocket",
 ];
 
 function describeServer(sender: Sender, varz: Varz): SiteServer {

@@ -1,13 +1,13 @@
 import { gunzipSync } from "node:zlib";
 import { headers, type Msg, type NatsConnection, NoRespondersError } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import { requestError } from "../api-error.ts";
 
-export interface SystemLink {
+export interface SystemLink extends Context {
   readonly system: NatsConnection;
   /** For one request. */
   readonly timeoutMs: number;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /** The JSON of a server's answer. */
@@ -39,21 +39,22 @@ export async function askOne<Data>(link: SystemLink, serverId: string, what: str
  * to answer, there are none. Throws PERMISSION_DENIED, CONNECTION_LOST.
  */
 export async function gather(
-  { system, timeoutMs, signal }: SystemLink,
+  link: SystemLink,
   subject: string,
   waitMs: (answers: readonly Msg[]) => number,
   body = "",
 ): Promise<readonly Msg[]> {
   const answers: Msg[] = [];
-  let timer: NodeJS.Timeout | undefined;
+  const { system, timeoutMs, signal } = link;
+  let cancelTimer = (): void => {};
   try {
     const replies = await system.requestMany(subject, body, { strategy: "timer", maxWait: 20 * timeoutMs });
     // Answers that arrived while this process was busy are read first.
     const stopAfter = (ms: number): void => {
       const count = answers.length;
       const stop = (): void => void (answers.length === count && (replies as { stop?(): void }).stop?.());
-      clearTimeout(timer);
-      timer = setTimeout(() => setImmediate(stop), ms);
+      cancelTimer();
+      cancelTimer = clockOf(link).after(ms, () => setImmediate(stop));
     };
     stopAfter(timeoutMs);
     for await (const reply of replies) {
@@ -66,7 +67,7 @@ export async function gather(
     const failure = requestError(subject, error, system.isClosed());
     if (failure.code !== "TIMEOUT" && !(error instanceof NoRespondersError)) throw failure;
   } finally {
-    clearTimeout(timer);
+    cancelTimer();
   }
   signal?.throwIfAborted();
   return answers;

@@ -10,8 +10,17 @@ export interface UserNeeds {
 }
 
 const reading = [
-  ...["INFO", "STREAM.LIST", "STREAM.NAMES", "STREAM.INFO.*", "STREAM.MSG.GET.*", "STREAM.SNAPSHOT.*"],
-  ...["CONSUMER.LIST.*", "CONSUMER.NAMES.*", "CONSUMER.INFO.>", "CONSUMER.CREATE.>", "DIRECT.GET.>"],
+  "INFO",
+  "STREAM.LIST",
+  "STREAM.NAMES",
+  "STREAM.INFO.*",
+  "STREAM.MSG.GET.*",
+  "STREAM.SNAPSHOT.*",
+  "CONSUMER.LIST.*",
+  "CONSUMER.NAMES.*",
+  "CONSUMER.INFO.>",
+  "CONSUMER.CREATE.>",
+  "DIRECT.GET.>",
 ];
 
 /** The subjects that a user must be allowed to publish and to subscribe to. Pure. */

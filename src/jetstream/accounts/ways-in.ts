@@ -1,4 +1,6 @@
 import { isRelightError, RelightError } from "../../errors.ts";
+import type { Clock } from "../../system/clock.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import { connectedAs } from "../connected-as.ts";
 import type { ConnectionSettings, Credentials } from "../connection/connection-settings.ts";
 import { loadCredentials } from "../connection/load-credentials.ts";
@@ -10,7 +12,7 @@ import type { SiteWays } from "./logins.ts";
 import { findSigningKeys, type SigningKeys } from "./signing-keys.ts";
 import type { UserNeeds } from "./user-permissions.ts";
 
-export interface WayOptions extends SiteWays {
+export interface WayOptions extends SiteWays, Pick<Context, "clock"> {
   /** Users that a person has given. The servers say which account each belongs to. */
   readonly users?: readonly ConnectionSettings[] | undefined;
 }
@@ -65,7 +67,10 @@ export class WaysIn {
     const all = { ...needs, inboxPrefix: base.inboxPrefix };
     const issuers = issuersOf(wanted, this.#keys, all);
     const by = (issuer: Issuer): Way => {
-      return { settings: issued((dedicated) => issueUser(issuer, all, { dedicated })), isCertain: true };
+      return {
+        settings: issued((dedicated) => issueUser(issuer, all, { dedicated, now: clockOf(this.#options).now() })),
+        isCertain: true,
+      };
     };
     // Only these are sure to have the permissions that are needed.
     yield* issuers.filter(({ scope }) => !scope).map(by);
@@ -81,7 +86,7 @@ export class WaysIn {
     yield* issuers.filter(({ scope }) => scope).map(by);
     if (command === undefined) return;
     const request = { id: wanted.id, name: wanted.name, purpose: needs.purpose };
-    const run = reusing(() => runCredentialsCommand(command, request));
+    const run = reusing(clockOf(this.#options), () => runCredentialsCommand(this.#options, command, request));
     yield { settings: issued(run), isCertain: wanted.jwt !== undefined };
   }
 
@@ -145,13 +150,13 @@ async function askOwner(user: ConnectionSettings): Promise<Owner> {
 }
 
 /** Each large stream has a connection of its own. These share a user while it is new, so the command runs less often. */
-function reusing(run: () => Promise<Credentials>): (dedicated: boolean) => Promise<Credentials> {
+function reusing(clock: Clock, run: () => Promise<Credentials>): (dedicated: boolean) => Promise<Credentials> {
   let last: { readonly credentials: Credentials; readonly until: number } | undefined;
   return async (dedicated) => {
-    if (dedicated && last && Date.now() < last.until) return last.credentials;
+    if (dedicated && last && clock.now() < last.until) return last.credentials;
     const credentials = await run();
     const expires = (credentials.kind === "jwt" && claimsOf(credentials.jwt.value).exp) || Number.POSITIVE_INFINITY;
-    last = { credentials, until: Date.now() + Math.min(60_000, (expires * 1_000 - Date.now()) / 10) };
+    last = { credentials, until: clock.now() + Math.min(60_000, (expires * 1_000 - clock.now()) / 10) };
     return credentials;
   };
 }

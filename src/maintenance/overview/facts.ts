@@ -10,6 +10,7 @@ import { keyOf, lastRuns, mergeEntries, readUndamaged } from "../../repository/s
 import { newestCover } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import type { VerifiedRepository } from "../../repository/verify/verify-repository.ts";
+import { systemClock } from "../../system/clock.ts";
 import type { Failure, RaisedAlarm, UnsentAlarms } from "./alarm.ts";
 import { type FollowedFacts, followedFacts } from "./followed-facts.ts";
 import { type FoundDrills, findDrills } from "./last-drills.ts";
@@ -200,7 +201,7 @@ export class FactReader {
   }
 
   /** `now`: by the store's clock. Throws what the repository throws. */
-  async read(now = new Date()): Promise<RepositoryFacts> {
+  async read(now = new Date(systemClock.now())): Promise<RepositoryFacts> {
     const repository = this.#repository;
     const needed = new Map<string, unknown>();
     const once = async <Content>(name: string, load: () => Promise<unknown>): Promise<Content> => {
@@ -229,7 +230,7 @@ export class FactReader {
     const isCovered = targets ? coverage(targets) : () => true;
     // Deleted streams count too: they are the ones that a person is about to restore.
     const covered = streams.filter(isCovered).map(keyOf);
-    const validFrom = Math.min(reports.at(-1)?.time.getTime() ?? 0, Date.now()) - (targets?.provenWithinMs ?? 0);
+    const validFrom = Math.min(reports.at(-1)?.time.getTime() ?? 0, now.getTime()) - (targets?.provenWithinMs ?? 0);
     const ofDrills = reports
       .filter(({ kind }) => kind === restoreDrill)
       .filter(({ time }, index, all) => index >= all.length - drillsRead || time.getTime() > validFrom);

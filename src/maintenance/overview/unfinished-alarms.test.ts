@@ -14,7 +14,10 @@ const ids = (facts: Partial<RepositoryFacts>): readonly string[] =>
 const blocked = "unfinished APP/ORDERS blocked";
 
 function toldAt(time: string, facts: Partial<RepositoryFacts>): RepositoryFacts["newest"] {
-  const lasting = unfinishedAlarms({ ...noFacts, ...facts }).map((alarm) => ({ ...alarm, since: alarm.since ?? at(time) }));
+  const lasting = unfinishedAlarms({ ...noFacts, ...facts }).map((alarm) => ({
+    ...alarm,
+    since: alarm.since ?? at(time),
+  }));
   return { alarms: { at: at(time), content: { lasting, ended: [] } } };
 }
 

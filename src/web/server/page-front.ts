@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { asRelightError, type ErrorCode, ExitCode, type RelightError } from "../../errors.ts";
+import type { Context } from "../../system/context.ts";
 import { pageFile } from "../page-files.ts";
 import type { AccessSettings } from "./access/access-settings.ts";
 import { Door } from "./access/door.ts";
@@ -22,13 +23,14 @@ type Documents = (request: DocumentRequest) => Promise<unknown>;
 
 /** The part of the page that needs no repository: its files, signing in, events, and errors as JSON. */
 export class PageFront implements Disposable {
-  readonly events = new EventHub();
+  readonly events: EventHub;
   readonly #door: Door;
   readonly #documents: Documents;
 
   /** `log` gets each failed sign-in. */
-  constructor(access: AccessSettings, log: (text: string) => void, documents: Documents) {
-    this.#door = new Door(access, log);
+  constructor(access: AccessSettings, log: (text: string) => void, documents: Documents, context: Context = {}) {
+    this.events = new EventHub(context);
+    this.#door = new Door(access, log, context);
     this.#documents = documents;
   }
 

@@ -36,7 +36,7 @@ export class PageView {
     this.repository = repository;
     this.#view = view;
     this.#signal = signal;
-    this.histories = new StreamHistories(repository);
+    this.histories = new StreamHistories(repository, { clock: view.clock });
     this.alarms = new PastAlarms(repository);
     this.backups = new PastBackups(repository);
     this.drills = new PastDrills(repository);
@@ -53,7 +53,7 @@ export class PageView {
 
   /** Throws what the repository throws, unless it was read before. */
   async refresh(): Promise<void> {
-    if (performance.now() - this.#readAt > Math.min(freshMs, this.#view.freshMs)) {
+    if (this.#view.clock.monotonic() - this.#readAt > Math.min(freshMs, this.#view.freshMs)) {
       this.#reading ??= this.#read().finally(() => {
         this.#reading = undefined;
       });
@@ -94,7 +94,7 @@ export class PageView {
     if (this.#view.isRead) await this.#view.tryRefresh(timeoutMs);
     else await this.#view.refresh({ atOnce: true }).catch(() => {});
     this.#trouble = this.#view.trouble;
-    this.#readAt = performance.now();
+    this.#readAt = this.#view.clock.monotonic();
     // When a follower dies, only the time tells that the loss grows.
     const isFollowed = this.facts.followed !== undefined || this.lookEveryMs < lookEveryMs;
     if (isFollowed || this.#state !== before) this.onChange();

@@ -7,6 +7,8 @@ import { isInShard } from "../../repository/snapshots/shard.ts";
 import { shardKey } from "../../repository/snapshots/shard-cover.ts";
 import { isLoss, type Snapshot, type Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { decodeRecord } from "../../repository/snapshots/stream-record.ts";
+import type { Clock } from "../../system/clock.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import { hourMs } from "../../time/duration.ts";
 import type { BackupPoint } from "./api.ts";
 
@@ -51,9 +53,11 @@ export class StreamHistories {
   #streams = new Map<string, StreamHistory>();
   #unexpected: PastSurprise[] = [];
   #listAgainAt = 0;
+  readonly #clock: Clock;
 
-  constructor(repository: Repository) {
+  constructor(repository: Repository, context: Context = {}) {
     this.#repository = repository;
+    this.#clock = clockOf(context);
   }
 
   /** `key`: "APP/ORDERS". */
@@ -72,9 +76,9 @@ export class StreamHistories {
 
   /** Reads new snapshots. True: there were some. Throws what the repository throws. */
   async update(signal: AbortSignal): Promise<boolean> {
-    if (performance.now() < this.#listAgainAt) return false;
+    if (this.#clock.monotonic() < this.#listAgainAt) return false;
     const all = await this.#repository.snapshots();
-    const names = spreadOut(all, Date.now());
+    const names = spreadOut(all, this.#clock.now());
     const unread = names.filter(({ id }) => !this.#read.has(id));
     if (unread.length === 0) return this.#rest(all.length, false);
     // An import or a copy has brought older ones, or the time of one was corrected.
@@ -98,7 +102,7 @@ export class StreamHistories {
 
   /** An open page asks every few seconds, and a bucket lists a thousand names in a request. */
   #rest(snapshots: number, isNew: boolean): boolean {
-    this.#listAgainAt = performance.now() + Math.floor(snapshots / 1_000) * restMsPerThousand;
+    this.#listAgainAt = this.#clock.monotonic() + Math.floor(snapshots / 1_000) * restMsPerThousand;
     return isNew;
   }
 

@@ -1,10 +1,10 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
-import { setTimeout as wait } from "node:timers/promises";
 import type { PageAgent } from "../../agent/agent-host.ts";
 import { type ListenAddress, listen, parseListenAddress } from "../../agent/listen.ts";
 import type { RepositoryView } from "../../agent/repository-view.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { Clock } from "../../system/clock.ts";
 import { type AccessSettings, localAccess, refuseOpenDoor } from "./access/access-settings.ts";
 import type { JobDocument } from "./api.ts";
 import { changeRoutes } from "./change-routes.ts";
@@ -40,7 +40,7 @@ export class WebPage implements AsyncDisposable {
 
   constructor({ repository, view, access = localAccess, servers, log = () => {}, work }: PageOptions) {
     this.#work = work;
-    this.#front = new PageFront(access, log, (request) => this.#document(request));
+    this.#front = new PageFront(access, log, (request) => this.#document(request), { clock: view.clock });
     const { signal } = this.#end;
     const onChange = (job: JobDocument): void => {
       this.#front.events.send("job", withNames(job, view.facts.site?.names));
@@ -52,7 +52,7 @@ export class WebPage implements AsyncDisposable {
     this.#services = new Services({ repository, servers, signal, onChange });
     this.#view = new PageView(repository, view, this.#end.signal);
     this.#view.onChange = () => this.#front.events.send("overview", {});
-    this.#looking = this.#look();
+    this.#looking = this.#look(view.clock);
   }
 
   /** Answers a request. Never throws. */
@@ -81,10 +81,10 @@ export class WebPage implements AsyncDisposable {
     return withNames(document, this.#view.facts.site?.names);
   }
 
-  async #look(): Promise<void> {
+  async #look(clock: Clock): Promise<void> {
     const { signal } = this.#end;
     while (!signal.aborted) {
-      await wait(this.#view.lookEveryMs, undefined, { signal, ref: false }).catch(() => {});
+      await clock.sleep(this.#view.lookEveryMs, signal);
       if (this.#front.events.isHeard && !signal.aborted) await this.#view.refresh().catch(() => {});
     }
   }

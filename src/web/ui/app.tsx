@@ -43,7 +43,9 @@ export function App() {
         )}
         {view === "streams" && (
           <StreamPage
-            {...{ account: first, stream: second, alarms: overview?.alarms ?? [] }}
+            account={first}
+            stream={second}
+            alarms={overview?.alarms ?? []}
             mayRestore={allow.includes("restore")}
           />
         )}

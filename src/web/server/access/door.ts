@@ -1,6 +1,7 @@
 import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import { RelightError } from "../../../errors.ts";
+import type { Context } from "../../../system/context.ts";
 import type { SessionDocument } from "../api.ts";
 import { type AccessSettings, isLoopback } from "./access-settings.ts";
 import { Sessions } from "./sessions.ts";
@@ -11,9 +12,9 @@ export class Door {
   readonly #sessions: Sessions;
 
   /** `log` gets each failed sign-in. */
-  constructor(settings: AccessSettings, log: (text: string) => void) {
+  constructor(settings: AccessSettings, log: (text: string) => void, context: Context = {}) {
     this.settings = settings;
-    this.#sessions = new Sessions(settings, log);
+    this.#sessions = new Sessions(settings, log, context);
   }
 
   /** Before anything else. Throws NOT_ALLOWED. */

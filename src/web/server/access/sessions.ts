@@ -1,7 +1,8 @@
 import { createHash, randomBytes } from "node:crypto";
 import type { IncomingMessage } from "node:http";
-import { setTimeout as wait } from "node:timers/promises";
 import { RelightError } from "../../../errors.ts";
+import type { Clock } from "../../../system/clock.ts";
+import { type Context, clockOf } from "../../../system/context.ts";
 import { hourMs, spanText } from "../../../time/duration.ts";
 import type { AccessSettings } from "./access-settings.ts";
 import { FailedSignIns } from "./failed-sign-ins.ts";
@@ -20,10 +21,12 @@ export class Sessions {
   readonly #sessions = new Map<string, { readonly user: string; usedAt: number }>();
   readonly #failed = new FailedSignIns();
   readonly #log: (text: string) => void;
+  readonly #clock: Clock;
   #waiting = 0;
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(settings: AccessSettings, log: (text: string) => void) {
+  constructor(settings: AccessSettings, log: (text: string) => void, context: Context = {}) {
+    this.#clock = clockOf(context);
     this.#log = log;
     this.#settings = settings;
   }
@@ -41,7 +44,7 @@ export class Sessions {
     if (!(await checked)) throw new RelightError("NOT_SIGNED_IN", "the name or the password is wrong");
     const secret = randomBytes(32).toString("base64url");
     this.#forgetOld();
-    this.#sessions.set(hashOf(secret), { user: String(user), usedAt: performance.now() });
+    this.#sessions.set(hashOf(secret), { user: String(user), usedAt: this.#clock.monotonic() });
     return this.#cookie(request, secret);
   }
 
@@ -54,14 +57,14 @@ export class Sessions {
   userOf(request: IncomingMessage): string | undefined {
     this.#forgetOld();
     const session = this.#sessions.get(hashOf(secretIn(request)));
-    if (session) session.usedAt = performance.now();
+    if (session) session.usedAt = this.#clock.monotonic();
     return session?.user;
   }
 
   async #check(from: string, user: string, password: string): Promise<boolean> {
     // With the address in it, a stranger's failures do not lock out the owner of the name.
     const who = hashOf(`${from} ${user}`);
-    const waitMs = this.#failed.waitMs(who, performance.now());
+    const waitMs = this.#failed.waitMs(who, this.#clock.monotonic());
     if (waitMs > 0) {
       const hint = `Try again in ${spanText(waitMs, { roundUp: true, inWords: true })}.`;
       throw new RelightError("LOCKED", "there were too many wrong passwords", { hint });
@@ -71,8 +74,8 @@ export class Sessions {
       this.#failed.forget(who);
       return true;
     }
-    await wait(wrongMs);
-    const count = this.#failed.add(who, performance.now());
+    await this.#clock.sleep(wrongMs);
+    const count = this.#failed.add(who, this.#clock.monotonic());
     // An unknown name may be a password that was typed into the wrong field.
     const name = isKnown ? `as ${user}` : "with an unknown name";
     this.#log(`a sign-in from ${from} ${name} failed${count > 1 ? `, ${count} times in a row` : ""}`);
@@ -81,7 +84,7 @@ export class Sessions {
 
   #forgetOld(): void {
     for (const [hash, { usedAt }] of this.#sessions) {
-      if (performance.now() - usedAt > idleMs) this.#sessions.delete(hash);
+      if (this.#clock.monotonic() - usedAt > idleMs) this.#sessions.delete(hash);
     }
   }
 

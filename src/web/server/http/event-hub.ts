@@ -1,4 +1,5 @@
 import type { ServerResponse } from "node:http";
+import { type Context, clockOf } from "../../../system/context.ts";
 import { beginEvents } from "./respond.ts";
 
 /** Proxies close a connection on which nothing happens. */
@@ -7,7 +8,12 @@ const aliveMs = 20_000;
 /** Server-sent events for everybody who listens. */
 export class EventHub implements Disposable {
   readonly #listeners = new Set<ServerResponse>();
-  #alive: NodeJS.Timeout | undefined;
+  readonly #context: Context;
+  #stopBeats: (() => void) | undefined;
+
+  constructor(context: Context = {}) {
+    this.#context = context;
+  }
 
   get isHeard(): boolean {
     return this.#listeners.size > 0;
@@ -17,7 +23,7 @@ export class EventHub implements Disposable {
     beginEvents(response);
     this.#listeners.add(response);
     response.once("close", () => this.#listeners.delete(response));
-    this.#alive ??= setInterval(() => this.#write(":\n\n"), aliveMs).unref();
+    this.#stopBeats ??= clockOf(this.#context).every(aliveMs, () => this.#write(":\n\n"));
   }
 
   send(name: string, content: unknown): void {
@@ -25,7 +31,7 @@ export class EventHub implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    clearInterval(this.#alive);
+    this.#stopBeats?.();
     for (const listener of this.#listeners) listener.end();
   }
 

@@ -135,7 +135,7 @@ export function RestorePage({ streams, mayRestore }: Props) {
         </fieldset>
         <TroubleNote trouble={trouble} />
       </form>
-      {plan && <RestorePlan {...{ plan, mayRestore }} isMerge onBegun={disarm} />}
+      {plan && <RestorePlan plan={plan} mayRestore={mayRestore} isMerge onBegun={disarm} />}
     </div>
   );
 }

@@ -83,7 +83,7 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
       )}
       <section aria-labelledby="servers">
         <h2 id="servers">Servers</h2>
-        <ServerTable {...{ servers, gone }} onGone={setGone} />
+        <ServerTable servers={servers} gone={gone} onGone={setGone} />
       </section>
       <section aria-labelledby="plan">
         <h2 id="plan">Plan</h2>

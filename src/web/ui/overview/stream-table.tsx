@@ -86,7 +86,12 @@ export function StreamTable({ streams }: { readonly streams: readonly StreamRow[
         <tbody ref={body}>
           <Gap height={first * height} />
           {rows.slice(first, end).map((row, index) => (
-            <StreamLine key={`${row.account}/${row.stream}`} {...{ row, hasAccounts }} index={first + index + 2} />
+            <StreamLine
+              key={`${row.account}/${row.stream}`}
+              row={row}
+              hasAccounts={hasAccounts}
+              index={first + index + 2}
+            />
           ))}
           <Gap height={(rows.length - end) * height} />
         </tbody>

@@ -45,7 +45,7 @@ export function ProblemDetails({ problem }: { readonly problem: Problem }) {
     <div class="problem">
       {first && kind !== "repository" && <p>{sentence(first)}</p>}
       {cause && <p class="cause">Cause: {sentence(cause, { isContinued: true })}</p>}
-      {kind === "history" && path ? <Undo {...{ path, cure }} /> : <Advice hint={cure} />}
+      {kind === "history" && path ? <Undo path={path} cure={cure} /> : <Advice hint={cure} />}
       <More details={kind === "repository" ? details : more} />
       <p class="soft">
         {since && (

@@ -87,7 +87,7 @@ export function RestoreForm({ row: { account, stream, vanishedAt }, at, isNewest
         </button>
         <TroubleNote trouble={trouble} />
       </form>
-      {plan && <RestorePlan {...{ plan, mayRestore }} isMerge={way === "merge"} onBegun={disarm} />}
+      {plan && <RestorePlan plan={plan} mayRestore={mayRestore} isMerge={way === "merge"} onBegun={disarm} />}
     </section>
   );
 }

@@ -51,7 +51,7 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
         </h1>
       </div>
       {/* What somebody has just asked for comes first, so that a phone shows it. */}
-      {isUndoing && <UndoPanel key={path} {...{ account, stream, mayRestore }} />}
+      {isUndoing && <UndoPanel key={path} account={account} stream={stream} mayRestore={mayRestore} />}
       {job && <JobProgress id={job} />}
       <TroubleNote trouble={trouble} />
       <Problems
@@ -59,17 +59,17 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
           alarms.filter((alarm) => alarm.account === account && (alarm.stream ?? stream) === stream),
         )}
       />
-      {!trouble && <Facts {...{ row, momentsSince }} />}
+      {!trouble && <Facts row={row} momentsSince={momentsSince} />}
       <section aria-labelledby="timeline">
         <h2 id="timeline">Timeline</h2>
-        <Timeline {...{ row, backups, events, at }} onPick={pick} />
-        <MomentChoice {...{ backups, at }} isNewest={chosen === null} onPick={pick} />
+        <Timeline row={row} backups={backups} events={events} at={at} onPick={pick} />
+        <MomentChoice backups={backups} at={at} isNewest={chosen === null} onPick={pick} />
         <EventList events={events} onPick={pick} />
       </section>
       <ConsumerTable consumers={consumers} />
       <div class="sides">
-        <MessageList key={`${path} ${chosen} ${restored}`} {...{ path, kind, at }} isNewest={chosen === null} />
-        <RestoreForm key={`${path} ${chosen}`} {...{ row, at, mayRestore }} isNewest={chosen === null} />
+        <MessageList key={`${path} ${chosen} ${restored}`} path={path} kind={kind} at={at} isNewest={chosen === null} />
+        <RestoreForm key={`${path} ${chosen}`} row={row} at={at} mayRestore={mayRestore} isNewest={chosen === null} />
       </div>
     </>
   );

@@ -32,7 +32,7 @@ export function UndoPanel({ account, stream, mayRestore }: Props) {
       {plan?.found?.map((text) => (
         <p key={text}>{inOwnZone(text)}</p>
       ))}
-      {plan && <RestorePlan {...{ plan, mayRestore }} action="Undo" isMerge />}
+      {plan && <RestorePlan plan={plan} mayRestore={mayRestore} action="Undo" isMerge />}
     </section>
   );
 }
