@@ -80,8 +80,11 @@ export class Following {
     await this.#follower?.prepare(this.#context.accounts.connected());
   }
 
-  /** Whether a stream or an account cannot be followed without a backup, which was not asked for just now. */
-  wantsBackup(): boolean {
+  /**
+   * Whether a stream or an account cannot be followed without a backup, which was not asked for just now. It does not
+   * ask again while a backup is running, because that one may be the answer.
+   */
+  wantsBackup(isRunning: boolean): boolean {
     if (this.#follower === undefined) return false;
     const { accounts } = this.#context;
     const closed = accounts.all.filter(
@@ -91,7 +94,7 @@ export class Following {
     const before = this.#asked;
     const isNew = [...reasons].some((one) => !before.reasons.has(one));
     const now = this.#context.clock.monotonic();
-    const isDue = isNew || (reasons.size > 0 && now >= before.againAt);
+    const isDue = isNew || (reasons.size > 0 && !isRunning && now >= before.againAt);
     const pauseMs = isNew ? retryMs.first : Math.min(2 * before.pauseMs, retryMs.most);
     this.#asked = isDue ? { reasons, pauseMs, againAt: now + pauseMs } : { ...before, reasons };
     return isDue;

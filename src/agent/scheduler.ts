@@ -149,7 +149,10 @@ export class Scheduler implements AgentWork {
     const request = await post?.openRequest();
     if (post) await jobs.record("state of the shard", () => post.write(jobs.failures));
     await this.#whole?.promise();
-    if (this.#following.wantsBackup() || this.#context.clock.monotonic() > (this.#site?.looksAgainAt ?? Infinity))
+    if (
+      this.#following.wantsBackup(jobs.isRunning("backup")) ||
+      this.#context.clock.monotonic() > (this.#site?.looksAgainAt ?? Infinity)
+    )
       this.#isAsked = true;
     if (request !== undefined && !jobs.isRunning("backup")) this.backUpNow();
     const { facts, overview } = partOfShard(view, settings.shard);
