@@ -106,7 +106,11 @@ async function assertMessages(
   const late = latecomers.filter(({ content, isAcknowledged }) => isAcknowledged || found.includes(content));
   const added = [...late.map(({ content }) => content), `${stream.subject} last`];
   const inOrder = (contents: readonly string[]) => (stream.isUnordered ? contents.toSorted() : contents);
-  assert.deepEqual(inOrder(found), inOrder([...stream.messages, ...added]), `the messages of ${name}`);
+  assert.deepEqual(
+    inOrder(found),
+    inOrder([...stream.messages, ...added]),
+    `the messages of ${name}, up to ${info.state.last_seq}`,
+  );
   assert.deepEqual(
     messages.slice(0, stream.places.length).map(placeOf),
     stream.places,

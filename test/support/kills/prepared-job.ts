@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Job, type JobName, jobs, type Source } from "./jobs.ts";
 import { judgeTask, publishLatecomers } from "./judge-task.ts";
@@ -108,20 +109,36 @@ export class PreparedJob implements AsyncDisposable {
     await using stage = await this.open();
     const { killedAt, code, stdout, stderr } = await this.runFirst(stage, killsAt);
     assert.ok(killedAt !== undefined || code === 0, `the first run ended with ${code}:\n${stdout}${stderr}`);
+    let said = `The first run said:\n${stdout}${stderr}`;
     try {
       // A replacement is meant to drop what was published.
       const latecomers = killedAt === undefined || task.replaced ? [] : await publishLatecomers(stage, task);
       const { sameHost, source } = this.#choices;
       const host = new StageHost(stage, sameHost || source === "directory" ? "first" : "second");
       for (const command of [...(killedAt === undefined ? [] : [task.command]), ...(task.others ?? [])]) {
-        await Promise.race([host.succeed(command), hangs(command)]);
+        const run = await Promise.race([host.succeed(command), hangs(command)]);
+        said += `The next run said:\n${run.stdout}${run.stderr}`;
       }
       await judgeTask(stage, task, latecomers);
     } catch (error) {
-      throw new Error(`at ${killedAt ?? "the end"}: ${(error as Error).message}`, { cause: error });
+      throw new Error(
+        `at ${killedAt ?? "the end"}: ${(error as Error).message.trimEnd()}\n${said}${serversSaid(stage)}`,
+        { cause: error },
+      );
     }
     return killedAt;
   }
+}
+
+function serversSaid({ servers }: Stage): string {
+  const linesOf = (path: string): readonly string[] => readFileSync(path, "utf8").match(/\[(?:WRN|ERR)\].*/g) ?? [];
+  return servers
+    .flatMap(({ name, logPath }) =>
+      linesOf(logPath)
+        .slice(-5)
+        .map((line) => `${name}: ${line}\n`),
+    )
+    .join("");
 }
 
 async function hangs(command: string): Promise<never> {
