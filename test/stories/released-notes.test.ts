@@ -13,12 +13,13 @@ describe("work that bd56c26f left unfinished when it was killed", { concurrency:
       await using sample = await layOutStage(killedSampleFile(name));
       const { stage, task, soonAfter } = sample;
       for (const note of notes) assert.notDeepEqual(globSync(stage.path(note)), [], note);
-      const host = new StageHost(stage, sameHost ? "first" : "second", soonAfter);
+      const home = sameHost ? "first" : "second";
+      const host = new StageHost(stage, home, soonAfter);
       for (const command of [task.command, ...(task.others ?? [])]) await host.succeed(command);
       await judgeTask(stage, task);
-      // A note that stays would tell the next command that the stream is missing.
+      // A note that stays would tell the next command that the stream is missing. A dead host keeps its own.
       assert.deepEqual(
-        globSync(["**/*.bring-back.txt", "hosts/*/.local/**/*.bring-back.txt"], { cwd: stage.directory }),
+        globSync(["**/*.bring-back.txt", `hosts/${home}/.local/**/*.bring-back.txt`], { cwd: stage.directory }),
         [],
       );
     });
