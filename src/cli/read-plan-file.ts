@@ -3,13 +3,15 @@ import { RelightError } from "../errors.ts";
 import { deepestNesting, isNestedTooDeeply } from "../formats/json/parse-json.ts";
 import { savedText } from "../formats/json/read-edited-json.ts";
 import { jsonIn } from "../formats/json/server-json.ts";
+import { hintWith } from "../hints/hint.ts";
+import { suggested } from "../hints/shell-command.ts";
 import { readLimited } from "../system/files/read-limited.ts";
 
 /** Reads a plan that `cluster plan --json` printed. Throws USAGE for anything else, and FILE_SYSTEM. */
 export async function readPlanFile(path: string): Promise<ClusterPlan> {
   const bytes = await readLimited(path, { kind: "a plan", code: "USAGE" });
   const text = savedText(bytes, { name: path, code: "USAGE" });
-  const hint = "Make one: relight cluster plan --json > plan.json";
+  const hint = hintWith`Make one: ${suggested`relight cluster plan --json`} > plan.json`;
   if (isNestedTooDeeply(text)) {
     throw new RelightError("USAGE", `${path} is not a plan: it is nested more than ${deepestNesting} levels deep`, {
       hint,

@@ -16,8 +16,19 @@ export { typedOptions };
 /** Options that must not be written down. The new command takes them from the environment again. */
 const secret = new Set(["password", "token", "seed", "jwt", "systemPassword"]);
 const files = new Set([
-  ...["creds", "nkey", "tlscert", "tlskey", "tlsca", "config", "agentConfig"],
-  ...["repository", "passwordFile", "identity", "systemCreds", "systemNkey", "signingKeys"],
+  "creds",
+  "nkey",
+  "tlscert",
+  "tlskey",
+  "tlsca",
+  "config",
+  "agentConfig",
+  "repository",
+  "passwordFile",
+  "identity",
+  "systemCreds",
+  "systemNkey",
+  "signingKeys",
 ]);
 /** Options of the restore itself, which the new command does not repeat. */
 const notRepeated = new Set(["ifExists", "safetyDir", "updateStreams", "progress", "json", "dryRun"]);

@@ -1,5 +1,6 @@
 import { isKnown } from "../../cluster/state/known.ts";
 import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
+import { systemClock } from "../../system/clock.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { renderClusterStatus } from "./cluster-status.ts";
 import { terminalText } from "./print-text.ts";
@@ -50,7 +51,7 @@ export class WatchScreen implements Disposable {
   }
 
   take(event: WatchEvent, lines: readonly string[], view: ProposalView): void {
-    const at = new Date().toISOString().slice(11, 19);
+    const at = new Date(systemClock.now()).toISOString().slice(11, 19);
     // The current proposal and the first state are on the screen already.
     const isFirst = event.kind === "changed" && event.changes.every(({ was }) => was === null);
     if (event.kind !== "proposed" && event.kind !== "probed" && !isFirst) {
@@ -97,7 +98,7 @@ export class WatchScreen implements Disposable {
       lines.length <= most ? lines : [...lines.slice(0, most - 1), `... ${lines.length - most + 1} more lines`];
     const third = Math.floor(height / 3);
     const events = fitWidth(this.#events).slice(-third);
-    const below = [...["", ...fitHeight(fitWidth(proposal), third)], ...(events.length === 0 ? [] : ["", ...events])];
+    const below = ["", ...fitHeight(fitWidth(proposal), third), ...(events.length === 0 ? [] : ["", ...events])];
     const lines = [...fitHeight(fitWidth(state), height - below.length), ...below];
     this.#target.write(`${redraw}${lines.join("\n")}\n`);
   }
