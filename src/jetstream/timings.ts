@@ -20,6 +20,10 @@ export const timings = {
   abandonedRestore: { withinMs: 15_000, everyMs: 250 },
   /** A server gives up a restore 5 s after its last chunk, and then removes or completes the stream. */
   cutOffRestore: { withinMs: 7_000, everyMs: 250 },
+  /** The least of `cutOffRestore`, for one who cannot see its end and so always waits that long. */
+  cutOffRestoreUnseen: { withinMs: 6_000, everyMs: 1_000 },
+  /** Until an account has JetStream after its JWT was pushed. A leaf node has to connect first. */
+  pushedAccount: { withinMs: 45_000, everyMs: 50, longestPauseMs: 1_000 },
   /** A server that has just started counts as full until it has reported its resources. */
   resourcesKnown: { withinMs: 8_000, everyMs: 100 },
   /** A new cluster has no peers yet, or the server is removing the directory of the account's last deleted stream. */

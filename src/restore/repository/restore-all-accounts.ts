@@ -7,7 +7,7 @@ import type { Repository } from "../../repository/repository.ts";
 import type { LateShard } from "../../repository/runs/late-shards.ts";
 import { readAccountNames } from "../../repository/sites/site-records.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
-import { clockOf, type EventContext } from "../../system/context.ts";
+import { type Context, clockOf, type EventContext } from "../../system/context.ts";
 import { withFirst } from "../job/with-first.ts";
 import type { ProgressEvent } from "../restore-sources.ts";
 import { revivedState } from "../shards/plan-parts.ts";
@@ -22,7 +22,10 @@ import { type JoinedRun, joinRun, lateAt, mayLackStreams, type RunEvent, type Ru
 import { SiteShard, streamFinder } from "./site-shard.ts";
 
 export interface AllAccountsRequest extends RunRequest {
-  readonly options: Omit<RestoreSiteOptions, "repository" | "backup" | "continues" | "part" | "signal" | `on${string}`>;
+  readonly options: Omit<
+    RestoreSiteOptions,
+    "repository" | "backup" | "continues" | "part" | keyof Context | `on${string}`
+  >;
   /** Patterns of the streams that come back before the others, the most important first. */
   readonly first?: readonly string[] | undefined;
 }
@@ -90,6 +93,7 @@ export async function restoreAllAccounts(
     backup,
     part,
     signal,
+    clock,
     continues: run.continues,
     priority: (entry) => placeOf(entry) ?? priorityOf(entry),
     agree: async (plan) => {

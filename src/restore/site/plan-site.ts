@@ -2,6 +2,7 @@ import { type SiteSurvey, splitIdentity, streamsOfSite } from "../../jetstream/a
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { StreamState } from "../../source/choose-state.ts";
+import { clockOf } from "../../system/context.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
@@ -106,7 +107,7 @@ async function accountsOf(
     ...((await resolvers?.newest(targets)) ?? []),
   ]);
   const stored = new Map(backup.accounts.map(({ id, jwt }) => [id, jwt]));
-  const accounts = planAccounts({ backup, site, jwts, map, now: Date.now() });
+  const accounts = planAccounts({ backup, site, jwts, map, now: clockOf(run.options).now() });
   return await Array.fromAsync(accounts, async (decided) => {
     const { id, target, action } = decided;
     const isSpread = action === "keep" && jwts.has(target) && run.lacking.has(target);

@@ -1,4 +1,4 @@
-import { originsFirst } from "../../jetstream/origins-first.ts";
+import { inheritedPriorities, inOrder } from "../job/schedule.ts";
 import type { PlannedStream, SiteStep } from "./site-plan.ts";
 
 export interface Ordered extends Pick<PlannedStream, "key" | "account" | "origins"> {
@@ -35,17 +35,19 @@ export function planSteps(streams: readonly Ordered[], keepsRelatives: boolean):
   const keyOf = (group: Group): string => group.streams[0]?.key ?? "";
   const originsOf = (group: Group): Group[] =>
     group.streams.flatMap(({ origins }) => origins.flatMap((key) => groups.get(key) ?? []));
-  const ordered = originsFirst([...new Set(groups.values())], keyOf, (group) => originsOf(group).map(keyOf));
+  const tasks = [...new Set(groups.values())].map((group) => {
+    return { key: keyOf(group), after: originsOf(group).map(keyOf), priority: group.priority, group };
+  });
+  const priorities = inheritedPriorities(tasks);
+  const ordered = inOrder(tasks).map(({ group }) => group);
   const earlier = new Map<Group, readonly Group[]>();
   for (const group of ordered) {
     const origins = originsOf(group).filter(({ depth }) => depth !== undefined);
     const depthAfter = (origin: Group): number =>
       (origin.depth ?? 0) + (accountOf(origin) === accountOf(group) ? 0 : 1);
     group.depth = Math.max(group.streams.some(({ waits }) => waits) ? 1 : 0, ...origins.map(depthAfter));
+    group.priority = priorities.get(keyOf(group)) ?? 0;
     earlier.set(group, origins);
-  }
-  for (const group of ordered.toReversed()) {
-    for (const origin of earlier.get(group) ?? []) origin.priority = Math.max(origin.priority, group.priority);
   }
   const sorted = ordered.toSorted((a, b) => b.priority - a.priority || (a.depth ?? 0) - (b.depth ?? 0));
   const steps = [...Map.groupBy(sorted, (group) => `${group.priority} ${group.depth} ${accountOf(group)}`).values()];

@@ -130,7 +130,7 @@ async function restoreSteps(run: SiteRun, { plan, streams }: PlannedSite, tally:
       const links = own.flatMap(({ origins }) => origins).filter(({ origin }) => origin.isMeant && !run.isOwn(origin));
       if (links.length === 0) return undefined;
       const wait = async (): Promise<void> => {
-        for (const { origin, copy } of links) await part?.before?.(origin.key, copy.key, signal);
+        for (const { origin } of links) await part?.before?.(origin.key);
       };
       return wait().catch((error: unknown) => fail(own, error));
     },

@@ -1,8 +1,9 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { RelightError } from "../../errors.ts";
 import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { timings } from "../../jetstream/timings.ts";
 import type { StreamState } from "../../source/choose-state.ts";
+import { pause } from "../../system/until.ts";
 import { setInterestRetention } from "../plan/interest-last.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
 import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
@@ -15,7 +16,7 @@ import { unpin } from "./home-clusters.ts";
 import { OtherAccounts } from "./other-accounts.ts";
 import { afterOrigin } from "./other-origins.ts";
 import { warningsOf } from "./plan-streams.ts";
-import { type SiteRun, type SiteStreamResult, settleMs } from "./site-run.ts";
+import type { SiteRun, SiteStreamResult } from "./site-run.ts";
 import type { SiteStream } from "./site-streams.ts";
 
 export type StreamOutcome = Omit<SiteStreamResult, "key" | "account" | "stream" | "name">;
@@ -51,7 +52,7 @@ export async function runStep(run: SiteRun, { streams, parallel }: StepWork, con
     };
     let isOpen = false;
     try {
-      if (attempt > 1) await sleep(settleMs, undefined, { signal });
+      if (attempt > 1) await pause(run.options, timings.cutOffRestoreUnseen.withinMs);
       await using session = await run.openWhenReady(streams[0]?.account ?? "", streams);
       isOpen = true;
       if (attempt > 1) await run.readRecords();
@@ -75,7 +76,7 @@ async function restoreOnce(
   { streams, parallel }: StepWork,
   context: StepContext,
 ): Promise<void> {
-  const { signal, repository, isRecorded = true, tool, onUnrecorded } = run.options;
+  const { signal, clock, repository, isRecorded = true, tool, onUnrecorded } = run.options;
   const account = streams[0]?.account ?? "";
   const target = await run.observeSettled(session, account, streams);
   const work = { create: [] as SiteStream[], merge: [] as SiteStream[] };
@@ -105,6 +106,7 @@ async function restoreOnce(
       tool,
       onUnrecorded,
       signal,
+      clock,
       elsewhere,
       isPart: run.options.part !== undefined,
 

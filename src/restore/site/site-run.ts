@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError } from "../../errors.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
@@ -6,6 +5,7 @@ import type { SystemLink } from "../../jetstream/accounts/system-requests.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { timings } from "../../jetstream/timings.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readMergeReports, unfinishedMerges } from "../../repository/restores/merge-notes.ts";
@@ -16,6 +16,8 @@ import type { StreamState } from "../../source/choose-state.ts";
 import { askedOn, expectBackup, judgeStream, type Verdict } from "../../source/judge-stream.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
+import { type Context, clockOf } from "../../system/context.ts";
+import { retry, until } from "../../system/until.ts";
 import type { JobProgress } from "../job-meter.ts";
 import { observeTarget } from "../plan/observe-target.ts";
 import type { IfExists, RestoreOptions, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
@@ -27,7 +29,9 @@ import type { SiteBackup } from "./select-site.ts";
 import type { PlannedStream, Remainder, SitePlan } from "./site-plan.ts";
 import type { SiteStream } from "./site-streams.ts";
 
-export interface RestoreSiteOptions extends Omit<RestoreOptions, "ifExists" | "as" | "config" | "cut" | "withOrigins"> {
+export interface RestoreSiteOptions
+  extends Context,
+    Omit<RestoreOptions, "ifExists" | "as" | "config" | "cut" | "withOrigins"> {
   readonly repository: Repository;
   /** See `selectSite`. */
   readonly backup: SiteBackup;
@@ -53,7 +57,6 @@ export interface RestoreSiteOptions extends Omit<RestoreOptions, "ifExists" | "a
   /** How many streams of one account are restored at once. Then accounts take turns. */
   readonly parallel?: number | undefined;
   readonly tool: string;
-  readonly signal?: AbortSignal | undefined;
   /** `leftOut`: the streams of the old site that are not in the plan. */
   readonly onPlan?: ((plan: SitePlan, leftOut: readonly Remainder[]) => void) | undefined;
   /** Asked once, if the plan would change something. Default: it goes on. */
@@ -69,7 +72,7 @@ export interface SitePart {
   /** `key`: "ACCOUNT/STREAM", as the repository has it. */
   has(key: string): boolean;
   /** Resolves when a stream of another part is restored and recorded, or has failed. */
-  before?(origin: string, copy: string, signal: AbortSignal | undefined): Promise<void>;
+  before?(origin: string): Promise<void>;
 }
 
 /** What became of one stream. */
@@ -86,11 +89,8 @@ export interface SiteStreamResult extends Pick<PlannedStream, "key" | "account" 
   readonly detail?: StreamRestoreResult | undefined;
 }
 
-/** How long an account may take to get JetStream after its JWT was pushed. A leaf node has to connect first. */
-const readyMs = 45_000;
-/** A server gives up a restore after 5 s without data. Only then is it clear what a killed one has left. */
-export const settleMs = 6_000;
-const electionMs = 30_000;
+/** A server has a pushed JWT within moments, so a refused user is tried only this often. */
+const refusedTries = 6;
 /** The clocks of a server and of this host may differ by so much. */
 const skewMs = 2_000;
 
@@ -115,13 +115,14 @@ export class SiteRun {
   systemAccount: string | null = null;
   /** Whether any of them has a full resolver. */
   hasResolvers = false;
-  readonly #began = Date.now();
+  readonly #began: number;
   #restores: ReadonlyMap<string, readonly RestoreRecord[]> = new Map();
   #merging: ReadonlyMap<string, unknown> = new Map();
 
   constructor(access: SiteAccess, options: RestoreSiteOptions) {
     this.access = access;
     this.options = options;
+    this.#began = clockOf(options).monotonic();
     this.link = access.link(options.signal);
   }
 
@@ -173,22 +174,20 @@ export class SiteRun {
   }
 
   /** The same, but it waits until JetStream answers the account. */
-  async openWhenReady(account: string, streams: readonly SiteStream[]): Promise<Session> {
-    for (let pauseMs = 50, until = Date.now() + readyMs; ; pauseMs = Math.min(1_000, 2 * pauseMs)) {
-      let session: Session | undefined;
-      try {
-        session = await this.open(account, streams);
-        await session.api.accountInfo();
-        return session;
-      } catch (error) {
-        await session?.[Symbol.asyncDispose]();
-        // A server has a pushed JWT within moments, so a refused user is not tried for long.
-        const isEarly = isRelightError(error, "AUTH_FAILED") && pauseMs < 1_000;
-        const passes = isEarly || isRelightError(error, "JETSTREAM_UNAVAILABLE", "TIMEOUT", "CONNECT_FAILED");
-        if (!passes || Date.now() > until) throw error;
-      }
-      await sleep(pauseMs, undefined, { signal: this.options.signal });
-    }
+  openWhenReady(account: string, streams: readonly SiteStream[]): Promise<Session> {
+    let tries = 0;
+    const open = async (): Promise<Session> => {
+      tries++;
+      await using opened = new AsyncDisposableStack();
+      const session = opened.use(await this.open(account, streams));
+      await session.api.accountInfo();
+      opened.move();
+      return session;
+    };
+    const isPassing = (error: unknown): boolean =>
+      isRelightError(error, "JETSTREAM_UNAVAILABLE", "TIMEOUT", "CONNECT_FAILED") ||
+      (isRelightError(error, "AUTH_FAILED") && tries < refusedTries);
+    return retry(this.options, timings.pushedAccount, open, isPassing);
   }
 
   /** Throws what `observeTarget` throws. */
@@ -201,18 +200,20 @@ export class SiteRun {
    * a cluster then needs time to choose leaders.
    */
   async observeSettled(session: Session, account: string, streams: readonly SiteStream[]): Promise<RestoreTarget> {
-    const { continues, signal } = this.options;
-    if (continues === undefined) return await this.observe(session, account);
+    if (this.options.continues === undefined) return await this.observe(session, account);
     const names = new Set(streams.map(({ stream }) => stream));
-    for (const until = Date.now() + electionMs; ; await sleep(1_000, undefined, { signal })) {
+    const { withinMs: settleMs, everyMs } = timings.cutOffRestoreUnseen;
+    const look = async (): Promise<{ readonly target: RestoreTarget; readonly isSettled: boolean }> => {
       const target = await this.observe(session, account);
       const own = target.streams.filter(({ config }) => names.has(config.name));
       const silent = target.missing.filter((name) => names.has(name));
-      if (own.length + silent.length === 0) return target;
-      if (Date.now() < this.#began + settleMs) continue;
+      if (own.length + silent.length === 0) return { target, isSettled: true };
+      if (clockOf(this.options).monotonic() < this.#began + settleMs) return { target, isSettled: false };
       const stubs = await Array.fromAsync(silent, (name) => isStub(session, name).catch(() => false));
-      if ((stubs.every(Boolean) && own.every(isLed)) || Date.now() > until) return target;
-    }
+      return { target, isSettled: stubs.every(Boolean) && own.every(isLed) };
+    };
+    const patience = { withinMs: timings.election.withinMs, everyMs };
+    return (await until(this.options, patience, look, ({ isSettled }) => isSettled)).target;
   }
 
   /**

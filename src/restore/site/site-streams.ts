@@ -4,6 +4,7 @@ import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { StreamState } from "../../source/choose-state.ts";
+import type { Context } from "../../system/context.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { originsOf } from "../plan/copying-rules.ts";
@@ -44,11 +45,10 @@ export interface Link {
   readonly isCertain: boolean;
 }
 
-export interface SiteStreamsOptions {
+export interface SiteStreamsOptions extends Context {
   /** The account and domain that get the streams of one in the backup, and its name. */
   readonly placeOf: (account: string) => { readonly account: string; readonly name: string };
   readonly sourceOf: (state: StreamState) => BackupSource;
-  readonly signal?: AbortSignal | undefined;
 }
 
 const atOnce = 16;

@@ -5,6 +5,7 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { directorySources } from "../../source/directory-source.ts";
+import type { EventContext } from "../../system/context.ts";
 import { runTasks, streamTask } from "../job/schedule.ts";
 import type { PendingRestores } from "../pending/pending-restores.ts";
 import { configRefusals, sourceRefusals } from "../plan/config-refusals.ts";
@@ -17,7 +18,7 @@ import { SafetyPlace } from "../replace/safety-place.ts";
 import { restoreStreams } from "../restore-streams.ts";
 import { consumerToSend } from "./plan-consumer-updates.ts";
 
-export interface ConfigurationRestoreOptions extends RestoreOptions {
+export interface ConfigurationRestoreOptions extends RestoreOptions, EventContext<StreamRestoreEvent> {
   readonly streams: readonly StoredConfiguration[];
   readonly dryRun?: boolean | undefined;
   /** Directory for safety backups of replaced streams. Default: next to the backup. */
@@ -27,8 +28,6 @@ export interface ConfigurationRestoreOptions extends RestoreOptions {
   /** See {@link restoreStreams}. */
   readonly pending?: PendingRestores | undefined;
   readonly tool: string;
-  readonly signal?: AbortSignal | undefined;
-  readonly onEvent?: ((event: StreamRestoreEvent) => void) | undefined;
   readonly onResult?: (result: ConfigurationRestoreResult) => void;
 }
 
