@@ -1,8 +1,13 @@
-import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { asideStage } from "../../jetstream/aside.ts";
+import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
+import { newestTime } from "../../time/newest-time.ts";
 import { listReports, type ReportName, readReport, writeReport } from "../reports/reports.ts";
+import type { Repository } from "../repository.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
-import { isUnreadable, keyOf } from "../snapshots/latest-entries.ts";
+import { isUnreadable, keyOf, unlessUnreadable } from "../snapshots/latest-entries.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
+import { OpenInBackups } from "./open-in-backups.ts";
 import type { RestoreRecord } from "./restore-records.ts";
 
 /** A stream in the repository, as JSON. */
@@ -34,6 +39,8 @@ export interface MergeNote {
 export interface MergeReport {
   readonly name: string;
   readonly merges: readonly MergeNote[];
+  /** Never stored. "ACCOUNT/STREAM" of the streams that an ordinary backup has seen open since. */
+  readonly seenOpen?: ReadonlySet<string> | undefined;
 }
 
 type Reports = Pick<Catalogue, "store" | "readNote" | "writeNote">;
@@ -47,27 +54,103 @@ export async function writeMergeNotes(repository: Reports, merges: readonly Merg
 
 /** Oldest first. A run deletes its reports when it ends, if it may. Throws the repository's read errors. */
 export async function readMergeReports(
-  repository: Reports,
+  repository: Catalogue,
   listed?: readonly ReportName[],
 ): Promise<readonly MergeReport[]> {
-  const reports: MergeReport[] = [];
-  for (const { name } of (listed ?? (await listReports(repository))).filter((report) => report.kind === kind)) {
+  const reports: (MergeReport & Pick<ReportName, "time">)[] = [];
+  for (const { name, time } of (listed ?? (await listReports(repository))).filter((report) => report.kind === kind)) {
     try {
-      reports.push({ ...((await readReport(repository, { name })) as MergeReport), name });
+      reports.push({ ...((await readReport(repository, { name })) as MergeReport), name, time });
     } catch (error) {
       // The snapshots still have all that the note named.
       if (!isUnreadable(error)) throw error;
     }
   }
-  return reports;
+  const backups = new OpenInBackups(repository);
+  const notesOf = Map.groupBy(
+    reports.flatMap(({ merges }) => merges),
+    keyOf,
+  );
+  return await Array.fromAsync(reports, async ({ name, time, merges }): Promise<MergeReport> => {
+    const seenOpen = new Set<string>();
+    for (const note of merges) {
+      const written = newestTime([time.toISOString(), ...note.saved.map(({ takenAt }) => takenAt)]);
+      // A later merge may have blocked the stream again, so the last backup before that one counts too.
+      const later = (notesOf.get(keyOf(note)) ?? []).flatMap(({ since }) => (since > written ? since : []));
+      if (await backups.wasOpenAfter(keyOf(note), written, later)) seenOpen.add(keyOf(note));
+    }
+    return { name, merges, seenOpen };
+  });
 }
 
-/** The last note of each stream, by "ACCOUNT/STREAM", unless a restore has completed the stream since. Pure. */
-export function unfinishedMerges(
+/**
+ * The merges that have to be finished, by "ACCOUNT/STREAM". A merge ends with the record of a restore, or when a backup
+ * sees its stream open. Pure.
+ */
+export const unfinishedMerges = (
   reports: readonly MergeReport[],
   restores: readonly RestoreRecord[],
-): ReadonlyMap<string, MergeNote> {
+): ReadonlyMap<string, MergeNote> => unite(sortNotes(reports, restores).unfinished);
+
+/** The merges that a repair has ended. Their backups and saved streams are older backups like any others. Pure. */
+export const repairedMerges = (
+  reports: readonly MergeReport[],
+  restores: readonly RestoreRecord[],
+): ReadonlyMap<string, MergeNote> => unite(sortNotes(reports, restores).repaired);
+
+/**
+ * Whether the server shows a repair that no backup has seen yet: the stream is open, and the merge has never deleted
+ * it. Throws the store's errors.
+ */
+export async function isRepaired(
+  repository: Pick<Repository, "readRecord">,
+  { saved, complete }: MergeNote,
+  live: StreamInfo | undefined,
+): Promise<boolean> {
+  if (!live || complete !== undefined || asideStage(live.config) || restoreLeftover(live.config)) return false;
+  // A merge deletes a stream only after it has noted it as saved.
+  for (const { record } of saved) {
+    if ((await repository.readRecord(record).catch(unlessUnreadable))?.created !== live.created) return false;
+  }
+  return true;
+}
+
+/** Says which notes a repair has ended. It leaves out those from before the last restore of their streams. */
+function sortNotes(
+  reports: readonly MergeReport[],
+  restores: readonly RestoreRecord[],
+): Readonly<Record<"unfinished" | "repaired", readonly MergeNote[]>> {
   const restored = new Map(restores.map((one) => [keyOf(one), one.at]));
-  const notes = new Map(reports.flatMap(({ merges }) => merges).map((one) => [keyOf(one), one]));
-  return new Map([...notes].filter(([key, { since }]) => (restored.get(key) ?? "") < since));
+  const notes = reports
+    .flatMap(({ merges, seenOpen }) => merges.map((note) => ({ note, wasOpen: seenOpen?.has(keyOf(note)) })))
+    .filter(({ note }) => (restored.get(keyOf(note)) ?? "") < note.since);
+  // Only the note of an origin tells its unfinished copies by how much their sequences move.
+  const origins = new Set(notes.flatMap(({ note, wasOpen }) => (wasOpen ? [] : originNames(note.config))));
+  // Only its note tells that a queue has had its old messages, once consumers have taken them.
+  const queues = new Set(
+    notes.flatMap(({ note }) => (note.complete && (note.config.retention ?? "limits") !== "limits" ? keyOf(note) : [])),
+  );
+  const isEnded = ({ note, wasOpen }: (typeof notes)[number]): boolean =>
+    wasOpen === true && !origins.has(note.stream) && !queues.has(keyOf(note));
+  return {
+    unfinished: notes.flatMap((one) => (isEnded(one) ? [] : one.note)),
+    repaired: notes.flatMap((one) => (isEnded(one) ? one.note : [])),
+  };
+}
+
+const originNames = ({ mirror, sources }: StreamConfig): readonly string[] =>
+  [mirror ?? [], sources ?? []].flat().map(({ name }) => name);
+
+/** The last note of each stream, with all that its notes have saved. Two runs may have written them. */
+function unite(notes: readonly MergeNote[]): ReadonlyMap<string, MergeNote> {
+  return new Map(
+    Array.from(Map.groupBy(notes, keyOf), ([key, own]) => {
+      const last = own.at(-1) as MergeNote;
+      const byTime = new Map(own.flatMap((one) => one.saved).map((entry) => [entry.takenAt, entry]));
+      const saved = [...byTime.values()].sort((a, b) => (a.takenAt < b.takenAt ? -1 : 1));
+      // The merged stream lacks what only another run has saved.
+      const isWhole = saved.every(({ takenAt }) => last.saved.some((one) => one.takenAt === takenAt));
+      return [key, { ...last, saved, complete: isWhole ? last.complete : undefined }];
+    }),
+  );
 }

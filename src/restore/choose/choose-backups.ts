@@ -3,8 +3,10 @@ import { accountName } from "../../backup/repository/account-name.ts";
 import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { newestEntries } from "../../repository/log/latest-followed.ts";
 import { readPriorities } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Moment, StreamState } from "../../source/choose-state.ts";
 import type { RemovedAgain } from "../../source/merge/within-limits.ts";
@@ -13,7 +15,7 @@ import { selectStreams } from "../../source/select-streams.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import type { RestoreStreamsOptions } from "../restore-streams.ts";
-import { type Accident, Accidents, isBetweenBackups, withLosses } from "../undo/find-accidents.ts";
+import { type Accident, Accidents, inTimeOrder, isBetweenBackups, withLosses } from "../undo/find-accidents.ts";
 
 /** What somebody wants back from a repository, in one account. */
 export interface BackupRequest extends Omit<Moment, "withSafety"> {
@@ -65,7 +67,11 @@ export async function chooseBackups(
   const { states } = selected;
   const plain: ChosenBackups = { request, selected, states, accidents: [], options: {} };
   if (request.purpose === "undo") return await chooseForUndo(repository, session, plain);
-  return isLatestMerge(request) ? { ...plain, states: await withLosses(repository, session, states) } : plain;
+  if (request.purpose === "restore") return plain;
+  return {
+    ...plain,
+    states: await (isLatestMerge(request) ? withLosses : withLeftByRepair)(repository, session, states),
+  };
 }
 
 /**
@@ -101,7 +107,10 @@ const isLatestMerge = ({ purpose, snapshot, at }: BackupRequest): boolean =>
 async function chooseForUndo(repository: Repository, session: Session, plain: ChosenBackups): Promise<ChosenBackups> {
   const { at: to, keys } = plain.request;
   const bucket = { to, keys };
-  if (to) return { ...plain, options: { bucket, evenIfConsumed: true, endsLoss: false } };
+  if (to) {
+    const states = await withLeftByRepair(repository, session, plain.states);
+    return { ...plain, states, options: { bucket, evenIfConsumed: true, endsLoss: false } };
+  }
   const newest = plain.states[0] as StreamState;
   const finder = await Accidents.open(repository, session);
   const found = await finder.of(newest.entry);
@@ -117,6 +126,25 @@ async function chooseForUndo(repository: Repository, session: Session, plain: Ch
     accidents: found.map(({ states: _states, ...accident }) => accident),
     options: { bucket, evenIfConsumed: isBetweenBackups(last, newest.entry), endsLoss: last !== undefined },
   };
+}
+
+/** A merge of one moment also finishes a killed merge. Only that one may have saved the messages of a deleted stream. */
+async function withLeftByRepair(
+  repository: Repository,
+  session: Session,
+  states: readonly StreamState[],
+): Promise<readonly StreamState[]> {
+  const finder = await Accidents.open(repository, session);
+  const { repaired } = finder;
+  if (repaired.size === 0) return states;
+  const newest = await newestEntries(repository);
+  const all = await Array.fromAsync(states, async (state) => {
+    const key = keyOf(state.entry);
+    // A live bucket goes back to the moment, and takes no later value.
+    const last = repaired.has(key) && !isBucketName(state.entry.stream) ? newest.get(key) : undefined;
+    return last ? inTimeOrder([...(await finder.leftByRepair(last)), state]) : [state];
+  });
+  return all.flat();
 }
 
 export type ChosenOptions = ChosenBackups["options"] &

@@ -8,7 +8,12 @@ import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
 import { followedBeforeLosses, withFollowed } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { MergeNote, MergeReport } from "../../repository/restores/merge-notes.ts";
-import { readMergeReports, unfinishedMerges } from "../../repository/restores/merge-notes.ts";
+import {
+  isRepaired,
+  readMergeReports,
+  repairedMerges,
+  unfinishedMerges,
+} from "../../repository/restores/merge-notes.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { isUndone, readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
 import { exactEntries, keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
@@ -68,6 +73,7 @@ export class Accidents {
   readonly #restores: readonly RestoreRecord[];
   readonly #since: ReturnType<typeof restoresSince>;
   readonly #unfinished: ReadonlyMap<string, MergeNote>;
+  readonly #repaired: ReadonlyMap<string, MergeNote>;
   readonly #log: LossesInLog;
 
   private constructor(
@@ -84,6 +90,7 @@ export class Accidents {
     this.#restores = here.map((one) => ({ ...one, isElsewhere: false }));
     this.#since = restoresSince(this.#restores);
     this.#unfinished = unfinishedMerges(reports, restores);
+    this.#repaired = repairedMerges(reports, restores);
   }
 
   static async open(repository: Repository, session: Session): Promise<Accidents> {
@@ -131,6 +138,21 @@ export class Accidents {
     return states.sort((a, b) => Date.parse(a.entry.takenAt) - Date.parse(b.entry.takenAt));
   }
 
+  /**
+   * What a killed merge was to bring back, if a repair has ended it and nobody has released those losses. Oldest first.
+   * `last`: the stream's last backup.
+   */
+  async leftByRepair(last: StreamEntry): Promise<readonly StreamState[]> {
+    const note = this.#repaired.get(keyOf(last));
+    const left = note ? (await this.#reported(last)).filter((one) => isNoted(one, note)) : [];
+    return inTimeOrder(left.flatMap(({ states }) => states));
+  }
+
+  /** The streams for which {@link leftByRepair} may find something, as "ACCOUNT/STREAM". */
+  get repaired(): ReadonlySet<string> {
+    return new Set(this.#repaired.keys());
+  }
+
   /** No backup reports the purge of a work queue or an interest stream. */
   async #beforeQueuePurge(last: StreamEntry): Promise<readonly StreamState[]> {
     const { retention = "limits" } = (await this.#repository.readRecord(last.record)).config;
@@ -143,9 +165,16 @@ export class Accidents {
 
   async #of(last: StreamEntry, info: StreamInfo | undefined, followed?: Followed): Promise<FoundAccident[]> {
     const note = this.#unfinished.get(keyOf(last));
-    if (note) return [accident("unfinished", last, note.backups.map(stateOfNote))];
+    if (note && !(await isRepaired(this.#repository, note, info)))
+      return [accident("unfinished", last, note.backups.map(stateOfNote))];
     const latest = await this.#sinceBackup(last, info, false);
-    return [...(latest ? [latest] : []), ...(await this.#reported(last, followed))];
+    const found = [...(latest ? [latest] : []), ...(await this.#reported(last, followed))];
+    // Somebody has asked for the losses that a killed merge was undoing, so they come back with the last one.
+    const ended = [note, this.#repaired.get(keyOf(last))];
+    const count = found.findLastIndex((one) => ended.some((merge) => merge && isNoted(one, merge))) + 1;
+    if (count < 2) return found;
+    const states = inTimeOrder(found.slice(0, count).flatMap((one) => one.states));
+    return [{ ...(found[0] as FoundAccident), states }, ...found.slice(count)];
   }
 
   async #sinceBackup(
@@ -267,6 +296,23 @@ export class Accidents {
     }
     return undefined;
   }
+}
+
+/** Whether the backup before a loss is one that a merge has read or saved. */
+function isNoted({ backup, states }: FoundAccident, { backups, saved }: MergeNote): boolean {
+  const noted = [...backups.map(({ entry }) => entry), ...saved];
+  // A run gives an unchanged record a later time, and a followed state a new record.
+  const isSame = ({ record }: StreamEntry): boolean =>
+    states.some(({ entry }) => entry.record.pack === record.pack && entry.record.offset === record.offset);
+  const times = noted.map(({ takenAt }) => takenAt);
+  return noted.some(isSame) || (times.some((time) => time <= backup) && times.some((time) => time >= backup));
+}
+
+/** Each state once, oldest first. Pure. */
+export function inTimeOrder(states: readonly StreamState[]): readonly StreamState[] {
+  const timeOf = ({ entry, until }: StreamState): string => until?.toISOString() ?? entry.takenAt;
+  const byTime = new Map(states.map((state) => [timeOf(state), state]));
+  return [...byTime.values()].sort((a, b) => (timeOf(a) < timeOf(b) ? -1 : 1));
 }
 
 /** Whether two backups show the loss. What consumers have got since then cannot explain it. */

@@ -1,0 +1,99 @@
+import assert from "node:assert/strict";
+import { mkdtemp } from "node:fs/promises";
+import { after, before, describe, it } from "node:test";
+import { withoutAside } from "../../src/jetstream/aside.ts";
+import { listReports } from "../../src/repository/reports/reports.ts";
+import { runUntil } from "../support/accidents/run-until.ts";
+import { runRelight } from "../support/relight-process.ts";
+import { RepositoryStory } from "../support/repository-story.ts";
+import { purgeStream } from "../support/stream-setup.ts";
+import { UndoScene } from "../support/undo-scene.ts";
+
+describe("MG-30: an undo is killed, and somebody repairs the stream by hand", () => {
+  let story: RepositoryStory;
+  let flags: readonly string[];
+
+  before(async () => {
+    // With a name, it counts as the same server through the proxy that kills.
+    story = await RepositoryStory.start("2.15", { encrypted: false, name: "alone" });
+    flags = ["--repository", story.store.address, "--server", story.server.server.url];
+  });
+  after(() => story[Symbol.asyncDispose]());
+
+  const newHome = (): Promise<string> => mkdtemp(story.server.path("home-"));
+
+  async function output(...words: readonly string[]): Promise<string> {
+    const { stdout, stderr } = await runRelight(await newHome(), words);
+    return stdout + stderr;
+  }
+
+  async function undo(...words: readonly string[]): Promise<void> {
+    const { code, stdout, stderr } = await runRelight(await newHome(), ["undo", ...words, "--yes", ...flags]);
+    assert.equal(code, 0, stdout + stderr);
+  }
+
+  /** The stream has lost 30 messages. Only the killed undo has saved the 4 that came since. */
+  async function killedUndo(name: string, after: "block" | "delete") {
+    const scene = await new UndoScene(name, story.server.session, story.repository).create();
+    const texts = await scene.publish(30);
+    await scene.backUp();
+    const beforeLoss = await story.moment();
+    await purgeStream(scene.nc, name);
+    texts.push(...(await scene.publish(4)));
+    const command = { home: await newHome(), words: ["undo", name, "--yes", ...flags], port: story.server.server.port };
+    const { signal, stderr } = await runUntil({ after, requests: 0, isSent: true }, command);
+    assert.equal(signal, "SIGKILL", stderr);
+    // Its notice would hold back alarms and backups for three minutes.
+    for (const notice of await listReports(story.repository, "restore-under-way"))
+      await story.store.delete(notice.name);
+    return { scene, texts, beforeLoss };
+  }
+
+  async function open({ session: { api }, name }: UndoScene): Promise<void> {
+    await api.updateStream(withoutAside((await api.streamInfo(name)).config));
+  }
+
+  const saysUnfinished = async ({ name }: UndoScene): Promise<readonly boolean[]> => [
+    (await output("undo", ...flags)).includes(`${name} is in the middle of a merge`),
+    (await output("status", ...flags.slice(0, 2))).includes(`${name}: a merge that began`),
+  ];
+
+  for (const step of ["block", "delete"] as const) {
+    it(`after the ${step}: a backup ends the note, and the next undo brings back both losses`, async () => {
+      const { scene, texts } = await killedUndo(step.toUpperCase(), step);
+      // This backup sees no open stream.
+      await story.backUp();
+      assert.deepEqual(await saysUnfinished(scene), [true, true]);
+      await (step === "block" ? open(scene) : scene.create());
+      texts.push(...(await scene.publish(5)));
+      await scene.backUp();
+      assert.deepEqual(await saysUnfinished(scene), [false, false]);
+      await purgeStream(scene.nc, scene.name);
+      texts.push(...(await scene.publish(2)));
+      await undo(scene.name);
+      assert.deepEqual([await scene.texts(), await scene.accidents()], [texts, []]);
+    });
+  }
+
+  it("needs no backup if the undo has never deleted the stream", async () => {
+    const { scene, texts } = await killedUndo("OPENED", "block");
+    await open(scene);
+    await purgeStream(scene.nc, scene.name);
+    texts.push(...(await scene.publish(2)));
+    assert.deepEqual(
+      (await scene.accidents()).map(({ kind }) => kind),
+      ["purged"],
+    );
+    await undo(scene.name);
+    assert.deepEqual(await scene.texts(), texts);
+  });
+
+  it("gives an undo with --to what only the killed one has saved", async () => {
+    const { scene, texts, beforeLoss } = await killedUndo("TIMED", "delete");
+    await scene.create();
+    texts.push(...(await scene.publish(5)));
+    await scene.backUp();
+    await undo(scene.name, "--to", beforeLoss);
+    assert.deepEqual(await scene.texts(), texts);
+  });
+});
