@@ -6,12 +6,15 @@ import { V2Writer } from "../formats/archive/v2-writer.ts";
 import type { ArchiveEdit, EditTarget } from "../formats/edit/archive-edit.ts";
 import { ConsumerEditor } from "../formats/edit/consumer-editor.ts";
 import { describeHead, type EditedStream } from "../formats/edit/stream-editor.ts";
+import type { Clock } from "../system/clock.ts";
+import { type Context, clockOf } from "../system/context.ts";
 import type { BackupSource } from "./backup-source.ts";
 import { drain, type ReadEditedOptions, readEdited } from "./read-edited.ts";
 
 export interface EncodeOptions
-  extends Omit<EditTarget, "compress">,
-    Pick<ReadEditedOptions, "cut" | "signal" | "onRead"> {
+  extends Context,
+    Omit<EditTarget, "compress">,
+    Pick<ReadEditedOptions, "cut" | "onRead"> {
   /** `as-needed`: only while the reader is slower than the encoding. */
   readonly compress: boolean | "as-needed";
   readonly consumerEdit?: Pick<ArchiveEdit, "leaveOutConsumers" | "changeConsumers"> | undefined;
@@ -32,7 +35,7 @@ export interface EncodeOptions
  * Throws what the source throws, and then never yields the end of the archive.
  */
 export async function* encodeArchive(source: BackupSource, options: EncodeOptions): AsyncGenerator<Uint8Array> {
-  const pieces = new PieceQueue(options.inUse ?? 1);
+  const pieces = new PieceQueue(options.inUse ?? 1, clockOf(options));
   const compress = options.compress === "as-needed" ? () => pieces.isReaderSlower : options.compress;
   const writing = { compress, write: (bytes: Uint8Array) => pieces.write(bytes) };
   const edit = (consumers: readonly ArchivedConsumer[]): readonly ArchivedConsumer[] =>
@@ -91,12 +94,15 @@ class PieceQueue {
   readonly #handed: (Uint8Array | undefined)[] = [];
   #open: Uint8Array | undefined;
   #filled = 0;
-  #lastTaken = performance.now();
+  readonly #clock: Clock;
+  #lastTaken: number;
   /** Whether the last pieces had to wait for their reader. True at first, which is safe for a slow link. */
   isReaderSlower = true;
 
   /** A piece stays valid until `inUse` further ones were taken. */
-  constructor(inUse: number) {
+  constructor(inUse: number, clock: Clock) {
+    this.#clock = clock;
+    this.#lastTaken = clock.monotonic();
     this.#inUse = inUse;
   }
 
@@ -118,7 +124,7 @@ class PieceQueue {
     const [open, filled] = [this.#open, this.#filled];
     if (this.#full.length === 0 && !open) return;
     [this.#open, this.#filled] = [undefined, 0];
-    const began = performance.now();
+    const began = this.#clock.monotonic();
     for (const piece of this.#full.splice(0)) yield* this.#hand(piece, piece);
     if (open && filled >= smallBytes) yield* this.#hand(open.subarray(0, filled), open);
     else if (open) {
@@ -126,7 +132,7 @@ class PieceQueue {
       release(open);
       yield* this.#hand(copy, undefined);
     }
-    const now = performance.now();
+    const now = this.#clock.monotonic();
     this.isReaderSlower = now - began > (began - this.#lastTaken) / 2;
     this.#lastTaken = now;
   }

@@ -1,5 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { asRelightError, RelightError } from "../../../errors.ts";
+import type { Clock } from "../../../system/clock.ts";
+import { type Context, clockOf } from "../../../system/context.ts";
 import type { ClusterStep, JobDocument } from "../api.ts";
 import type { Change } from "./change-log.ts";
 
@@ -9,7 +11,7 @@ export interface JobOrder extends Pick<Change, "user" | "what" | "command"> {
   readonly work: (job: RunningJob, signal: AbortSignal) => Promise<string>;
 }
 
-export interface JobsOptions {
+export interface JobsOptions extends Context {
   readonly signal: AbortSignal;
   readonly onChange: (job: JobDocument) => void;
   /** Writes down who did what. If it fails at the beginning, nothing is done. */
@@ -53,7 +55,7 @@ export class Jobs {
       });
     }
     const id = randomBytes(6).toString("hex");
-    const job = new RunningJob({ id, what: about.what, steps }, onChange);
+    const job = new RunningJob({ id, what: about.what, steps }, onChange, clockOf(this.#options));
     const begun = Promise.withResolvers<void>();
     this.#running = begun.promise;
     try {
@@ -96,12 +98,16 @@ export class Jobs {
 export class RunningJob {
   readonly #onChange: (job: JobDocument) => void;
   #document: JobDocument;
-  #telling: NodeJS.Timeout | undefined;
+  readonly #clock: Clock;
+  /** Set while a change waits to be told. */
+  #cancelTelling: (() => void) | undefined;
 
   constructor(
     { id, what, steps }: { readonly id: string; readonly what: string; readonly steps: readonly string[] },
     onChange: (job: JobDocument) => void,
+    clock: Clock,
   ) {
+    this.#clock = clock;
     this.#onChange = onChange;
     const planned = steps.map((text): ClusterStep => ({ text, state: "planned", note: "" }));
     this.#document = { id, what, state: "running", steps: planned, text: "", hint: "" };
@@ -123,7 +129,7 @@ export class RunningJob {
 
   show(change: Partial<Pick<JobDocument, "steps" | "text">>): void {
     this.#document = { ...this.#document, ...change };
-    this.#telling ??= setTimeout(() => this.#tell(), tellEveryMs);
+    this.#cancelTelling ??= this.#clock.after(tellEveryMs, () => this.#tell());
   }
 
   end(state: "done" | "failed", text: string, hint = ""): void {
@@ -137,8 +143,8 @@ export class RunningJob {
   }
 
   #tell(): void {
-    clearTimeout(this.#telling);
-    this.#telling = undefined;
+    this.#cancelTelling?.();
+    this.#cancelTelling = undefined;
     this.#onChange(this.#document);
   }
 }
