@@ -102,7 +102,8 @@ export class CopiedOrders implements AsyncDisposable {
     { snapshot = "latest", ...options }: Partial<RestoreStreamsOptions> & { readonly snapshot?: string } = {},
   ): Promise<StreamRestoreResult[]> {
     const { repository } = this;
-    const sources = repositorySources(repository, await selectStreams(repository, { snapshot, streams }));
+    const withSafety = options.ifExists === "merge";
+    const sources = repositorySources(repository, await selectStreams(repository, { snapshot, streams, withSafety }));
     const safetyDirectory = join(this.home, "safety");
     return await restoreStreams(this.session, {
       sources,
