@@ -72,7 +72,12 @@ export class StreamLock implements Disposable {
         await pause(context, 20 + 80 * Math.random());
       }
     }
-    return this.#shared.channel.wasContested(stream) || !wasHeld;
+    return this.wasContested(stream) || !wasHeld;
+  }
+
+  /** Whether another process has claimed the stream since the last call. */
+  wasContested(stream: string): boolean {
+    return this.#shared.channel.wasContested(stream);
   }
 
   release(streams: readonly string[]): void {

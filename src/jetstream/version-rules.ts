@@ -20,6 +20,8 @@ export interface VersionRules {
   readonly readsDeletes: boolean;
   /** `first_seq` in a restored configuration empties the stream (2.10 only). */
   readonly firstSequenceEmptiesStream: boolean;
+  /** Refuses subjects that do not contain the source of `republish` (2.9). */
+  readonly checksRepublishSource: boolean;
   /** Supports `first_seq`. */
   readonly firstSequence: boolean;
   /**
@@ -67,6 +69,7 @@ export function versionRules(version: ServerVersion): VersionRules {
     endStatus: isAtLeast(version, 2, 10, 12),
     memorySnapshots: v2,
     readsDeletes: isAtLeast(version, 2, 10),
+    checksRepublishSource: !isAtLeast(version, 2, 10),
     firstSequenceEmptiesStream: is210,
     firstSequence: isAtLeast(version, 2, 10),
     failsOnTrailingBytes: isAtLeast(version, 2, 12, 6) && !v2,

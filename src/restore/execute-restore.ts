@@ -1,41 +1,24 @@
 import { RelightError } from "../errors.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
 import type { Session } from "../jetstream/session.ts";
-import { setCopyStarts, wakeCopies } from "./copies/continue-copies.ts";
-import type { OpenNote, PendingRestores } from "./pending/pending-restores.ts";
+import { type Context, clockOf, type EventContext } from "../system/context.ts";
 import { configToSend, lateConsumers, setInterestRetention } from "./plan/interest-last.ts";
 import type { KeysOutcome } from "./plan/keys-plan.ts";
-import { withContentNow, withCopiesNow } from "./plan/observe-live.ts";
 import { deletionNotes } from "./plan/plan-lifetimes.ts";
-import { type PreparedRestore, refusal } from "./plan/prepare-restore.ts";
+import type { PreparedRestore } from "./plan/prepare-restore.ts";
 import { replicasBehind, type WaitBudget } from "./plan/replicas-behind.ts";
-import type { RestorePlan } from "./plan/restore-plan.ts";
+import type { RestorePlan, StreamRestoreEvent } from "./plan/restore-plan.ts";
 import { proveWorkQueue } from "./prove-work-queue.ts";
 import { publishRestore } from "./publish/publish-restore.ts";
 import { recreateConsumers } from "./publish/recreate-consumers.ts";
-import { type ReplacedStream, replaceStream, restoredInstead } from "./replace/replace-stream.ts";
-import { placeFields, type SafetyBackupOptions } from "./replace/safety-backup.ts";
-import type { SafetyPlace } from "./replace/safety-place.ts";
 import { onceKnown, proveAfterLostAnswer, proveRestored, type ReadBack, settleConfig } from "./send/read-back.ts";
-import { removeHalfMade, sendDespiteDeletion, withMixedVersionsHint } from "./send/remove-half-made.ts";
-import { RestoredOrigins } from "./send/restored-origins.ts";
+import { removeHalfMade, withMixedVersionsHint } from "./send/remove-half-made.ts";
 import { scaleUp, withOneReplica } from "./send/scale-up.ts";
 import { PlanChanged, type SendBackupOptions, sendBackup } from "./send/send-backup.ts";
 import type { RestoreOutcome } from "./send/verify-restored.ts";
 import { wakeConsumers } from "./send/wake-consumers.ts";
 
-export interface ExecuteOptions extends SendBackupOptions, Pick<SafetyBackupOptions, "repository" | "safetySnapshot"> {
-  /** Where the safety backup of a replaced stream goes. Undefined: no stream is replaced. */
-  readonly safety?: SafetyPlace | undefined;
-  readonly tool: string;
-  /** Where to note that a stream is missing until it is restored. Undefined: that was done already. */
-  readonly pending: PendingRestores | undefined;
-  /** Learns the result, for streams that copy from this one. */
-  readonly origins?: RestoredOrigins;
-  /** The original stream, if it was deleted already. */
-  readonly replaced?: ReplacedStream | undefined;
-  /** How long to wait for replicas, for all streams of a run together. */
-  readonly wait: WaitBudget;
+export interface ExecuteOptions extends SendBackupOptions, Context {
   /** Restores on one server first, and then adds the replicas. The stream must not take messages yet. */
   readonly scalesUp?: boolean;
 }
@@ -52,91 +35,56 @@ export interface ExecutedRestore {
   readonly safety?: string | undefined;
   /** The held snapshot that has the stream as it was before. */
   readonly safetySnapshot?: string | undefined;
-  /** A merge: how long publishers were blocked. */
+  /** A merge: how long publishers were refused. */
   readonly refusedSeconds?: number | undefined;
   /** A merge into a live bucket: what was written. */
   readonly keys?: KeysOutcome | undefined;
 }
 
 /**
- * Carries out one plan: verifies the backup, makes a safety backup if a stream is replaced, sends the backup, and
- * compares the restored stream with it. On failure it removes what it created, and puts a replaced stream back.
+ * Sends a backup under a name that is free, and compares the restored stream with it. On failure it removes what it
+ * created, unless a swap does that.
  *
- * Throws {@link PlanChanged} if verifying leads to a refusal or another route, what the source throws, RESTORE_REFUSED,
- * STREAM_EXISTS, RESTORE_FAILED, RESTORE_MISMATCH, CONNECTION_LOST, TIMEOUT, CANCELLED. The message says if something
- * was left on the server.
+ * Throws {@link PlanChanged} if verifying leads to a refusal or another route, what the source throws, STREAM_EXISTS,
+ * RESTORE_FAILED, RESTORE_MISMATCH, CONNECTION_LOST, TIMEOUT, CANCELLED. If something was left on the server, the message
+ * says so, and the context has `left`.
  */
 export async function executeRestore(
   session: Session,
   given: PreparedRestore,
   options: ExecuteOptions,
 ): Promise<ExecutedRestore> {
-  const { action, stream } = given.plan;
-  if (action === "refuse" || action === "skip") throw refusal(given);
-  const started = Date.now();
-  const { origins = new RestoredOrigins(), pending, safety, signal } = options;
-  let { replaced } = options;
+  const clock = clockOf(options);
+  const started = clock.now();
   let prepared = given;
-  if (action === "replace" && !replaced && pending && safety) {
-    prepared = await withContentNow(session.api, given, signal);
-    replaced = await replaceStream(session, prepared, { ...options, safety, pending, restore: executeRestore });
-  }
-  const begun = replaced ? undefined : await noteHalfMade(session, given, pending);
   const onVerified = (verified: PreparedRestore): void => {
     prepared = verified;
   };
   try {
-    prepared = await withCopiesNow(session.api, prepared, replaced?.lastSequence, signal);
-    const { route, refusals, copies = [] } = prepared.plan;
-    if (refusals.length > 0) throw refusal(prepared);
-    const notes = await setCopyStarts(session.api, copies, prepared.live.copies);
+    const { route } = given.plan;
     const oneByOne = route === "by-message" || route === "through-mirror";
     const { info, outcome } = oneByOne
       ? await publish(session, prepared, options)
       : await transfer(session, prepared, { ...options, onVerified });
-    const seconds = (Date.now() - started) / 1000;
-    origins.wasRestored(prepared, replaced);
-    await (replaced ?? begun)?.remove();
-    await pending?.settle(stream);
-    // A merge opens its stream first.
-    if (action !== "merge") notes.push(...(await replicaNotes(session, info, options)));
-    notes.push(...(await wakeCopies(session.api, copies, prepared.live.copies)));
     return {
       plan: prepared.plan,
       doubts: [...prepared.backup.warnings, ...(prepared.content.warnings ?? [])],
       info,
-      outcome: withInexact(outcome, prepared, notes),
-      seconds,
-      ...(replaced && placeFields(replaced.place)),
+      outcome: withInexact(outcome, prepared),
+      seconds: (clock.now() - started) / 1000,
     };
   } catch (error) {
-    const left = await removeHalfMade(session, prepared, error, started);
-    if (left === undefined) await begun?.remove();
-    else begun?.told();
-    if (error instanceof PlanChanged) throw error;
-    const told = withLeftover(withMixedVersionsHint(error, prepared, session), left);
-    throw replaced ? await replaced.putBack(told, origins) : told;
+    const left = await removeHalfMade(options, session, prepared, error, started);
+    throw error instanceof PlanChanged ? error : withLeftover(withMixedVersionsHint(error, prepared, session), left);
   }
 }
 
 /** Adds the consumers that were inexact in the backup already, which reading the stream back cannot show. */
-function withInexact(outcome: RestoreOutcome, { backup }: PreparedRestore, more: readonly string[]): RestoreOutcome {
+function withInexact(outcome: RestoreOutcome, { backup }: PreparedRestore): RestoreOutcome {
   const inexact = new Map(backup.inexact.map((one) => [one.name, one]));
   const consumers = outcome.consumers.map((one) => (one.outcome === "exact" && inexact.get(one.name)) || one);
   const untold = consumers.filter((one) => one === inexact.get(one.name) && !backup.warnings.includes(one.text));
-  return { ...outcome, consumers, notes: [...outcome.notes, ...more, ...untold.map(({ text }) => text)] };
-}
-
-/** Notes that a stream may be half-made, unless this server leaves nothing behind when a restore is killed. */
-async function noteHalfMade(
-  { api }: Session,
-  prepared: PreparedRestore,
-  pending: PendingRestores | undefined,
-): Promise<OpenNote | undefined> {
-  const { route, format, stream } = prepared.plan;
-  const atOnce = route === "as-v1" || (route === "as-is" && format === "v1");
-  if (atOnce && !api.connection.info?.cluster) return undefined;
-  return await pending?.note(stream, null, restoredInstead(prepared));
+  return { ...outcome, consumers, notes: [...outcome.notes, ...untold.map(({ text }) => text)] };
 }
 
 async function transfer(
@@ -153,13 +101,13 @@ async function transfer(
   };
   let late: ReadBack | undefined;
   try {
-    await sendDespiteDeletion(session, given, () => sendBackup(session, given, sent, { ...options, onVerified }));
+    await sendBackup(session, given, sent, { ...options, onVerified });
   } catch (error) {
     if (prepared.content.basis === "verified") late = await proveAfterLostAnswer(session, prepared, error);
     if (!late) throw error;
   }
   const { plan } = prepared;
-  const answered = Date.now();
+  const answered = clockOf(options).now();
   if (sent !== config) await scaleUp(session, prepared, config);
   if (plan.settleConfig) await onceKnown(session, () => settleConfig(session, config));
   await recreateConsumers(session.api, config, { ...prepared.facts, consumers: lateConsumers(prepared) });
@@ -178,7 +126,7 @@ async function transfer(
 /** Restores by publishing the messages, or through a mirror. */
 async function publish(session: Session, prepared: PreparedRestore, options: ExecuteOptions): Promise<ReadBack> {
   const notes = await publishRestore(session, prepared, options);
-  const answered = Date.now();
+  const answered = clockOf(options).now();
   const found = withDeletions(await proveRestored(session, prepared), prepared, answered);
   return { ...found, outcome: { ...found.outcome, notes: [...notes, ...found.outcome.notes] } };
 }
@@ -196,7 +144,7 @@ function withDeletions(found: ReadBack, { facts }: PreparedRestore, since: numbe
 export async function replicaNotes(
   { api }: Session,
   { config: { name: stream, num_replicas = 1 } }: StreamInfo,
-  { wait, signal, onEvent }: Pick<ExecuteOptions, "wait" | "signal" | "onEvent">,
+  { wait, signal, onEvent }: EventContext<StreamRestoreEvent> & { readonly wait: WaitBudget },
 ): Promise<string[]> {
   if (num_replicas <= 1) return [];
   try {

@@ -4,7 +4,7 @@ import type { JetStreamApi } from "../jetstream/jetstream-api.ts";
 import type { BackupSource } from "../source/backup-source.ts";
 import { GarbageNudge } from "../system/files/garbage-nudge.ts";
 import { readAhead } from "../system/in-parallel.ts";
-import type { Journal } from "./pending/journal-lines.ts";
+import type { StreamJournal } from "./journal/stream-journal.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";
 import { withStream } from "./plan/account-limits.ts";
 import { type Elsewhere, withCopiesElsewhere } from "./plan/elsewhere.ts";
@@ -19,7 +19,7 @@ import { targetStreams } from "./plan/target-streams.ts";
 export interface PlanJobOptions extends RestoreOptions, Pick<VerifyOptions, "signal" | "onEvent"> {
   readonly pending: PendingRestores;
   readonly dryRun?: boolean | undefined;
-  readonly journal?: Journal | undefined;
+  readonly journal?: StreamJournal | undefined;
   readonly elsewhere?: Elsewhere | undefined;
   /** Called for a backup that cannot be planned. The others are planned unless this throws. */
   readonly onFailure: (stream: string, error: unknown) => void;

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
+import { readdir } from "node:fs/promises";
 import { after, before, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { readBackup } from "../../src/archive/read-backup.ts";
 import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import { isRelightError } from "../../src/errors.ts";
@@ -10,7 +12,7 @@ import { restoreStreams, type StreamRestoreResult } from "../../src/restore/rest
 import { directorySources } from "../../src/source/directory-source.ts";
 import { assertSameStream } from "../support/compare-streams.ts";
 import { consumersWritten } from "../support/consumers-written.ts";
-import { publishAll, publishOne } from "../support/publish.ts";
+import { publishAll } from "../support/publish.ts";
 import { answer, fetchMessages } from "../support/pull.ts";
 import { readStream, type StreamContents } from "../support/read-stream.ts";
 import { StoryServer } from "../support/story-server.ts";
@@ -110,24 +112,35 @@ for (const version of versions) {
       assert.ok(existsSync(String(result.error.context.safety)), "the safety backup stays");
     });
 
-    it("replace, while messages are published: nothing is changed", async () => {
-      const { live } = await changed("BUSY");
+    it("replace, while messages are published: each acknowledged one is in the safety backup or the new stream", async () => {
+      const { old, live } = await changed("BUSY");
       let publishing = true;
-      let accepted = 0;
+      let [accepted, refused] = [0, 0];
       const publisher = (async (): Promise<void> => {
         while (publishing) {
-          await publishOne(story.nc, { subject: "BUSY.load", payload: "load" });
-          accepted++;
+          await story.nc.request("BUSY.load", "load", { timeout: 30_000 }).then(
+            () => accepted++,
+            () => sleep(5, refused++),
+          );
         }
       })();
       const result = await restore("BUSY", { ifExists: "replace" });
       publishing = false;
       await publisher;
-      assert.ok(result.status === "failed" && isRelightError(result.error, "SOURCE_CHANGED"), JSON.stringify(result));
-      assert.match(result.error.message, /nothing was touched/);
-      const now = await story.session.api.streamInfo("BUSY");
-      assert.equal(now.created, live.info.created);
-      assert.equal(now.state.messages, live.info.state.messages + accepted);
+      assert.ok(result.status === "restored" && result.done.safety, JSON.stringify(result));
+      const { state } = await story.session.api.streamInfo("BUSY");
+      const after = state.messages - old.info.state.messages;
+      assert.ok(refused > 0 && after >= 0);
+
+      // The safety backup was taken while the stream was blocked, and brings back one that is open.
+      await story.session.api.deleteStream("BUSY");
+      const sources = directorySources(await readBackup(result.done.safety));
+      const [back] = await restoreStreams(story.session, { sources, ifExists: "fail", tool });
+      assert.equal(back?.status, "restored", JSON.stringify(back));
+      const before = await story.session.api.streamInfo("BUSY");
+      assert.deepEqual(before.config.subjects, live.info.config.subjects);
+      assert.equal(before.state.messages - live.info.state.messages + after, accepted);
+      assert.equal((await readdir(story.directory)).filter((name) => name.startsWith("BUSY.before")).length, 1);
     });
 
     it("replace, refused by the checks before the restore: nothing is changed", async () => {

@@ -1,6 +1,7 @@
 import { formatBackupJson } from "../../formats/directory/backup-json.ts";
 import type { Manifest } from "../../formats/directory/manifest.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { withoutAside } from "../../jetstream/aside.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import {
   anyOriginSubject,
@@ -46,7 +47,7 @@ export function describeBackup(session: Session, options: DescribeOptions): Back
     ...restoreNotes(first.config, origins),
   ];
   const movements = streamMovements(first, after);
-  const backupJson = formatBackupJson({ config: received.config, state: received.state });
+  const backupJson = formatBackupJson({ config: withoutAside(received.config), state: received.state });
   const manifest = buildManifest({ ...options, ...taken, session, movements, notes, backupJson });
   const halfMade = restoreLeftover(first.config)?.kind === "half-made";
   return { backupJson, manifest, movements, notes, halfMade };

@@ -1,8 +1,8 @@
 import type { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { MergeSafety } from "../../restore/merge/merge-safety.ts";
-import { SnapshotSafety } from "../../restore/merge/snapshot-safety.ts";
+import { RepositoryJournal } from "../../restore/journal/repository-journal.ts";
+import type { SwapJournal } from "../../restore/journal/swap-journal.ts";
 import { RestoreLog } from "../../restore/restore-log.ts";
 import { clockOf } from "../../system/context.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
@@ -62,7 +62,7 @@ export class Recovery {
   readonly #restored = new Map<string, Map<string, number>>();
   /** For each account: records its restores in the repository. */
   readonly #restoreLogs = new Map<Session, RestoreLog>();
-  readonly #snapshots = new Map<Session, Promise<MergeSafety>>();
+  readonly #journals = new Map<Session, Promise<SwapJournal>>();
   #gapMs = defaultGapMs;
   #plan: ClusterPlan | null = null;
   #planned: PlanRequest | null = null;
@@ -275,7 +275,9 @@ export class Recovery {
       observer: this.#observer,
       sourcesAt: (path, stream) => this.#backups.sourcesAt(path, stream, isAskedFor ? account : undefined),
       snapshots:
-        account && repository && !repository.store.asOf ? () => this.#snapshotsOf(account, repository) : undefined,
+        account && repository && !repository.store.asOf
+          ? async () => ({ repository, journal: await this.#journalOf(account, repository) })
+          : undefined,
       log: this.#log,
       newBackups: this.#places.newBackups,
       shared: this.#shared,
@@ -296,11 +298,10 @@ export class Recovery {
   }
 
   /** Opened once, because it reads the record of every restore. */
-  #snapshotsOf(account: Session, repository: Repository): Promise<MergeSafety> {
-    const options = { tool: this.#request.tool, signal: this.#options.signal };
-    const opened = this.#snapshots.get(account) ?? SnapshotSafety.open(repository, account, options);
-    this.#snapshots.set(account, opened);
-    opened.catch(() => this.#snapshots.delete(account));
+  #journalOf(account: Session, repository: Repository): Promise<SwapJournal> {
+    const opened = this.#journals.get(account) ?? RepositoryJournal.open(repository, account);
+    this.#journals.set(account, opened);
+    opened.catch(() => this.#journals.delete(account));
     return opened;
   }
 

@@ -35,11 +35,12 @@ export async function writeReport(repository: Reports, kind: string, content: ob
 }
 
 /**
- * Lists reports, oldest first. Without `kind`, it lists all of them. A folder that this user may not read counts as
+ * Lists reports, oldest first. Without `kind`, it lists all of them. `after`: only those with a later name.
+ * A folder that this user may not read counts as
  * empty, because reports must not stop a backup. `verify` names it.
  */
-export async function listReports(repository: Reports, kind?: string): Promise<readonly ReportName[]> {
-  const objects = await repository.store.list(reportPrefix).catch((error: unknown) => {
+export async function listReports(repository: Reports, kind?: string, after?: string): Promise<readonly ReportName[]> {
+  const objects = await repository.store.list(reportPrefix, after || undefined).catch((error: unknown) => {
     if (isWithheld(error) && error.code === "FILE_SYSTEM") return [];
     throw error;
   });

@@ -7,7 +7,6 @@ import { askedOn, expectEnds, judgeStream } from "../../source/judge-stream.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { pause } from "../../system/until.ts";
-import type { Journal } from "../pending/journal-lines.ts";
 import type { PendingRestores } from "../pending/pending-restores.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { settleConfig } from "../send/read-back.ts";
@@ -38,9 +37,8 @@ interface Noted {
  * Notes which streams of one account a run has begun and finished. The server has the last word on each. The lines tell
  * what it cannot: the name that a stream got, where a cut one ends, and that a stream is this run's to replace or remove.
  */
-export class StreamJournal implements Journal {
+export class StreamJournal {
   readonly finished = new Map<string, string>();
-  readonly hasRelativeTime = true;
   readonly #context: Context;
   readonly #writer: JournalWriter | undefined;
   readonly #openedAt: number;
@@ -129,8 +127,6 @@ export class StreamJournal implements Journal {
     if (isProvable) this.#writer?.add([line]);
     else await this.#writer?.write([line]).catch(() => {});
   }
-
-  async end(): Promise<void> {}
 
   async #findFinished(api: JetStreamApi, noted: readonly Noted[]): Promise<void> {
     await inParallel(noted, 16, async ({ line, since }) => {

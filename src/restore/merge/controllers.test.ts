@@ -10,7 +10,7 @@ import { testedVersions } from "../../../test/support/tested-versions.ts";
 import { mergeOf, UndoScene } from "../../../test/support/undo-scene.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
-import { placeholderOf } from "./name-keeper.ts";
+import { placeholderOf } from "../swap/name-keeper.ts";
 
 /** The stream and this consumer have three current replicas, and the consumer has its configuration. */
 function isReplicated({ nc, name }: UndoScene, config: { readonly durable_name: string }): Promise<void> {

@@ -3,7 +3,7 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import type { History } from "../../source/merge/history.ts";
 
 /** A stream that took the name while the archive was sent. It is blocked and saved. */
-export interface Latecomer {
+interface MergedLatecomer {
   /** What was sent, and then its messages. */
   readonly merged: History;
   /** Deletes it, so that the server accepts the end of the archive. */
@@ -14,7 +14,7 @@ export interface Latecomer {
  * The source of a merged stream that adds a latecomer's messages at its end. To begin again would give a controller the
  * time to create the stream once more. Reading throws STREAM_EXISTS if the latecomer changes what was sent.
  */
-export function withLatecomers(sent: History, find: () => Promise<Latecomer | undefined>): BackupSource {
+export function withLatecomers(sent: History, find: () => Promise<MergedLatecomer | undefined>): BackupSource {
   const { source: first } = sent;
   return {
     stream: first.stream,

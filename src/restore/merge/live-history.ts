@@ -1,9 +1,7 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { archivedConsumers } from "../../archive/captured-state.ts";
 import type { ReadOptions } from "../../archive/read/message-source.ts";
 import { listedState, seeStream } from "../../backup/repository/live-messages.ts";
 import { endingAt, readFromSequence } from "../../backup/repository/read-messages.ts";
-import { isRelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { consumerFacts, factsOfState } from "../../formats/directory/archive-facts.ts";
 import { MessageFilter } from "../../formats/edit/message-filter.ts";
@@ -11,15 +9,11 @@ import type { StreamEnd } from "../../formats/edit/stream-editor.ts";
 import { MessageBatches, messagesOf } from "../../formats/message-batches.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { silentStream } from "../../jetstream/api-error.ts";
 import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
-import { isLed } from "../../jetstream/is-led.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import type { History } from "../../source/merge/history.ts";
-import { openHistory } from "../../source/merge/history.ts";
-import { nameList } from "../../text/text.ts";
+import { type History, openHistory } from "../../source/merge/history.ts";
+import { reportedConsumers } from "../swap/find-led.ts";
 
 export interface LiveHistory extends History {
   readonly info: StreamInfo;
@@ -29,23 +23,6 @@ export interface LiveHistory extends History {
 
 /** How much is read before the reader gets its turn. */
 const partBytes = 8 * 1024 * 1024;
-/** How long a stream may be without a leader. */
-const electionMs = 15_000;
-
-/** The stream as its leader has it, or undefined if there is none. Throws STREAM_OFFLINE, and what the API throws. */
-export async function findLed({ api }: Session, stream: string): Promise<StreamInfo | undefined> {
-  for (const until = Date.now() + electionMs; ; await sleep(100)) {
-    try {
-      const info = await api.findStream(stream);
-      if (!info || isLed(info)) return info;
-    } catch (error) {
-      // Replicas that have just lost their leader do not answer.
-      if (!isRelightError(error, "TIMEOUT") || api.topology === "standalone" || Date.now() > until) throw error;
-    }
-    if (Date.now() > until) throw silentStream(stream, "it has no leader");
-  }
-}
-
 /**
  * A live stream up to its last message of this moment. Messages that it removes meanwhile are left out when it is read.
  * Throws STREAM_OFFLINE if a consumer does not answer, and what reading a stream throws.
@@ -77,15 +54,6 @@ export async function liveHistory(session: Session, seen: StreamInfo, signal?: A
     close: async () => {},
   };
   return { ...(await openHistory(source, signal)), info, reported };
-}
-
-/** Throws STREAM_OFFLINE if one does not answer: its position would be lost. */
-export async function reportedConsumers({ api }: Session, { config }: StreamInfo): Promise<readonly ConsumerInfo[]> {
-  for (const until = Date.now() + electionMs; ; await sleep(250)) {
-    const { consumers, missing } = await api.consumers(config.name);
-    if (missing.length === 0) return consumers.filter((one) => !isOwnConsumer(one.config));
-    if (Date.now() > until) throw silentStream(config.name, `its consumers ${nameList(missing)} do not answer`);
-  }
 }
 
 /** A stream that does not exist. */

@@ -13,15 +13,15 @@ import { backupToRepository } from "../../backup/repository/backup-to-repository
 import { RelightError } from "../../errors.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { StreamLock } from "../../jetstream/stream-lock.ts";
 import { heldSnapshots } from "../../repository/retention/holds.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 import { repositorySources } from "../../source/repository-source.ts";
 import { selectStreams } from "../../source/select-streams.ts";
+import { RepositoryJournal } from "../journal/repository-journal.ts";
 import { restoreStreams } from "../restore-streams.ts";
-import { blockPublishers } from "./block-publishers.ts";
-import { claimStreams } from "./claim-streams.ts";
-import { placeholderOf } from "./name-keeper.ts";
-import { SnapshotSafety } from "./snapshot-safety.ts";
+import { blockPublishers } from "../swap/block-publishers.ts";
+import { placeholderOf } from "../swap/name-keeper.ts";
 
 for (const [version, isCluster] of [
   ["2.10", false],
@@ -163,9 +163,9 @@ for (const [version, isCluster] of [
       const newer = await scene.publish(1);
       // A killed merge leaves its note and the blocked stream.
       const info = await session.api.streamInfo("BUSY");
-      const safety = await SnapshotSafety.open(scene.repository, session, { tool: "test" });
-      await safety.begin([{ config: info.config, backups: [] }], []);
-      await blockPublishers(session, info);
+      const journal = await RepositoryJournal.open(scene.repository, session);
+      await journal.begin([{ config: info.config, backups: [] }]);
+      await blockPublishers({}, session, info);
       for (let turn = 0; turn < 5; turn++)
         await answer(scene.nc, await fetchMessages(scene.nc, "BUSY", "worker", 1), "-NAK");
       mergeOf(await scene.mergeLatest());
@@ -277,7 +277,7 @@ for (const [version, isCluster] of [
         throw new RelightError("STORE_FAILED", "the disk is gone");
       };
       const result = await scene.undo({ sources: [source] });
-      assert.match("error" in result ? result.error.message : "", /the disk is gone.*put back as it was/);
+      assert.match("error" in result ? result.error.message : "", /the disk is gone.*the original stream was put back/);
       assert.deepEqual(await scene.stored(), live);
       await scene.publish(1);
     });
@@ -324,7 +324,8 @@ for (const [version, isCluster] of [
       });
       assert.equal("error" in cancelled && cancelled.error.code, "CANCELLED");
       {
-        using _claim = await claimStreams(session, ["KEPT"]);
+        using lock = new StreamLock({}, session.api);
+        await lock.take(["KEPT"]);
         await assert.rejects(scene.undo(), { code: "LOCKED" });
       }
       newer.push(...(await scene.publish(1)));

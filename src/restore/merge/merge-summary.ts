@@ -2,10 +2,10 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
 import { timeText } from "../../text/text.ts";
+import type { UnfinishedMerge } from "../journal/swap-journal.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
 import type { MergePlan, MessageSpan, RestoreTarget } from "../plan/restore-plan.ts";
 import type { LiveHistory } from "./live-history.ts";
-import type { UnfinishedMerge } from "./merge-safety.ts";
 
 interface Facts {
   readonly merge: Merge;

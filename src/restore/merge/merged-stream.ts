@@ -1,8 +1,8 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { restoredState } from "../../repository/restores/restore-records.ts";
+import type { SwapJournal } from "../journal/swap-journal.ts";
 import type { LoggedStream } from "../restore-log.ts";
 import { sourceText } from "../restored-stream.ts";
-import type { MergeSafety } from "./merge-safety.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
 
 export interface MergeEnd {
@@ -14,7 +14,7 @@ export interface MergeEnd {
 export function mergedStream(
   { backups, merge, prepared, renumbering }: PlannedMerge,
   done: MergeEnd,
-  safety: Pick<MergeSafety, "savedTimes">,
+  journal: Pick<SwapJournal, "savedTimes">,
 ): LoggedStream {
   const { stream } = prepared.plan;
   const whole = prepared.options.cut ? [] : backups.flatMap(({ whole }) => whole ?? []);
@@ -26,7 +26,7 @@ export function mergedStream(
     backups: whole.map(({ takenAt }) => takenAt),
     backupsOf: whole[0]?.account,
     // The last one is the stream's last backup, which an undo takes anyway.
-    saved: safety.savedTimes?.(stream).slice(0, -1),
+    saved: journal.savedTimes(stream).slice(0, -1),
     safety: done.safetySnapshot,
     after: restoredState(done.info),
     ...(renumbering && { renumbered: { ...renumbering, since: String(renumbering.since) } }),

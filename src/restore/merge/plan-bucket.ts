@@ -7,7 +7,7 @@ import { shortNameList } from "../../text/text.ts";
 import { type PreparedKeys, prepareKeys } from "../keys/prepare-keys.ts";
 import type { BucketBackup } from "../keys/read-contents.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
-import type { RunOptions } from "../restore-run.ts";
+import type { RunOptions } from "../run-options.ts";
 
 /** A planned merge into a live bucket. Nothing has been changed yet. */
 export interface PlannedBucket {

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { type ConsumerFacts, consumerFacts } from "../../formats/directory/archive-facts.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
@@ -6,39 +5,37 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { asideStage, withoutAside } from "../../jetstream/aside.ts";
 import { leftoverText, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { timings } from "../../jetstream/timings.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import type { History } from "../../source/merge/history.ts";
-import { openHistory } from "../../source/merge/history.ts";
-import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
-import { applyMerge, mergeHistories } from "../../source/merge/merge-histories.ts";
+import { type History, openHistory } from "../../source/merge/history.ts";
+import { applyMerge, type Merge, type Merged, mergeHistories } from "../../source/merge/merge-histories.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
+import { type Context, clockOf } from "../../system/context.ts";
+import { retry } from "../../system/until.ts";
+import type { BegunSwap, SwapJournal, UnfinishedMerge } from "../journal/swap-journal.ts";
 import type { Elsewhere } from "../plan/elsewhere.ts";
 import type { LiveCopy } from "../plan/live-copies.ts";
-import type { PreparedRestore } from "../plan/prepare-restore.ts";
-import { prepareRestore } from "../plan/prepare-restore.ts";
+import { type PreparedRestore, prepareRestore } from "../plan/prepare-restore.ts";
 import type { MergePlan, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
-import { targetStreams } from "../plan/target-streams.ts";
-import { lastAccepted } from "./block-publishers.ts";
-import type { LiveHistory } from "./live-history.ts";
-import { findLed, liveHistory, noHistory, reportedConsumers } from "./live-history.ts";
-import type { BegunMerge, MergeSafety, UnfinishedMerge } from "./merge-safety.ts";
+import { lastAccepted } from "../swap/block-publishers.ts";
+import { findLed, reportedConsumers } from "../swap/find-led.ts";
+import { type LiveHistory, liveHistory, noHistory } from "./live-history.ts";
 import { MergeSteps } from "./merge-steps.ts";
 import { mergeWarnings, summaryOf } from "./merge-summary.ts";
 import type { Relatives } from "./relatives.ts";
 import { unseenAfter, wereConsumed } from "./were-consumed.ts";
 
-export interface PlanMergeOptions extends RestoreOptions {
-  readonly safety: MergeSafety;
+export interface PlanMergeOptions extends RestoreOptions, Context {
+  readonly journal: SwapJournal;
   /** Messages of a work queue or an interest stream come back although its consumers may have acknowledged them all. */
   readonly evenIfConsumed?: boolean | undefined;
   readonly elsewhere?: Elsewhere | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /** A planned merge. Nothing has been changed yet. */
-export interface PlannedMerge extends BegunMerge {
+export interface PlannedMerge extends BegunSwap {
   /** Its plan is the one that people see. */
   readonly prepared: PreparedRestore;
   /** `open`: a killed merge has left a complete stream that takes no messages. */
@@ -76,19 +73,12 @@ export async function planMerge(
   target: RestoreTarget,
   options: PlanMergeOptions,
 ): Promise<PlannedMerge> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await planOnce(session, order, target, options);
-    } catch (error) {
-      const isPassing = order.unfinished && isRelightError(error, "SOURCE_CHANGED", "STREAM_NOT_FOUND", "TIMEOUT");
-      if (!isPassing || attempt === settling.attempts) throw error;
-      await sleep(settling.pauseMs);
-    }
-  }
+  // After a kill, a cluster may still finish the restore or give it up.
+  const isPassing = (error: unknown): boolean =>
+    order.unfinished !== undefined && isRelightError(error, "SOURCE_CHANGED", "STREAM_NOT_FOUND", "TIMEOUT");
+  const patience = { withinMs: timings.cutOffRestore.withinMs + timings.election.withinMs, everyMs: 1_500 };
+  return await retry(options, patience, () => planOnce(session, order, target, options), isPassing);
 }
-
-/** After a kill, a cluster may still finish the restore or give it up, for about 5 s. */
-const settling = { attempts: 5, pauseMs: 1_500 };
 
 async function planOnce(
   session: Session,
@@ -96,12 +86,11 @@ async function planOnce(
   target: RestoreTarget,
   options: PlanMergeOptions,
 ): Promise<PlannedMerge> {
-  const { safety, signal } = options;
+  const { journal, signal } = options;
   const stream = known.name;
   const noted = unfinished?.backups ?? [];
   const backups = [...noted, ...given.filter(({ location }) => !noted.some((one) => one.location === location))];
-  const isListed = targetStreams(target).byName.has(stream) || target.missing.includes(stream);
-  const info = isListed ? await findLed(session, stream) : undefined;
+  const info = await findLed(session, stream, options);
   const isClosed = info !== undefined && asideStage(info.config) === "restored";
   const halfMade = info && restoreLeftover(info.config);
   if (halfMade && !isClosed && !unfinished) {
@@ -134,14 +123,18 @@ async function planOnce(
   const newer = live ? await steps.following(live) : noHistory(own);
   const wanted = options.config ?? own;
   const config = options.liftMaxAge ? { ...wanted, max_age: 0 } : wanted;
-  const isRestored = live !== undefined && safety.isRestored(live.info);
+  const lastRestore = journal.lastRestore(stream);
+  // A cluster gives a restored stream a new creation time.
+  const isRestored = live !== undefined && Date.parse(lastRestore?.created ?? "") === Date.parse(live.info.created);
   const found = await steps.find(older, newer, "last", {
     select,
-    limits: { config, now: Date.parse(info?.ts ?? "") || Date.now() },
+    limits: { config, now: Date.parse(info?.ts ?? "") || clockOf(options).now() },
     isRestored,
     mayHaveNewTimes,
   });
-  const isNoted = Date.parse(unfinished?.complete ?? "") === Date.parse(info?.created ?? "");
+  const isNoted =
+    unfinished?.isFinishedElsewhere === true ||
+    Date.parse(unfinished?.complete ?? "") === Date.parse(info?.created ?? "");
   const isMerged = isNoted || (isClosed && found.comingBack.size === 0);
   const isComplete = isMerged && live !== undefined && live.lastSequence >= older.lastSequence;
   // A restore may have created consumers again, and those count their deliveries from 0.
@@ -153,7 +146,7 @@ async function planOnce(
   // A blocked stream shows that a killed merge found a loss. Later deliveries must not hide it.
   const wasFound = unfinished ? live && asideStage(live.info.config) === "blocked" : steps.spansLoss && !isRestored;
   const isKnownLoss = options.evenIfConsumed || wasFound;
-  const since = { before, restoredUpTo: (isRestored && safety.restoredUpTo?.(stream)) || 0 };
+  const since = { before, restoredUpTo: (isRestored && lastRestore?.lastSequence) || 0 };
   const isConsumed = live !== undefined && !saved && !isKnownLoss && (await onlyConsumed(session, found, live, since));
   const merge = isComplete || isConsumed ? nothingOf(found) : found;
   const merged = applyMerge(merge, newer);

@@ -1,23 +1,27 @@
 import { RelightError } from "../../errors.ts";
-import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
 import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
+import { clockOf, uncancelled } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
+import type { UnfinishedMerge } from "../journal/swap-journal.ts";
 import { originsOf } from "../plan/copying-rules.ts";
 import { withCopiesElsewhere } from "../plan/elsewhere.ts";
 import { copyName, type LiveCopy, liveCopies } from "../plan/live-copies.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { originNames, restoreOrder } from "../plan/schedule.ts";
 import { targetStreams } from "../plan/target-streams.ts";
-import { blockPublishers, openStream } from "./block-publishers.ts";
-import type { UnfinishedMerge } from "./merge-safety.ts";
+import type { SavedPlace } from "../safety/saved-stream.ts";
+import { blockPublishers, openStream } from "../swap/block-publishers.ts";
+import type { Swapped } from "../swap/swap.ts";
+import type { SwapJob } from "../swap/swap-job.ts";
+import { takeCopyAway } from "../swap/take-away.ts";
 import { MergedCopies } from "./merged-copies.ts";
 import { type PlanMergeOptions, type PlannedMerge, planMerge } from "./plan-merge.ts";
 import type { MergedOrigin, Relatives } from "./relatives.ts";
-import { type TakenAway, takeAway } from "./take-away.ts";
 
 /** One stream of the run. */
 interface Member {
@@ -29,7 +33,7 @@ interface Member {
   unfinished: UnfinishedMerge | undefined;
   planned?: PlannedMerge;
   /** Set once it is being saved and deleted, ahead of its origin's swap. */
-  away?: Promise<TakenAway>;
+  away?: Promise<Swapped>;
   /** Its merge is complete. The note stays while a copy needs it to find the origin's new sequences. */
   ended?: { readonly endNote: () => Promise<void>; isNoted: boolean };
 }
@@ -37,7 +41,7 @@ interface Member {
 export interface ReadyMerge {
   readonly planned: PlannedMerge;
   /** Where it was saved, if it was deleted ahead of its origin's swap. */
-  readonly away?: TakenAway["place"] | undefined;
+  readonly away?: SavedPlace | undefined;
   /** Since when its publishers are blocked, if they are already; ms since 1970. */
   readonly blockedAt?: number | undefined;
 }
@@ -48,14 +52,16 @@ export interface ReadyMerge {
  * comes back like the stream of a killed merge.
  */
 export class RelatedMerges {
+  readonly #job: SwapJob;
   readonly #session: Session;
   readonly #target: RestoreTarget;
   readonly #options: PlanMergeOptions;
   readonly #members = new Map<string, Member>();
   #copies = new Map<string, LiveCopy[]>();
 
-  constructor(session: Session, target: RestoreTarget, options: PlanMergeOptions) {
-    this.#session = session;
+  constructor(job: SwapJob, target: RestoreTarget, options: PlanMergeOptions) {
+    this.#job = job;
+    this.#session = job.session;
     this.#target = target;
     this.#options = options;
   }
@@ -115,13 +121,13 @@ export class RelatedMerges {
     const isOutdated =
       away !== undefined || copies.length > 0 || member.origins.some(({ planned }) => planned?.work === "swap");
     let planned = isOutdated ? await this.#plan(member) : given;
-    let blockedAt = away?.since;
+    let blockedAt = away?.blockedAt;
     const { live, renumbering, isSettled } = planned;
     // The plan has room only for so many messages, and only a blocked stream gets no more.
     if (live && (!isSettled || (renumbering && planned.copies.length + member.copies.length > 0))) {
-      blockedAt = Date.now();
+      blockedAt = clockOf(this.#options).now();
       try {
-        const { state } = await blockPublishers(this.#session, live.info);
+        const { state } = await blockPublishers(uncancelled(this.#options), this.#session, live.info);
         const last = isSettled ? (renumbering?.last ?? 0) : live.lastSequence;
         if (state.last_seq > last) planned = await this.#plan(member);
       } catch (error) {
@@ -129,7 +135,15 @@ export class RelatedMerges {
         throw error;
       }
     }
-    return { planned: withoutCopies(planned, copies), away: away?.place, blockedAt };
+    return { planned: withoutCopies(planned, copies), away: away?.deleted[0]?.taken.saved.place, blockedAt };
+  }
+
+  /** Plans a stream from the journal and the server as they are now. Throws what planning throws. */
+  async planAgain(stream: string): Promise<PlannedMerge> {
+    const member = this.#members.get(stream) as Member;
+    member.unfinished = await this.#options.journal.unfinished(stream);
+    const away = namesOf(member.copies.filter((copy) => copy.away));
+    return withoutCopies(await this.#plan(member), away);
   }
 
   /** A stream is complete. Calls `endNote` as soon as no copy needs its note, and throws what that throws. */
@@ -149,8 +163,8 @@ export class RelatedMerges {
   }
 
   async #member(stream: string, given: readonly BackupSource[]): Promise<Member> {
-    const { safety, signal } = this.#options;
-    const unfinished = await safety.unfinished(stream);
+    const { journal, signal } = this.#options;
+    const unfinished = await journal.unfinished(stream);
     const live = targetStreams(this.#target).byName.get(stream)?.config;
     // A half-made stream in memory mirrors a temporary one.
     const own = live && restoreLeftover(live) ? undefined : live;
@@ -226,12 +240,18 @@ export class RelatedMerges {
     return copies;
   }
 
-  #takeAway(member: Member, isReady: (stream: string) => boolean): Promise<TakenAway> {
+  #takeAway(member: Member, isReady: (stream: string) => boolean): Promise<Swapped> {
     member.away ??= (async () => {
       await this.#takeCopiesAway(member, isReady);
       this.#options.signal?.throwIfAborted();
-      const away = await takeAway(this.#session, member.planned as PlannedMerge, this.#options.safety);
-      member.unfinished = away.unfinished;
+      const planned = member.planned as PlannedMerge;
+      const leaving = {
+        entry: planned,
+        live: planned.live?.info as StreamInfo,
+        isContinued: planned.unfinished !== undefined,
+      };
+      const away = await takeCopyAway(this.#options, this.#job, leaving);
+      member.unfinished = await this.#options.journal.unfinished(member.config.name);
       return away;
     })();
     return member.away;

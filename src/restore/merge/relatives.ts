@@ -8,7 +8,8 @@ import { firstFrom, type History, openHistory } from "../../source/merge/history
 import { selected } from "../../source/merge/merge-histories.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
 import { type LiveCopy, unlessCancelled } from "../plan/live-copies.ts";
-import { findLed, liveHistory } from "./live-history.ts";
+import { findLed } from "../swap/find-led.ts";
+import { liveHistory } from "./live-history.ts";
 
 /** The streams that copy a stream which is merged, and those that it copies. */
 export interface Relatives {

@@ -1,43 +1,35 @@
-import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
-import type { Merged } from "../../source/merge/merge-histories.ts";
 import { countText } from "../../text/text.ts";
 import type { MergePlan } from "../plan/restore-plan.ts";
 import { overtakenNotes } from "../publish/recreate-consumers.ts";
-import type { SavedStream } from "./merge-safety.ts";
+import type { Swapped } from "../swap/swap.ts";
 import { summaryOf, withLateRepeats } from "./merge-summary.ts";
+import type { MergedContent } from "./merged-content.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
 
-/** A stream that is blocked and saved, and what the merged stream is with it. */
-export interface Taken {
-  readonly info: StreamInfo;
-  readonly saved: SavedStream;
-  readonly merged: Merged;
-}
-
-export interface Deleted extends Taken {
-  /** As they were just before the deletion. */
-  readonly consumers: readonly ConsumerInfo[];
-}
-
-/** What a swap has done. `merged`: the stream with the planned live one. `deleted`: in their order. Pure. */
+/** What the swap of a merge has done. Pure. */
 export function swapSummary(
-  { prepared, merge, live }: PlannedMerge,
-  merged: Merged,
-  deleted: readonly Deleted[],
-  overtaken: readonly string[],
+  planned: PlannedMerge,
+  content: Pick<MergedContent, "stepOf">,
+  swapped: Pick<Swapped, "deleted" | "overtaken">,
 ): { readonly merge: MergePlan; readonly notes: string[] } {
-  const [first, ...others] = live ? deleted : [undefined, ...deleted];
-  const kept = live && first && { ...live, ...first.saved.history, reported: [] };
+  const { prepared, merge, live } = planned;
+  const deleted = swapped.deleted.flatMap(({ taken, consumers }) => {
+    const step = content.stepOf(taken);
+    return step ? [{ ...step, consumers }] : [];
+  });
+  const first = live && deleted[0];
+  const others = deleted.filter((one) => one !== first);
+  const kept = live && first && { ...live, ...first.history, reported: [] };
   const { fromCopies = [] } = prepared.plan.merge ?? {};
+  const merged = first?.merged ?? planned.merged;
   const summary = summaryOf({ merge, merged, live: kept, consumed: 0, fromCopies }, prepared.target);
   const repeats = deleted.map((one) => ({
-    saved: one.saved.history.consumers,
+    saved: one.history.consumers,
     last: one.consumers,
     outcomes: one === first ? [] : one.merged.outcomes,
   }));
-  const late = others.reduce((sum, one) => sum + (one?.saved.history.sequences.count ?? 0), 0);
-  const notes = others.length > 0 ? [latecomerNote(late)] : [];
-  notes.push(...overtakenNotes(overtaken));
+  const late = others.reduce((sum, one) => sum + one.history.sequences.count, 0);
+  const notes = [...(others.length > 0 ? [latecomerNote(late)] : []), ...overtakenNotes(swapped.overtaken)];
   return { merge: withLateRepeats(summary, repeats), notes };
 }
 

@@ -1,68 +1,90 @@
 import { RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import type { Session } from "../../jetstream/session.ts";
 import { restoredState } from "../../repository/restores/restore-records.ts";
 import { holdSnapshot } from "../../repository/retention/holds.ts";
-import { inParallel } from "../../system/in-parallel.ts";
+import { clockOf } from "../../system/context.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
 import { executeKeys, keysShortfall } from "../keys/execute-keys.ts";
 import type { KeysOutcome } from "../plan/keys-plan.ts";
-import { backUpRestored, takeSafetySnapshot } from "../replace/safety-snapshot.ts";
+import type { RestorePlan } from "../plan/restore-plan.ts";
+import type { RestoreJob, StreamTask, Work } from "../restore-job.ts";
 import type { LoggedStream } from "../restore-log.ts";
-import { known, type StreamRestoreResult } from "../restore-run.ts";
+import { known, type StreamRestoreResult } from "../restore-result.ts";
 import { sourceText } from "../restored-stream.ts";
-import type { MergeStreamsOptions } from "./merge-streams.ts";
+import type { RunOptions } from "../run-options.ts";
+import { backUpRestored, takeSafetySnapshot } from "../safety/safety-snapshot.ts";
 import type { PlannedBucket } from "./plan-bucket.ts";
 
-const atOnce = 4;
+/** The writes of a job into live buckets. */
+export class BucketWrites implements Work {
+  readonly capacity = 4;
+  readonly #job: RestoreJob;
+  readonly #buckets: readonly PlannedBucket[];
+  #snapshot: string | undefined;
 
-/**
- * Saves the buckets in one held snapshot if there is a repository, and carries out their plans. The snapshot comes
- * after the plans, so it has every value that a write replaces. Throws what taking it throws.
- */
-export async function writeBuckets(
-  session: Session,
-  buckets: readonly PlannedBucket[],
-  options: MergeStreamsOptions & { readonly onResult: (result: StreamRestoreResult) => void },
-): Promise<void> {
-  const { repository, tool, signal, log, onResult } = options;
-  if (buckets.length === 0) return;
-  const live = (): Promise<StreamInfo[]> => Array.fromAsync(buckets, ({ plan }) => session.api.streamInfo(plan.stream));
-  const snapshot = repository && (await takeSafetySnapshot(repository, session, await live(), { tool, signal })).id;
-  if (repository && snapshot) await holdSnapshot(repository, snapshot);
-  await inParallel(buckets, options.parallel ?? atOnce, async (bucket) => {
+  constructor(job: RestoreJob, buckets: readonly PlannedBucket[]) {
+    this.#job = job;
+    this.#buckets = buckets;
+  }
+
+  get asked(): readonly RestorePlan[] {
+    return this.#buckets.map(({ plan }) => plan);
+  }
+
+  /** Saves the buckets if there is a repository. That comes after the plans, so it has every value that a write replaces. */
+  async begin(): Promise<readonly StreamTask[]> {
+    const { session, options } = this.#job;
+    const { repository, tool, signal } = options;
+    if (repository && this.#buckets.length > 0) {
+      const { id } = await takeSafetySnapshot(repository, session, await this.#live(), { tool, signal });
+      this.#snapshot = await holdSnapshot(repository, id);
+    }
+    return this.#buckets.map((bucket) => ({
+      key: bucket.plan.stream,
+      after: [],
+      plan: bucket.plan,
+      run: () => this.#write(bucket),
+    }));
+  }
+
+  /** Otherwise the last backup has the values that were undone, and the next restore would bring those back. */
+  async end(): Promise<void> {
+    const { session, log, options } = this.#job;
+    const { repository, tool, signal, onUnrecorded } = options;
+    if (!repository || this.#snapshot === undefined || signal?.aborted) return;
+    await log.settled();
+    try {
+      await backUpRestored(repository, session, await this.#live(), { tool, signal });
+    } catch (error) {
+      onUnrecorded?.(`no backup has the values that were written, until the next one: ${known(error, signal).message}`);
+    }
+  }
+
+  #live(): Promise<StreamInfo[]> {
+    return Array.fromAsync(this.#buckets, ({ plan }) => this.#job.session.api.streamInfo(plan.stream));
+  }
+
+  async #write(bucket: PlannedBucket): Promise<StreamRestoreResult> {
     const { plan } = bucket;
     const { stream } = plan;
-    try {
-      const done = await writeBucket(session, bucket, snapshot, options);
-      const error = keysShortfall(bucket.keys.plan, done.keys.left);
-      onResult(error ? { stream, status: "failed", plan, done, error } : { stream, status: "restored", plan, done });
-    } catch (thrown) {
-      onResult({ stream, status: "failed", plan, error: withSnapshot(known(thrown, signal), snapshot) });
-    }
-  });
-  if (signal?.aborted) return;
-  // Otherwise the last backup has the values that were undone, and the next restore would bring those back.
-  await log.settled();
-  try {
-    if (repository) await backUpRestored(repository, session, await live(), { tool, signal });
-  } catch (error) {
-    options.onUnrecorded?.(
-      `no backup has the values that were written, until the next one: ${known(error, signal).message}`,
-    );
+    const done = await writeBucket(this.#job, bucket, this.#snapshot).catch((thrown: unknown) => {
+      throw withSnapshot(known(thrown, this.#job.context.signal), this.#snapshot);
+    });
+    const error = keysShortfall(bucket.keys.plan, done.keys.left);
+    return error ? { stream, status: "failed", plan, done, error } : { stream, status: "restored", plan, done };
   }
 }
 
 async function writeBucket(
-  { api }: Session,
+  { session: { api }, context, options, log }: RestoreJob,
   bucket: PlannedBucket,
   safetySnapshot: string | undefined,
-  options: MergeStreamsOptions,
 ): Promise<ExecutedRestore & { readonly keys: KeysOutcome }> {
   const { plan } = bucket;
   const { stream } = plan;
-  const { signal, onEvent, log } = options;
-  const started = Date.now();
+  const { signal, onEvent } = context;
+  const clock = clockOf(context);
+  const started = clock.now();
   if (plan.config.max_age !== bucket.keys.info.config.max_age) {
     await api.updateStream({ ...(await api.streamInfo(stream)).config, max_age: 0 });
   }
@@ -72,7 +94,7 @@ async function writeBucket(
   const info = await api.streamInfo(stream);
   log.add({ ...writtenBucket(bucket, info, keys, options), safety: safetySnapshot });
   const outcome = { mismatches: [], notes, consumers: [], arrived: 0 };
-  return { plan, info, outcome, keys, safetySnapshot, doubts: [], seconds: (Date.now() - started) / 1000 };
+  return { plan, info, outcome, keys, safetySnapshot, doubts: [], seconds: (clock.now() - started) / 1000 };
 }
 
 /** What was written, for the repository. A loss is undone only if all of its keys were meant, and none has failed. Pure. */
@@ -80,7 +102,7 @@ export function writtenBucket(
   { plan, backups }: PlannedBucket,
   info: StreamInfo,
   { changedBack, broughtBack, left }: KeysOutcome,
-  { cut, bucket }: MergeStreamsOptions,
+  { cut, bucket }: RunOptions,
 ): LoggedStream {
   const isPart = cut || bucket?.keys?.length || left.some(({ outcome }) => outcome === "failed");
   const used = backups.filter(({ takenAt = "" }) => !bucket?.to || takenAt <= bucket.to.toISOString());

@@ -44,6 +44,8 @@ export interface OpenNote {
   readonly restore: PendingRestore;
   /** The stream is complete: removes the note. Never throws: the next run checks a note that stays. */
   remove(): Promise<void>;
+  /** Whether somebody else has removed it. */
+  isRemoved(): boolean;
   /** The user was told how to bring the stream back, so the process need not repeat it when it ends. */
   told(): void;
 }
@@ -61,6 +63,8 @@ export class PendingRestores {
   readonly #api: JetStreamApi;
   readonly #options: PendingRestoresOptions;
   #found: readonly FoundNote[] = [];
+  /** The ids of the notes that were read or written. */
+  readonly #known = new Set<string>();
   #as: Promise<ConnectedAs> | undefined;
 
   private constructor(api: JetStreamApi, options: PendingRestoresOptions) {
@@ -119,6 +123,7 @@ export class PendingRestores {
           : command(after.backup, merge ? "merge" : "replace", true),
       process: { host: await hostMark(), pid: process.pid },
     };
+    this.#known.add(restore.id);
     const text = formatNote(restore);
     const files: string[] = [];
     if (restore.note !== null) {
@@ -140,6 +145,7 @@ export class PendingRestores {
     this.#options.onNote?.(restore);
     return {
       restore,
+      isRemoved: () => files.some((file) => !existsSync(file)),
       told: () => void unfinished.delete(restore),
       remove: async () => {
         unfinished.delete(restore);
@@ -150,17 +156,24 @@ export class PendingRestores {
 
   /** The stream was restored: removes all notes of earlier runs about it. */
   async settle(stream: string): Promise<void> {
-    for (const { restore, files, running } of this.#found) {
-      if (restore.stream === stream && !(running && restore.process.host === (await hostMark())))
-        await removeAll(files);
-    }
+    for (const { restore, files } of this.#found) if (restore.stream === stream) await removeAll(files);
     this.#found = this.#found.filter(({ restore }) => restore.stream !== stream);
+  }
+
+  /** Reads the notes again, and returns whether another process has written one about the stream. */
+  async findNew(stream: string): Promise<boolean> {
+    const all = await findNotes(this.#options.registry, this.#options.near ?? []);
+    const unknown = all.filter(({ restore }) => restore.stream === stream && !this.#known.has(restore.id));
+    const found = unknown.length > 0 ? await this.#judge(unknown) : [];
+    this.#found = [...this.#found, ...found];
+    return found.length > 0;
   }
 
   async #judge(noted: readonly StoredNote[]): Promise<FoundNote[]> {
     const as = await this.#connectedAs();
     const found: FoundNote[] = [];
     for (const { restore, files } of noted) {
+      this.#known.add(restore.id);
       const account = restore.account === null || as.account === undefined || restore.account === as.account;
       if (!account || !isSameServer(restore.server, as.server)) continue;
       const running = await mayRun(restore);

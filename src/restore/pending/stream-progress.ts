@@ -1,5 +1,6 @@
 import { isRelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { asideStage } from "../../jetstream/aside.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import { askedOn, expectEnds, judgeStream, type StreamEnds } from "../../source/judge-stream.ts";
@@ -16,7 +17,7 @@ export async function streamProgress(
     const info = await api.findStream(stream);
     if (!info) return "missing";
     // Only a merge can tell whether the stream has all that an earlier one saved.
-    if (merge || restoreLeftover(info.config)) return "half-made";
+    if (merge || asideStage(info.config) || restoreLeftover(info.config)) return "half-made";
     if (before && (await isAsBefore(api, info, before))) return "stands";
     const verdict = await judgeStream(askedOn(api, info), expectEnds(endsOf(after)));
     return verdict === "back" || verdict === "unproven" ? "stands" : "half-made";

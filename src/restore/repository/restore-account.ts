@@ -92,7 +92,6 @@ export async function restoreAccount(
       journal,
       restored,
       total: shard?.plan.streams,
-      isPart: shard !== undefined,
     });
     for (const result of own) results.push(result);
   };

@@ -1,6 +1,5 @@
-import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import type { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
-import { ServerTurns } from "./server-turns.ts";
 
 /** A connection holds on to the last pieces of each restore until it is closed. */
 const mostBytes = 4 * 1024 * 1024;
@@ -10,30 +9,15 @@ const leastBytesPerUse = 64 * 1024;
 export class Connections implements AsyncDisposable {
   readonly #idle: Wire[] = [];
   readonly #sent = new WeakMap<Wire, number>();
-  readonly #ofServer: ServerTurns | undefined;
+  readonly #lock: StreamLock;
 
-  #lastTurn: Promise<void> = Promise.resolve();
-
-  /** `shared`: other processes restore into this account at the same time, and take turns with this one. */
-  constructor(shared?: JetStreamApi) {
-    this.#ofServer = shared && shared.topology !== "cluster" ? new ServerTurns(shared) : undefined;
+  constructor(lock: StreamLock) {
+    this.#lock = lock;
   }
 
-  /**
-   * Waits for the turn to begin or end a transfer, and returns what passes it on. A server outside a cluster crashes if
-   * one restore begins while another creates its stream: it walks its streams without a lock (seen on 2.15.3).
-   * Source: nats-server server/stream.go (`RestoreStream`, `tieredReservation`).
-   */
-  async turn(): Promise<() => void> {
-    const before = this.#lastTurn;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.#lastTurn = promise;
-    await before;
-    const end = await this.#ofServer?.take();
-    return () => {
-      end?.();
-      resolve();
-    };
+  /** See {@link StreamLock.turn}. */
+  turn(): Promise<() => void> {
+    return this.#lock.turn();
   }
 
   take(): Wire | undefined {
@@ -50,7 +34,6 @@ export class Connections implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#ofServer?.[Symbol.dispose]();
     await Promise.all(this.#idle.splice(0).map((connection) => connection.close()));
   }
 }

@@ -1,20 +1,24 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { asideStage } from "../../jetstream/aside.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { timings } from "../../jetstream/timings.ts";
 import { isUnusedName } from "../../jetstream/unused-name.ts";
+import { type Context, clockOf, uncancelled } from "../../system/context.ts";
+import { type Patience, until } from "../../system/until.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 
-/** A server gives up a restore after 5 s without data. Only then is it clear what is left. */
-const settleMs = 7_000;
+/** If the server has refused the restore, any leftover exists at once. */
+const afterRefusal: Patience = { withinMs: 1_500, everyMs: 500 };
 
 /**
  * Deletes the stream that a failed restore left, but not one that somebody else has created with this name meanwhile.
  * Returns a sentence about what is still left, or undefined.
  */
 export async function removeHalfMade(
+  context: Context,
   session: Session,
   prepared: PreparedRestore,
   error: unknown,
@@ -26,29 +30,24 @@ export async function removeHalfMade(
   // The end of an unverified backup was held back. So a stream is somebody else's, and only a cluster has a leftover.
   const isHeldBack = prepared.content.basis !== "verified";
   if (isHeldBack && !session.api.connection.info?.cluster) return undefined;
-  const unknown = ["CONNECTION_LOST", "TIMEOUT", "CANCELLED"].some(
-    (code) => isRelightError(error) && error.code === code,
-  );
-  const until = Date.now() + (unknown ? settleMs : 1_500);
+  const isUnknown = isRelightError(error, "CONNECTION_LOST", "TIMEOUT", "CANCELLED");
   let looked = false;
   let failure = "";
-  for (;;) {
+  const remove = async (): Promise<"other" | "none" | undefined> => {
     try {
       const found = await session.api.findStream(plan.stream);
       looked = true;
-      if (found && (isHeldBack || !isOurs(found, prepared, startedMs))) {
-        return `a stream "${plan.stream}" exists that this run did not create; it was not touched`;
-      }
-      const stub = found === undefined && (await isStub(session, plan.stream));
-      if (found || stub) await session.api.deleteStream(plan.stream);
-      // If the server refused the restore, any leftover exists at once.
-      else if (!unknown) return undefined;
+      if (found && (isHeldBack || !isOurs(found, prepared, startedMs, clockOf(context).now()))) return "other";
+      if (found || (await isStub(session, plan.stream))) await session.api.deleteStream(plan.stream);
+      else if (!isUnknown) return "none";
     } catch (cleanUpError) {
       failure = cleanUpError instanceof Error ? cleanUpError.message : String(cleanUpError);
     }
-    if (Date.now() >= until) break;
-    await sleep(500);
-  }
+    return undefined;
+  };
+  const seen = await until(uncancelled(context), isUnknown ? timings.cutOffRestore : afterRefusal, remove);
+  if (seen === "other") return `a stream "${plan.stream}" exists that this run did not create; it was not touched`;
+  if (seen === "none") return undefined;
   try {
     if (!(await session.api.findStream(plan.stream)) && !(await isStub(session, plan.stream))) return undefined;
   } catch (probeError) {
@@ -77,38 +76,19 @@ export async function isStub({ api }: Session, stream: string): Promise<boolean>
  * True for the stream that this run created: it has the creation time from the archive (v1 on a standalone server), or
  * it was created after this run started and has nothing that is not in the archive.
  */
-function isOurs(found: StreamInfo, { plan, facts, backup }: PreparedRestore, startedMs: number): boolean {
+function isOurs(
+  found: StreamInfo,
+  { plan, facts, backup }: PreparedRestore,
+  startedMs: number,
+  nowMs: number,
+): boolean {
+  if (asideStage(plan.config)) return asideStage(found.config) === "restored";
   if (Date.parse(found.created) === Date.parse(backup.created ?? "")) return true;
-  const skewMs = found.ts ? Date.parse(found.ts) - Date.now() : 0;
+  const skewMs = found.ts ? Date.parse(found.ts) - nowMs : 0;
   const since = Date.parse(found.created) >= startedMs + skewMs - 2_000;
   // With this route, gaps are temporarily filled with messages.
   const most = plan.route === "by-message" ? facts.streamLastSequence : facts.messages;
   return since && found.state.messages <= most && found.state.last_seq <= facts.streamLastSequence;
-}
-
-const pauseMs = 1_000;
-
-/**
- * A cluster confirms a deletion before all its servers have carried it out. One that lags then refuses the name, or ends
- * the transfer. So a replacement sends its archive once more, unless somebody else has created the stream meanwhile.
- */
-export async function sendDespiteDeletion(
-  session: Session,
-  prepared: PreparedRestore,
-  send: () => Promise<void>,
-): Promise<void> {
-  const { action, stream } = prepared.plan;
-  const started = Date.now();
-  try {
-    await send();
-  } catch (error) {
-    const mayLag = action === "replace" && session.api.connection.info?.cluster !== undefined;
-    const isLag = isRelightError(error) && (error.code === "STREAM_EXISTS" || error.context.noReceiver === true);
-    if (!mayLag || !isLag || (await removeHalfMade(session, prepared, error, started)) !== undefined) throw error;
-    await sleep(pauseMs);
-    if (await session.api.findStream(stream)) throw error;
-    await send();
-  }
 }
 
 /**

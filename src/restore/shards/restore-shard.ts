@@ -16,7 +16,7 @@ import {
   readProgress,
 } from "../journal/progress-objects.ts";
 import { StreamJournal } from "../journal/stream-journal.ts";
-import type { StreamRestoreResult } from "../restore-run.ts";
+import type { StreamRestoreResult } from "../restore-result.ts";
 import { type AwaitEvent, AwaitedOrigins } from "./awaited-origins.ts";
 import type { PlannedPart } from "./plan-parts.ts";
 import { agreeOnPlan, newestPlan, type PartReader, type PlanRequest, type SharedPlan } from "./shared-plan.ts";

@@ -4,11 +4,11 @@ import { withoutAside } from "../../jetstream/aside.ts";
 import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
-import { SnapshotSafety } from "../merge/snapshot-safety.ts";
-import { takeAway } from "../merge/take-away.ts";
 import type { Elsewhere } from "../plan/elsewhere.ts";
 import { copiesIn, type LiveCopy, unlessCancelled } from "../plan/live-copies.ts";
-import { placeFields } from "../replace/safety-backup.ts";
+import { placeFields } from "../safety/saved-stream.ts";
+import { safetyInRepository } from "../swap/swap-safety.ts";
+import { takeCopyAway } from "../swap/take-away.ts";
 import type { SiteRun } from "./site-run.ts";
 import type { Link, SiteStream } from "./site-streams.ts";
 
@@ -76,15 +76,11 @@ export class OtherAccounts implements Elsewhere, AsyncDisposable {
       if (!follows && (await run.judge(session, copy, info)) === "back") return;
       for (const next of copy.copies) await this.#takeAway(next.copy, follows, new Set([...path, copy]));
       const { repository, tool, signal } = run.options;
-      const safety = await SnapshotSafety.open(repository, session, { tool, signal });
-      const unfinished = await safety.unfinished(copy.stream);
-      const backups = copy.states.map((state) => run.sourceOf(state));
-      const { place } = await takeAway(
-        session,
-        { config: withoutAside(info.config), backups, unfinished, live: { info } },
-        safety,
-      );
-      run.takenAway.set(copy, placeFields(place).safetySnapshot);
+      const job = { ...(await safetyInRepository(session, repository, tool)), session };
+      const isContinued = (await job.journal.unfinished(copy.stream)) !== undefined;
+      const entry = { config: withoutAside(info.config), backups: copy.states.map((state) => run.sourceOf(state)) };
+      const { deleted } = await takeCopyAway({ signal }, job, { entry, live: info, isContinued });
+      run.takenAway.set(copy, deleted[0] && placeFields(deleted[0].taken.saved.place).safetySnapshot);
     };
     const taking = (run.takingAway.get(copy) ?? Promise.resolve()).then(take, take);
     run.takingAway.set(copy, taking);

@@ -4,7 +4,7 @@ import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { runTasks } from "../job/schedule.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
-import { known } from "../restore-run.ts";
+import { known } from "../restore-result.ts";
 import { compareSite } from "./compare-site.ts";
 import { listLeftOut, listRemainders } from "./list-remainders.ts";
 import { type PlannedSite, planSite } from "./plan-site.ts";

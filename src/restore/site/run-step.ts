@@ -8,7 +8,7 @@ import { setInterestRetention } from "../plan/interest-last.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
 import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
-import { known } from "../restore-run.ts";
+import { known } from "../restore-result.ts";
 import { restoreStreams, type StreamRestoreResult } from "../restore-streams.ts";
 import { settleConfig } from "../send/read-back.ts";
 import { type Decision, decideStream, mayPass } from "./decide-stream.ts";
@@ -108,7 +108,6 @@ async function restoreOnce(
       signal,
       clock,
       elsewhere,
-      isPart: run.options.part !== undefined,
 
       repository: isMerge || isRecorded ? repository : undefined,
       sources: own.flatMap(({ states }) => states.map((state) => run.sourceOf(state))),

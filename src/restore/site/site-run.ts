@@ -21,7 +21,7 @@ import { retry, until } from "../../system/until.ts";
 import type { JobProgress } from "../job-meter.ts";
 import { observeTarget } from "../plan/observe-target.ts";
 import type { IfExists, RestoreOptions, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
-import type { StreamRestoreResult } from "../restore-run.ts";
+import type { StreamRestoreResult } from "../restore-result.ts";
 import { isStub } from "../send/remove-half-made.ts";
 import { withHosts } from "./account-target.ts";
 import type { Host } from "./plan-room.ts";

@@ -7,26 +7,29 @@ import type { Session } from "../../jetstream/session.ts";
 import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
 import { followedBeforeLosses, withFollowed } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { MergeNote, MergeReport } from "../../repository/restores/merge-notes.ts";
 import {
   isRepaired,
+  type MergeNote,
+  type MergeReport,
   readMergeReports,
   repairedMerges,
   unfinishedMerges,
 } from "../../repository/restores/merge-notes.ts";
-import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
-import { isUndone, readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
+import {
+  isUndone,
+  type RestoreRecord,
+  readRestores,
+  restoresSince,
+} from "../../repository/restores/restore-records.ts";
 import { exactEntries, keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { backupsBeforeLosses } from "../../repository/snapshots/stream-record.ts";
-import type { StreamState } from "../../source/choose-state.ts";
-import { earlierStreams, statesAt } from "../../source/choose-state.ts";
+import { earlierStreams, type StreamState, statesAt } from "../../source/choose-state.ts";
 import { readAhead } from "../../system/in-parallel.ts";
-import { findLed, reportedConsumers } from "../merge/live-history.ts";
-import { stateOfNote } from "../merge/snapshot-safety.ts";
-import type { LaterStream } from "./loss-between.ts";
-import { laterIn, lossBetween } from "./loss-between.ts";
+import { stateOfNote } from "../journal/repository-journal.ts";
+import { findLed, reportedConsumers } from "../swap/find-led.ts";
+import { type LaterStream, laterIn, lossBetween } from "./loss-between.ts";
 import { LossesInLog, type Span } from "./losses-in-log.ts";
 
 /** `purged` also stands for deleted messages. `went-back`: the stream lost its last messages, as after a crash. */

@@ -14,8 +14,8 @@ import { observeAllowed } from "../plan/observe-target.ts";
 import { planConfig } from "../plan/plan-config.ts";
 import type { RestoreOptions, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { startNote, startWithin } from "../publish/start-within.ts";
-import { SafetyPlace } from "../replace/safety-place.ts";
 import { restoreStreams } from "../restore-streams.ts";
+import { SafetyPlace } from "../safety/safety-place.ts";
 import { consumerToSend } from "./plan-consumer-updates.ts";
 
 export interface ConfigurationRestoreOptions extends RestoreOptions, EventContext<StreamRestoreEvent> {

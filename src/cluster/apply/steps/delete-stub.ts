@@ -1,8 +1,8 @@
 import { type ErrorCode, isRelightError } from "../../../errors.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
-import { asideStage, withoutAside } from "../../../jetstream/aside.ts";
-import { restoreLeftover } from "../../../jetstream/restore-leftovers.ts";
-import { blockPublishers, openStream, stillChanging } from "../../../restore/merge/block-publishers.ts";
+import { withoutAside } from "../../../jetstream/aside.ts";
+import { isUnopened } from "../../../restore/swap/closed-config.ts";
+import { takeAway } from "../../../restore/swap/take-away.ts";
 import { newConsumers } from "../../plan/merged-in-place.ts";
 import { isNamed } from "../../plan/plan-request.ts";
 import { knownOr } from "../../state/known.ts";
@@ -27,7 +27,9 @@ const silence: ReadonlySet<ErrorCode> = new Set(["TIMEOUT", "STREAM_OFFLINE", "J
 export async function deleteStub(context: StepContext): Promise<CarriedOut> {
   const { api } = accountOf(context);
   const stub = await askStub(context);
-  const seen = stub.kind === "silent" ? [stub.text] : await blockAndSave(context, stub.info);
+  if (stub.kind === "answered" && mayHaveSomethingNew(context, stub.info))
+    return await saveAndDelete(context, stub.info);
+  const seen = [stub.kind === "silent" ? stub.text : heldText(stub.info)];
   // Delete the stream even if it was not found: on 2.10, an interrupted restore leaves a name that is listed and taken.
   try {
     return { evidence: [...seen, await ask(api, `STREAM.DELETE.${streamOf(context)}`)] };
@@ -58,39 +60,34 @@ async function askStub(context: StepContext): Promise<Stub> {
   }
 }
 
-/** Returns what the stream held, in words. Throws if that could not be saved. The stream takes messages again then. */
-async function blockAndSave(context: StepContext, found: StreamInfo): Promise<readonly string[]> {
-  const session = accountOf(context);
-  const { messages, last_seq } = found.state;
-  const held = `it held ${messages} messages and ended at sequence ${last_seq}`;
+const heldText = ({ state }: StreamInfo): string =>
+  `it held ${state.messages} messages and ended at sequence ${state.last_seq}`;
+
+/** Whether publishers can have reached the stream. Throws PLAN_OUTDATED if it has messages that the plan does not expect. */
+function mayHaveSomethingNew(context: StepContext, { config, state: { messages }, cluster }: StreamInfo): boolean {
   const isCutOff = context.step.arguments.lastSeq !== null;
-  // No publisher has reached it.
-  if (isCutOff && (asideStage(found.config) === "restored" || restoreLeftover(found.config))) return [held];
-  if (messages === 0 && found.cluster && !found.cluster.leader) return [held];
+  if ((isCutOff && isUnopened(config)) || (messages === 0 && cluster && !cluster.leader)) return false;
   const isExpected = isCutOff || isNamed(context.view.request.words, keyOf(context)) || pendingRestoreOf(context);
-  if (messages > 0 && !isExpected) {
-    throw planOutdated(`${streamOf(context)} holds ${messages} messages, so it is not an empty stub`);
-  }
-  const config = withoutAside(found.config);
-  try {
-    const info = await blockPublishers(session, found).catch((error: unknown) => {
-      // A broken cluster may refuse every update. That must not keep the stream from coming back.
-      if (isRelightError(error, "API_ERROR")) return session.api.streamInfo(config.name);
-      throw error;
-    });
-    if (!hasSomethingNew(context, info)) return [held];
-    const safety = await RecoverySafety.open(context);
-    const { history } = await safety.save(info, { config, backups: [] });
-    const { state } = await session.api.streamInfo(config.name);
-    // A mirror cannot be blocked, and is not merged: its origin has acknowledged what it receives.
-    if (config.mirror) await safety.end(config.name).then(() => safety.close());
-    else if (state.last_seq > history.lastSequence) throw stillChanging(config.name);
-    return safety.evidence;
-  } catch (error) {
-    // If this fails too, the next run finds the stream blocked, and goes on.
-    await openStream(session, config).catch(() => {});
-    throw error;
-  }
+  if (messages === 0 || isExpected) return true;
+  throw planOutdated(`${streamOf(context)} holds ${messages} messages, so it is not an empty stub`);
+}
+
+/** Throws if the stream could not be saved. It takes messages again then. */
+async function saveAndDelete(context: StepContext, live: StreamInfo): Promise<CarriedOut> {
+  const config = withoutAside(live.config);
+  const kept = await RecoverySafety.open(context);
+  const job = { journal: kept, safety: kept.safety, session: accountOf(context) };
+  await takeAway({ signal: context.signal }, job, {
+    entry: { config, backups: [] },
+    live,
+    isContinued: (await kept.unfinished(config.name)) !== undefined,
+    // A broken cluster may refuse every update. That must not keep the stream from coming back.
+    mayGoUnblocked: true,
+    isWorthSaving: (blocked) => hasSomethingNew(context, blocked),
+  });
+  // A mirror is not merged: its origin has acknowledged what it receives.
+  if (config.mirror) await kept.end(config.name).then(() => kept.close());
+  return { evidence: [...(kept.evidence.length > 0 ? kept.evidence : [heldText(live)]), "it was deleted"] };
 }
 
 /** Whether a stub has messages that the backup lacks, or consumers that were made since the loss. */

@@ -1,12 +1,16 @@
 import { readBackup } from "../../../archive/read-backup.ts";
-import { backupStream } from "../../../backup/stream/backup-stream.ts";
 import { asRelightError, RelightError } from "../../../errors.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { withoutAside } from "../../../jetstream/aside.ts";
-import type { BegunMerge, MergeSafety, SavedStream, UnfinishedMerge } from "../../../restore/merge/merge-safety.ts";
-import type { BackupSource } from "../../../source/backup-source.ts";
+import type { Repository } from "../../../repository/repository.ts";
+import type { RestoredState } from "../../../repository/restores/restore-records.ts";
+import type { BegunSwap, SwapJournal, UnfinishedMerge } from "../../../restore/journal/swap-journal.ts";
+import { inDirectories } from "../../../restore/safety/in-directories.ts";
+import { inRepository } from "../../../restore/safety/in-repository.ts";
+import { SafetyBackups, type SafetyStore } from "../../../restore/safety/safety-backups.ts";
+import { placeText, type SavedStream } from "../../../restore/safety/saved-stream.ts";
+import type { SwapSafety } from "../../../restore/swap/swap-safety.ts";
 import { directorySources } from "../../../source/directory-source.ts";
-import { openHistory } from "../../../source/merge/history.ts";
 import { withMeanwhile, withSnapshot } from "../../state/pending-restores.ts";
 import { warningMark } from "../recovery-request.ts";
 import { accountOf, pendingRestoreOf, placeOf, type StepContext } from "./step-context.ts";
@@ -16,30 +20,44 @@ const largeBytes = 8 * 1024 * 1024;
 
 /**
  * Keeps what one step of a recovery deletes: as a held snapshot, or in a directory if no repository can be written. The
- * stream's pending restore in the ledger names both, and ends with the step.
+ * planner of clusters reads only the ledger, so the stream's pending restore there names both.
  */
-export class RecoverySafety implements MergeSafety {
+export class RecoverySafety implements SwapSafety, SwapJournal {
   /** What a person should know afterwards, as evidence of the step. */
   readonly evidence: string[] = [];
+  readonly journal: SwapJournal = this;
+  readonly safety: SafetyBackups;
   readonly #context: StepContext;
-  readonly #snapshots: MergeSafety | undefined;
-  #isUnwritable = false;
+  readonly #inRepository: SwapJournal | undefined;
+  /** Those of this step. The plan knows only the ones before. */
+  readonly #directories: string[] = [];
+  /** A repository that fails is no reason to leave a stream down. */
+  #failure: RelightError | undefined;
 
-  private constructor(context: StepContext, snapshots: MergeSafety | undefined) {
+  private constructor(context: StepContext, repository: Repository | undefined, journal: SwapJournal | undefined) {
+    const [session, { tool }] = [accountOf(context), context];
+    const place = { take: async () => placeOf(context, "meanwhile"), release: async () => {} };
+    const directories = inDirectories(session, { tool, place, unlistedConsumers: true });
+    const snapshots = repository ? [this.#untilFailure(inRepository(session, { repository, tool }))] : [];
     this.#context = context;
-    this.#snapshots = snapshots;
+    this.#inRepository = journal;
+    this.safety = new SafetyBackups([...snapshots, directories], {
+      passesOver: (error) => Boolean(this.#fail(error)),
+      isWorthSavingAhead: ({ state }) => state.bytes > largeBytes && !this.#failure,
+    });
   }
 
   /** Throws the repository's read errors. */
   static async open(context: StepContext): Promise<RecoverySafety> {
-    return new RecoverySafety(context, await context.snapshots?.());
+    const opened = await context.snapshots?.();
+    return new RecoverySafety(context, opened?.repository, opened?.journal);
   }
 
   /** Throws BACKUP_NOT_FOUND if saved messages are out of reach. */
   async unfinished(stream: string): Promise<UnfinishedMerge | undefined> {
     const pending = pendingRestoreOf(this.#context);
-    const noted = await this.#snapshots?.unfinished(stream);
-    if (pending?.snapshot !== undefined && !this.#snapshots) {
+    const noted = await this.#inRepository?.unfinished(stream);
+    if (pending?.snapshot !== undefined && !this.#inRepository) {
       throw new RelightError(
         "BACKUP_NOT_FOUND",
         `the newest messages of ${stream} are in snapshot ${pending.snapshot}`,
@@ -48,8 +66,9 @@ export class RecoverySafety implements MergeSafety {
         },
       );
     }
-    if (!pending?.meanwhile?.length) return noted;
-    const stored = await Promise.all(pending.meanwhile.map(({ backup }) => readBackup(backup)));
+    const directories = [...(pending?.meanwhile ?? []).map(({ backup }) => backup), ...this.#directories];
+    if (directories.length === 0) return noted;
+    const stored = await Promise.all(directories.map((directory) => readBackup(directory)));
     const saved = await Array.fromAsync(
       [...(noted?.saved ?? []), ...directorySources(stored.flat())],
       async (source) => {
@@ -59,65 +78,69 @@ export class RecoverySafety implements MergeSafety {
     );
     saved.sort((a, b) => a.time - b.time);
     const config = withoutAside((saved.at(-1) as (typeof saved)[number]).config);
-    return { since: pending.since, config, backups: [], ...noted, saved: saved.map(({ source }) => source) };
+    return { since: pending?.since ?? "", config, backups: [], ...noted, saved: saved.map(({ source }) => source) };
   }
 
-  isRestored(info: StreamInfo): boolean {
-    return this.#snapshots?.isRestored(info) ?? false;
+  async hasNews(stream: string): Promise<boolean> {
+    return (await this.#inRepository?.hasNews(stream)) ?? false;
   }
 
-  async begin(merges: readonly BegunMerge[], live: readonly StreamInfo[]): Promise<void> {
-    const large = live.filter(({ state }) => state.bytes > largeBytes);
-    await this.#inRepository((snapshots) => snapshots.begin(merges, large));
+  lastRestore(stream: string): RestoredState | undefined {
+    return this.#inRepository?.lastRestore(stream);
   }
 
-  async save(info: StreamInfo, merge: BegunMerge): Promise<SavedStream> {
-    const saved =
-      (await this.#inRepository((snapshots) => snapshots.save(info, merge))) ?? (await this.#inDirectory(info));
-    const { place, history } = saved;
+  async begin(swaps: readonly BegunSwap[]): Promise<void> {
+    await this.#inRepository?.begin(swaps).catch((error: unknown) => this.#fail(asRelightError(error)));
+  }
+
+  async noteSaved(swap: BegunSwap, saved: SavedStream): Promise<void> {
+    const { place, messages, streamLastSequence: lastSeq } = saved;
     const { target } = this.#context.step;
-    const held = { messages: history.sequences.count, lastSeq: history.lastSequence, firstTime: info.state.first_ts };
+    if ("snapshot" in place) await this.#inRepository?.noteSaved(swap, saved);
+    else if (this.#directories.includes(place.directory)) return;
+    else this.#directories.push(place.directory);
+    const { config, facts } = await saved.source.describe();
     // A mirror must keep the sequences of its origin, and copies the newer messages from there again.
-    if (!info.config.mirror) {
+    if (!config.mirror) {
+      const held = { messages, lastSeq, firstTime: facts.firstTime ?? saved.created };
       await this.#context.note((ledger) =>
         "snapshot" in place
           ? withSnapshot(ledger, target, place.snapshot)
           : withMeanwhile(ledger, target, { backup: place.directory, ...held }),
       );
     }
-    this.evidence.push(`the ${held.messages} messages that it held were saved to ${placeText(saved)}`);
-    return saved;
+    this.evidence.push(`the ${messages} messages that it held were saved to ${placeText(place)}`);
+  }
+
+  async noteComplete(swap: BegunSwap, info: StreamInfo): Promise<void> {
+    if (!this.#failure) await this.#inRepository?.noteComplete(swap, info);
+  }
+
+  savedTimes(stream: string): readonly string[] {
+    return this.#inRepository?.savedTimes(stream) ?? [];
+  }
+
+  wayBack(): undefined {}
+
+  withdraw(stream: string): Promise<void> {
+    return this.end(stream);
   }
 
   async end(stream: string): Promise<void> {
-    await this.#snapshots?.end(stream);
+    await this.#inRepository?.end(stream);
   }
 
   async close(): Promise<void> {
-    await this.#snapshots?.close();
+    await this.#inRepository?.close();
   }
 
-  /** Undefined if there is no repository, or it fails: that is no reason to leave a stream down. */
-  async #inRepository<Result>(write: (snapshots: MergeSafety) => Promise<Result>): Promise<Result | undefined> {
-    if (!this.#snapshots || this.#isUnwritable) return undefined;
-    try {
-      return await write(this.#snapshots);
-    } catch (error) {
-      this.#context.signal?.throwIfAborted();
-      this.#isUnwritable = true;
-      this.evidence.push(`${warningMark}the repository has no safety backup of it: ${asRelightError(error).message}`);
-      return undefined;
-    }
+  #untilFailure(store: SafetyStore): SafetyStore {
+    return { ...store, save: (...given) => (this.#failure ? Promise.reject(this.#failure) : store.save(...given)) };
   }
 
-  async #inDirectory({ config: { name: stream } }: StreamInfo): Promise<SavedStream> {
-    const { tool } = this.#context;
-    const directory = placeOf(this.#context, "meanwhile");
-    await backupStream(accountOf(this.#context), { unlistedConsumers: true, stream, directory, tool });
-    const [source] = directorySources(await readBackup(directory));
-    return { history: await openHistory(source as BackupSource), place: { directory } };
+  #fail(error: RelightError): RelightError {
+    if (!this.#failure) this.evidence.push(`${warningMark}the repository has no safety backup of it: ${error.message}`);
+    this.#failure ??= error;
+    return error;
   }
 }
-
-const placeText = ({ place }: SavedStream): string =>
-  "snapshot" in place ? `the held snapshot ${place.snapshot}` : place.directory;

@@ -3,12 +3,15 @@ import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
 import { withoutAside } from "../../../jetstream/aside.ts";
 import { originInHeaders } from "../../../jetstream/copies/source-positions.ts";
-import type { UnfinishedMerge } from "../../../restore/merge/merge-safety.ts";
+import type { UnfinishedMerge } from "../../../restore/journal/swap-journal.ts";
 import { allowsReplicas } from "../../../restore/plan/account-limits.ts";
 import { observeTarget } from "../../../restore/plan/observe-target.ts";
 import type { MergePlan, RestoreTarget } from "../../../restore/plan/restore-plan.ts";
-import type { RestoreStreamsOptions, StreamRestoreResult } from "../../../restore/restore-streams.ts";
-import { restoreStreams } from "../../../restore/restore-streams.ts";
+import {
+  type RestoreStreamsOptions,
+  restoreStreams,
+  type StreamRestoreResult,
+} from "../../../restore/restore-streams.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
 import { countText, groupDigits } from "../../../text/text.ts";
 import { mergeBegan, notePendingRestores, pendingBackup, withAbsolutePath } from "../../state/pending-restores.ts";

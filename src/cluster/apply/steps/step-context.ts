@@ -4,7 +4,8 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../../errors.ts";
 import { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { Session } from "../../../jetstream/session.ts";
-import type { MergeSafety } from "../../../restore/merge/merge-safety.ts";
+import type { Repository } from "../../../repository/repository.ts";
+import type { SwapJournal } from "../../../restore/journal/swap-journal.ts";
 import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
 import type { RestoreLog } from "../../../restore/restore-log.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
@@ -26,8 +27,8 @@ export interface StepContext extends Context {
   readonly newBackups: string;
   /** The backup that a step names, with the others of its stream that belong in it, oldest first. */
   readonly sourcesAt?: ((path: string, stream: string) => Promise<BackupSource[]>) | undefined;
-  /** Keeps the account's streams as held snapshots. Undefined: there is no repository. */
-  readonly snapshots?: (() => Promise<MergeSafety>) | undefined;
+  /** The repository for safety snapshots, with its journal of the account. Undefined: there is none. */
+  readonly snapshots?: (() => Promise<{ readonly repository: Repository; readonly journal: SwapJournal }>) | undefined;
   readonly tool: string;
   /** Restore durable consumers without their `inactive_threshold`. */
   readonly liftInactiveThreshold?: boolean | undefined;

@@ -1,11 +1,13 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { nuid } from "@nats-io/nats-core";
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { interimNames } from "../../jetstream/restore-leftovers.ts";
+import { interimNames, leftoversOf } from "../../jetstream/restore-leftovers.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
-import { isUnanswered } from "./swap-checks.ts";
+import type { Context } from "../../system/context.ts";
+import { pause } from "../../system/until.ts";
+import type { RestoreTarget } from "../plan/restore-plan.ts";
+import { isUnanswered } from "./swap-errors.ts";
 
 /** A controller that is quick enough to meet the restore shows itself in this time. */
 const headStartMs = 400;
@@ -23,18 +25,27 @@ export class NameKeeper {
   #placeholder: string | undefined;
   #rivals = 0;
 
-  /** `left`: the temporary stream of a killed merge. It goes on holding the name. */
+  /** `left`: the temporary stream of a killed swap. It goes on holding the name. */
   constructor(api: JetStreamApi, config: StreamConfig, left?: string) {
     this.#placeholder = left;
     this.#api = api;
     this.#config = config;
   }
 
-  /** Without the permission or room for another stream, it does nothing. */
-  async beforeDeletion({ isRival }: { readonly isRival: boolean }): Promise<void> {
+  /**
+   * `isCostly`: a rival wastes a whole transfer, because its messages cannot be added. Without the permission or room
+   * for another stream, it does nothing.
+   */
+  async beforeDeletion({
+    isRival,
+    isCostly,
+  }: {
+    readonly isRival: boolean;
+    readonly isCostly: boolean;
+  }): Promise<void> {
     // A new interest stream acknowledges and drops every message until it has consumers.
     const wouldDrop = this.#config.retention === "interest";
-    if (!wouldDrop && !(isRival && (++this.#rivals >= harmlessRivals || this.#mayCollide))) return;
+    if (!wouldDrop && !(isRival && (isCostly || ++this.#rivals >= harmlessRivals || this.#mayCollide))) return;
     const id = nuid.next();
     const config = placeholderOf(this.#config, id);
     if (!config || this.#placeholder) return;
@@ -45,8 +56,8 @@ export class NameKeeper {
   }
 
   /** Call this between the deletion and the restore. */
-  async letRivalGoFirst(): Promise<void> {
-    if (this.#mayCollide) await sleep(headStartMs);
+  async letRivalGoFirst(context: Context): Promise<void> {
+    if (this.#mayCollide) await pause(context, headStartMs);
   }
 
   /** Throws what the API throws. */
@@ -77,7 +88,7 @@ export class NameKeeper {
 }
 
 /** Tells it from the other temporary streams of a restore. Pure. */
-export const isPlaceholder = ({ no_ack, max_msgs }: StreamConfig): boolean => no_ack === true && max_msgs === 1;
+const isPlaceholder = ({ no_ack, max_msgs }: StreamConfig): boolean => no_ack === true && max_msgs === 1;
 
 /** It never acknowledges a message. Where a subject has a wildcard, it does not even get one. Pure. */
 export function placeholderOf({ name, subjects = [], placement }: StreamConfig, id: string): StreamConfig | undefined {
@@ -95,3 +106,22 @@ export function placeholderOf({ name, subjects = [], placement }: StreamConfig, 
     ...(placement && { placement }),
   };
 }
+
+/** By stream: the temporary stream with which a killed swap still holds its name. Pure. */
+export function leftPlaceholders({ streams }: RestoreTarget, names: readonly string[]): Map<string, string> {
+  const holding = new Set(streams.flatMap(({ config }) => (isPlaceholder(config) ? config.name : [])));
+  const heldBy = (stream: string): string | undefined =>
+    leftoversOf(streams, stream).find(({ kind, name }) => kind === "origin" && holding.has(name))?.name;
+  return new Map(
+    names.flatMap((stream) => {
+      const name = heldBy(stream);
+      return name === undefined ? [] : [[stream, name]];
+    }),
+  );
+}
+
+/** The account as it is once these temporary streams are deleted. Pure. */
+export const withoutStreams = (target: RestoreTarget, names: readonly string[]): RestoreTarget =>
+  names.length === 0
+    ? target
+    : { ...target, streams: target.streams.filter(({ config }) => !names.includes(config.name)) };

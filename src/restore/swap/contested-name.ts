@@ -1,16 +1,17 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { ignoring, isRelightError } from "../../errors.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { timings } from "../../jetstream/timings.ts";
 import { type Answer, askReplicas, isMissing } from "../../jetstream/unused-name.ts";
+import { type Context, clockOf } from "../../system/context.ts";
+import { until } from "../../system/until.ts";
 import { awaitLeaders } from "../send/read-back.ts";
-import { isUnopened } from "./swap-checks.ts";
+import { isUnopened } from "./closed-config.ts";
 
 /** A new stream gets its first leader in this time. */
-const electionMs = 3_000;
-const longestMs = 20_000;
+const firstLeaderMs = 3_000;
 
 /**
  * The stream that has a name in a cluster after a restore failed, or undefined if the name is free.
@@ -19,25 +20,26 @@ const longestMs = 20_000;
  * can leave a stream that never gets a leader. Both are deleted, if no server has a message that was published to them.
  * Throws STREAM_OFFLINE if that cannot be shown, and what the API throws.
  */
-export async function findOrFree(api: JetStreamApi, name: string): Promise<StreamInfo | undefined> {
-  for (const began = Date.now(); Date.now() - began < longestMs; await sleep(100)) {
-    if (!(await api.streamNames()).includes(name)) return undefined;
-    const isLate = Date.now() - began > electionMs;
+export async function findOrFree(context: Context, api: JetStreamApi, name: string): Promise<StreamInfo | undefined> {
+  const clock = clockOf(context);
+  const began = clock.monotonic();
+  const ask = async (): Promise<StreamInfo | "free" | undefined> => {
+    if (!(await api.streamNames()).includes(name)) return "free";
+    const isLate = clock.monotonic() - began > firstLeaderMs;
     const first = isLate ? undefined : await api.findStream(name).catch(ignoring("TIMEOUT"));
     const answers = isLate ? await askReplicas(api, name) : first ? [first] : [];
     const led = answers.find((one): one is StreamInfo => !isRelightError(one) && isLed(one));
-    if (led) {
-      // A controller goes on to create consumers, and a list of them would wait for seconds.
-      const consumers = await api.consumerNames(name).catch(ignoring("STREAM_NOT_FOUND"));
-      await awaitLeaders(api, name, consumers ?? []);
-      return led;
-    }
-    if (isLate && holdsNothing(answers)) {
-      await api.deleteStream(name);
-      return undefined;
-    }
-  }
-  throw silentStream(name, "it has no leader");
+    if (led || !isLate || !holdsNothing(answers)) return led;
+    await api.deleteStream(name);
+    return "free";
+  };
+  const found = await until(context, timings.election, ask);
+  if (found === undefined) throw silentStream(name, "it has no leader");
+  if (found === "free") return undefined;
+  // A controller goes on to create consumers, and a list of them would wait for seconds.
+  const consumers = await api.consumerNames(name).catch(ignoring("STREAM_NOT_FOUND"));
+  await awaitLeaders(api, name, consumers ?? []);
+  return found;
 }
 
 /**

@@ -1,0 +1,53 @@
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { RestoredState } from "../../repository/restores/restore-records.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import type { RestoredInstead } from "../pending/pending-restore.ts";
+import type { SavedStream } from "../safety/saved-stream.ts";
+
+/** A swap that has begun. */
+export interface BegunSwap {
+  /** The configuration that the stream gets in the end. */
+  readonly config: StreamConfig;
+  readonly backups: readonly BackupSource[];
+  /** Set for a replacement: what the stream gets instead of its messages. */
+  readonly instead?: RestoredInstead | undefined;
+}
+
+/** What the journal has of a merge that has not ended. */
+export interface UnfinishedMerge extends BegunSwap {
+  /** RFC 3339. */
+  readonly since: string;
+  /** The live streams that it saved, and may have deleted; oldest first. */
+  readonly saved: readonly BackupSource[];
+  /** The creation time of the merged stream, if that was noted as complete. */
+  readonly complete?: string | undefined;
+  /** Another process has finished it, while this one was at it too. */
+  readonly isFinishedElsewhere?: boolean | undefined;
+}
+
+/**
+ * Remembers what a swap has saved before it deletes it, so that another process can go on. It lies in the repository,
+ * or else on this host. Each method has made its effect durable when it returns, and throws the errors of its place.
+ */
+export interface SwapJournal {
+  /** What earlier runs and this one have noted. */
+  unfinished(stream: string): Promise<UnfinishedMerge | undefined>;
+  /** Reads again, and says whether another process has written about the stream since the last call. Never throws. */
+  hasNews(stream: string): Promise<boolean>;
+  /** The stream as its last restore has left it, if that is known. */
+  lastRestore(stream: string): RestoredState | undefined;
+  begin(swaps: readonly BegunSwap[]): Promise<void>;
+  noteSaved(swap: BegunSwap, saved: SavedStream): Promise<void>;
+  /** Notes that this is the new stream. A queue whose consumers have emptied it no longer shows that. */
+  noteComplete(swap: BegunSwap, info: StreamInfo): Promise<void>;
+  /** The `takenAt` of each snapshot that the entry names, oldest first. Call it before {@link end}. */
+  savedTimes(stream: string): readonly string[];
+  /** A hint that brings the old stream back. Undefined: the same command goes on. */
+  wayBack(stream: string): string | undefined;
+  /** The stream is as this run has found it, so what this run has noted is not needed. */
+  withdraw(stream: string): Promise<void>;
+  /** The stream is complete, so no run's notes of it are needed. */
+  end(stream: string): Promise<void>;
+  /** Removes the notes that are not needed any more. Never throws. */
+  close(): Promise<void>;
+}

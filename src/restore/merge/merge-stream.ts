@@ -1,0 +1,83 @@
+import { verifyMerge } from "../../source/merge/merge-histories.ts";
+import { clockOf, type EventContext } from "../../system/context.ts";
+import { type ExecutedRestore, replicaNotes } from "../execute-restore.ts";
+import { refusal } from "../plan/prepare-restore.ts";
+import { replicaWait } from "../plan/replicas-behind.ts";
+import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
+import { placeFields } from "../safety/saved-stream.ts";
+import { Swap } from "../swap/swap.ts";
+import { planOutdated } from "../swap/swap-errors.ts";
+import type { SwapJob } from "../swap/swap-job.ts";
+import type { SwapOrder } from "../swap/swap-order.ts";
+import { MergedContent } from "./merged-content.ts";
+import type { PlannedMerge } from "./plan-merge.ts";
+import { swapSummary } from "./swap-summary.ts";
+
+/** What became of one planned merge. */
+export interface MergedOne {
+  /** The plan that was carried out last. */
+  readonly planned: PlannedMerge;
+  /** Undefined if another process has completed the stream meanwhile. */
+  readonly done: ExecutedRestore | undefined;
+}
+
+export interface MergeRequest {
+  readonly planned: PlannedMerge;
+  /** When the stream was blocked, if it is already; ms since 1970. */
+  readonly blockedAt?: number | undefined;
+  /** Plans from the journal and the server as they are then. */
+  readonly planAgain: () => Promise<PlannedMerge>;
+}
+
+/** Swaps a live stream for the merged one. Throws what {@link Swap} throws. */
+export async function mergeStream(
+  context: EventContext<StreamRestoreEvent>,
+  job: SwapJob,
+  { planned: first, blockedAt, planAgain }: MergeRequest,
+): Promise<MergedOne> {
+  const { session } = job;
+  const clock = clockOf(context);
+  const started = clock.now();
+  let [planned, content] = [first, new MergedContent(session, first)];
+  const orderOf = (): SwapOrder => ({
+    work: planned.work,
+    keeps: true,
+    isContinued: planned.unfinished !== undefined,
+    entry: planned,
+    live: planned.live?.info,
+    content,
+    planAgain: async (_found, isOwnChange) => {
+      if (planned.live && !isOwnChange) throw planOutdated(planned.config.name);
+      const again = await planAgain();
+      if (again.prepared.plan.action === "refuse") throw refusal(again.prepared);
+      if (again.work === "swap" && again.live) await verifyMerge(again.merge, {});
+      [planned, content] = [again, new MergedContent(session, again)];
+      return orderOf();
+    },
+  });
+  const swapped = await new Swap(context, job, orderOf()).run();
+  const { info, sent } = swapped;
+  if (!info || planned.work === "none") return { planned, done: undefined };
+  const since = blockedAt ?? swapped.blockedAt;
+  const refusedSeconds = since === undefined ? undefined : (clock.now() - since) / 1000;
+  const replicas = await replicaNotes(session, info, { ...context, wait: replicaWait() });
+  if (!sent) {
+    const outcome = { mismatches: [], notes: replicas, consumers: [], arrived: 0 };
+    return { planned, done: { plan: planned.prepared.plan, info, doubts: [], seconds: 0, outcome } };
+  }
+  const { merge, notes } = swapSummary(planned, content, swapped);
+  const place = swapped.deleted[0]?.taken.saved.place;
+  const done: ExecutedRestore = {
+    ...sent,
+    outcome: {
+      ...sent.outcome,
+      notes: [...notes, ...replicas, ...(await content.copies.wake()), ...sent.outcome.notes],
+    },
+    info,
+    seconds: (clock.now() - started) / 1000,
+    refusedSeconds,
+    plan: { ...content.copies.plan, expected: sent.plan.expected, merge },
+    ...(place && placeFields(place)),
+  };
+  return { planned, done };
+}

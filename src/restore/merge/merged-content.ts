@@ -1,0 +1,122 @@
+import { archivedConsumers } from "../../archive/captured-state.ts";
+import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { History } from "../../source/merge/history.ts";
+import { applyMerge, findMerge, type Merged } from "../../source/merge/merge-histories.ts";
+import { type PreparedRestore, prepareRestore } from "../plan/prepare-restore.ts";
+import { verifyRestore } from "../plan/read-content.ts";
+import type { RestoreTarget } from "../plan/restore-plan.ts";
+import { verifiesWhileSending } from "../send/send-backup.ts";
+import { closedConfig } from "../swap/closed-config.ts";
+import { planOutdated } from "../swap/swap-errors.ts";
+import type { Sending, SwapContent, TakenStream } from "../swap/swap-order.ts";
+import { withLatecomers } from "./latecomers.ts";
+import { noHistory } from "./live-history.ts";
+import { MergedCopies } from "./merged-copies.ts";
+import type { PlannedMerge } from "./plan-merge.ts";
+
+/** A stream that has left, and the merged stream with it. */
+export interface MergedStep {
+  readonly history: History;
+  readonly merged: Merged;
+}
+
+/** What a merge restores: the backups, then each stream that has had the name. */
+export class MergedContent implements SwapContent {
+  readonly copies: MergedCopies;
+  readonly #session: Session;
+  readonly #planned: PlannedMerge;
+  readonly #steps = new Map<TakenStream, MergedStep>();
+
+  constructor(session: Session, planned: PlannedMerge) {
+    this.#session = session;
+    this.#planned = planned;
+    this.copies = new MergedCopies(session.api, planned);
+  }
+
+  get target(): RestoreTarget {
+    return this.#planned.prepared.target;
+  }
+
+  get lastTime(): string | null {
+    return this.#planned.merge.older.description.facts.lastTime;
+  }
+
+  /** Known once the stream was part of a restore. */
+  stepOf(taken: TakenStream): MergedStep | undefined {
+    return this.#steps.get(taken);
+  }
+
+  async prepare({ taken, findLatecomer }: Sending): Promise<PreparedRestore> {
+    const {
+      config: own,
+      prepared: { target, options },
+    } = this.#planned;
+    const merged = await this.#mergedWith(taken);
+    const source = withLatecomers(merged, async () => {
+      const latecomer = await findLatecomer();
+      return latecomer && { merged: await this.#mergedWith(latecomer.taken), remove: latecomer.remove };
+    });
+    const config = closedConfig(own, taken.length > 0 ? target.account : undefined);
+    // Newer messages may push returning ones out, and the restore must allow for that.
+    const unlimited = { ...config, max_bytes: -1, max_msgs_per_subject: -1 };
+    const prepared = prepareRestore(
+      source,
+      { ...merged.description, config: unlimited, created: this.copies.createdOf(merged) },
+      target,
+      { ifExists: "merge", config, liftInactiveThreshold: options.liftInactiveThreshold },
+    );
+    return verifiesWhileSending(this.#session, prepared) ? prepared : await verifyRestore(prepared, {});
+  }
+
+  async whileMissing(
+    prepared: PreparedRestore,
+    [first]: readonly TakenStream[],
+    isPutBack: boolean,
+  ): Promise<PreparedRestore> {
+    if (isPutBack) this.copies.putBack();
+    await this.copies.setStarts(prepared.plan, first?.saved.streamLastSequence);
+    return prepared;
+  }
+
+  openConfig(): StreamConfig {
+    return this.#planned.config;
+  }
+
+  async #mergedWith(taken: readonly TakenStream[]): Promise<Merged> {
+    let { merged } = this.#planned;
+    for (const [at, one] of taken.entries()) {
+      const step = this.#steps.get(one) ?? (await this.#step(one, at === 0 && this.#planned.live ? undefined : merged));
+      this.#steps.set(one, step);
+      merged = step.merged;
+    }
+    return merged;
+  }
+
+  /** `before`: what comes before it, unless it is the stream that the plan has seen. */
+  async #step({ info, saved, consumers }: TakenStream, before: History | undefined): Promise<MergedStep> {
+    const { merge } = this.#planned;
+    const history = withConsumers(await saved.history(), consumers);
+    if (!before) {
+      // A mirror that was empty has begun to copy what its backup has.
+      const hasBegun = info.config.mirror && merge.alignment.newer.last > 0 && history.sequences.count > 0;
+      if (hasBegun) throw planOutdated(info.config.name);
+      return { history, merged: applyMerge(merge, history) };
+    }
+    // A mirror that was created meanwhile has only what its origin has.
+    const newer = info.config.mirror ? { ...noHistory(info.config), consumers: history.consumers } : history;
+    return { history, merged: applyMerge(await findMerge(before, newer), newer) };
+  }
+}
+
+/** The latest positions. Only a backup knows which messages are unacknowledged, so it counts where there are some. */
+function withConsumers(saved: History, reported: readonly ConsumerInfo[]): History {
+  const exact = new Map(
+    saved.consumers.filter(({ state }) => state?.pending.length).map((one) => [one.name, one.state]),
+  );
+  const consumers = archivedConsumers(reported, saved.lastSequence).map((one, at) => {
+    const state = exact.get(one.name);
+    return state && (reported[at]?.num_ack_pending ?? 0) > 0 ? { ...one, state } : one;
+  });
+  return { ...saved, consumers };
+}

@@ -1,0 +1,121 @@
+import type { Session } from "../jetstream/session.ts";
+import { StreamLock } from "../jetstream/stream-lock.ts";
+import type { BackupSource } from "../source/backup-source.ts";
+import type { EventContext } from "../system/context.ts";
+import { GarbageNudge } from "../system/files/garbage-nudge.ts";
+import { inOrder, runTasks, type Task } from "./job/schedule.ts";
+import { JobMeter } from "./job-meter.ts";
+import type { PendingRestores } from "./pending/pending-restores.ts";
+import type { PreparedRestore } from "./plan/prepare-restore.ts";
+import type { RestorePlan, RestoreTarget, StreamRestoreEvent } from "./plan/restore-plan.ts";
+import { RestoreLog } from "./restore-log.ts";
+import { known, type StreamRestoreResult } from "./restore-result.ts";
+import type { RunOptions } from "./run-options.ts";
+import { SafetyPlace } from "./safety/safety-place.ts";
+import { Connections } from "./send/connections.ts";
+
+/** What a job does to one stream. */
+export interface StreamTask extends Task {
+  readonly plan: RestorePlan;
+  /** What counts for the progress of the whole job. */
+  readonly prepared?: PreparedRestore | undefined;
+  /** Undefined: the stream gets no result. What it throws becomes its result. */
+  run(): Promise<StreamRestoreResult | undefined>;
+}
+
+/** Planned work on some streams of a job. Planning has changed nothing. */
+export interface Work {
+  /** The plans that a person has to agree to. */
+  readonly asked: readonly RestorePlan[];
+  /** How many tasks of weight 1 run at once, unless the user says so. */
+  readonly capacity: number;
+  /** Does what must come before the first stream is touched. */
+  begin(): Promise<readonly StreamTask[]>;
+  /** Called once `begin` was, also if that has failed. */
+  end(): Promise<void>;
+}
+
+/** What the streams of one call of `restoreStreams` share, whatever is done to them. */
+export class RestoreJob implements AsyncDisposable {
+  readonly session: Session;
+  readonly options: RunOptions;
+  /** It passes the events of streams on, and adds them up. */
+  readonly context: EventContext<StreamRestoreEvent>;
+  readonly log: RestoreLog;
+  /** Undefined in a dry run. */
+  readonly lock: StreamLock | undefined;
+  readonly connections: Connections | undefined;
+  /** Where safety backups go that are directories. */
+  readonly place: SafetyPlace;
+  readonly results: StreamRestoreResult[] = [];
+  readonly #opened = new AsyncDisposableStack();
+  /** Counts streams. V8 would let the heap of thousands grow to several times what it holds. */
+  readonly #garbage = new GarbageNudge({ everyBytes: 100 });
+  #meter: JobMeter | undefined;
+
+  constructor(session: Session, options: RunOptions) {
+    const { signal, clock, dryRun } = options;
+    const onEvent = (event: StreamRestoreEvent): void => {
+      options.onEvent?.(event);
+      this.#meter?.see(event);
+    };
+    this.session = session;
+    this.options = options;
+    this.context = { signal, clock, onEvent };
+    this.lock = dryRun ? undefined : this.#opened.use(new StreamLock(this.context, session.api));
+    this.connections = this.lock && this.#opened.use(new Connections(this.lock));
+    this.log = options.sharedLog ?? this.#opened.use(new RestoreLog(session, options));
+    this.place = options.safety ?? new SafetyPlace(options);
+  }
+
+  settle(result: StreamRestoreResult): void {
+    this.results.push(result);
+    this.options.onResult?.(result);
+    this.#garbage.used(1);
+  }
+
+  fail(stream: string, thrown: unknown, plan?: RestorePlan): void {
+    this.settle({ stream, status: "failed", plan, error: known(thrown, this.context.signal) });
+  }
+
+  /** Carries the work out. Throws what its `begin` and `end` throw. */
+  async run(work: Work): Promise<void> {
+    const { dryRun, parallel = work.capacity, onProgress } = this.options;
+    try {
+      const tasks = await work.begin();
+      const before = this.results.length;
+      this.#meter = new JobMeter(
+        tasks.flatMap(({ prepared }) => prepared ?? []),
+        onProgress,
+      );
+      await runTasks(tasks, { capacity: dryRun ? 1 : parallel, work: (task) => this.#runTask(task) });
+      const places = new Map(inOrder(tasks).map(({ plan }, at) => [plan.stream, at]));
+      const placeOf = ({ stream }: StreamRestoreResult): number => places.get(stream) ?? 0;
+      for (const result of this.results.splice(before).sort((a, b) => placeOf(a) - placeOf(b)))
+        this.results.push(result);
+    } finally {
+      await work.end();
+    }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#opened.disposeAsync();
+  }
+
+  async #runTask({ plan, run }: StreamTask): Promise<void> {
+    try {
+      const result = await run();
+      if (result) this.settle(result);
+    } catch (error) {
+      this.fail(plan.stream, error, plan);
+    }
+    this.#meter?.finish(plan.stream);
+  }
+}
+
+/** The account, and what killed restores have noted of it, once the job holds its streams. */
+export interface Ground {
+  readonly sources: readonly BackupSource[];
+  readonly target: RestoreTarget;
+  readonly pending: PendingRestores;
+}

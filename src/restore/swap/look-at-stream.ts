@@ -1,0 +1,63 @@
+import { ignoring } from "../../errors.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { asideStage, withoutAside } from "../../jetstream/aside.ts";
+import { findMessage } from "../../jetstream/capture/find-message.ts";
+import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { mayGetMessages } from "../../jetstream/link-limit.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { type Context, clockOf } from "../../system/context.ts";
+import { isUnopened } from "./closed-config.ts";
+import { findOrFree } from "./contested-name.ts";
+import { findLed } from "./find-led.ts";
+import type { LiveStream } from "./next-step.ts";
+import { markOf } from "./stream-mark.ts";
+import { allOf, hasDeleted, planOf, savedStreams } from "./swap-facts.ts";
+import type { ServerFact } from "./swap-job.ts";
+
+/** An answer that took longer may be from before a sleep of this process. */
+const freshMs = 250;
+
+/** The stream as its leader has it now, or undefined if the name is free. Throws what `findLed` throws. */
+export async function findFresh(
+  context: Context,
+  session: Session,
+  facts: readonly ServerFact[],
+): Promise<StreamInfo | undefined> {
+  const { api } = session;
+  const { name } = planOf(facts).order.entry.config;
+  const clock = clockOf(context);
+  const isGone = hasDeleted(facts) || !planOf(facts).live;
+  const isContested = isGone && allOf(facts, "setback").length > 0 && api.connection.info?.cluster !== undefined;
+  // On a slow link every answer is late, so one counts that is about as quick as the one before.
+  for (let allowedMs = freshMs; ; ) {
+    const began = clock.now();
+    const info = isContested ? await findOrFree(context, api, name) : await findLed(session, name, context);
+    const tookMs = clock.now() - began;
+    if (tookMs <= allowedMs) return info;
+    allowedMs = 2 * tookMs;
+  }
+}
+
+/** Says what the swap needs to know of a stream. */
+export async function liveStream(
+  { api }: Session,
+  facts: readonly ServerFact[],
+  info: StreamInfo,
+): Promise<LiveStream> {
+  const stage = asideStage(info.config) === "blocked" ? "blocked" : isUnopened(info.config) ? "closed" : "open";
+  const { order } = planOf(facts);
+  const planned = order.keeps && savedStreams(facts).length === 0 ? order.live : undefined;
+  return { ...markOf(info), stage, differsFromPlan: planned !== undefined && (await differs(api, planned, info)) };
+}
+
+async function differs(api: JetStreamApi, planned: StreamInfo, now: StreamInfo): Promise<boolean> {
+  const settingsOf = ({ config }: StreamInfo): ReturnType<typeof comparedStream> =>
+    comparedStream(withoutAside(config));
+  if (differingFields(settingsOf(planned), settingsOf(now)).length > 0) return true;
+  const { last_seq: seq, last_ts, messages } = planned.state;
+  if (messages === 0 || now.state.last_seq <= seq || !mayGetMessages(api, now)) return false;
+  // Somebody else's merge may have put an old message there, and moved the live one.
+  const message = await findMessage(api, now, { seq }).catch(ignoring());
+  return message !== undefined && message.timeMs < Date.parse(last_ts);
+}

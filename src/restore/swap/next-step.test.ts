@@ -1,0 +1,129 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import fc from "fast-check";
+import { ModelRunner, type RunnerSetting } from "../../../test/support/swap-model/model-runner.ts";
+import { type ModelAccident, ModelWorld } from "../../../test/support/swap-model/model-world.ts";
+import { isLong, testSeed } from "../../../test/support/tested-versions.ts";
+import type { SwapState } from "./next-step.ts";
+
+/** What may happen between two requests of a run. */
+const disturbances = ["kill", "second-runner", "controller", "publisher", "fails", "lost-answer"] as const;
+type Move = (typeof disturbances)[number] | "first" | "last" | "last-to-its-end";
+
+interface Story extends RunnerSetting {
+  readonly accident: ModelAccident;
+  readonly newer: number;
+  readonly moves: readonly Move[];
+}
+
+const seen = { states: new Set<SwapState>(), ends: new Set<string | undefined>() };
+
+async function toItsEnd(runner: ModelRunner): Promise<void> {
+  for (let steps = 0; !runner.end; steps++) {
+    assert.ok(steps < 500, "the run does not end");
+    await runner.step("works");
+  }
+}
+
+async function play({ accident, newer, moves, ...setting }: Story): Promise<void> {
+  const world = new ModelWorld(accident, newer);
+  const all: ModelRunner[] = [];
+  const start = (): ModelRunner =>
+    all[all.push(new ModelRunner(world, setting, `run ${all.length + 1}`)) - 1] as ModelRunner;
+  let living = [start()];
+  const check = (isTrue: boolean, what: string): void => {
+    if (!isTrue) assert.fail(`${what}: ${JSON.stringify(world.stream)}\n${world.trace.join("\n")}`);
+  };
+  for (const move of moves) {
+    if (move !== "first" && move !== "last") world.trace.push(move);
+    if (move === "kill") living = living.slice(1);
+    else if (move === "second-runner") living = [...living, start()].slice(-3);
+    else if (move === "controller") world.reconcile();
+    else if (move === "publisher") world.publish();
+    else if (move === "last") await living.at(-1)?.step("works");
+    else if (move === "last-to-its-end") await Promise.all(living.slice(-1).map(toItsEnd));
+    else await living[0]?.step(move === "first" ? "works" : move);
+    check(new Set(world.times).size === world.times.length, "a message is there twice");
+  }
+  for (const runner of living) await toItsEnd(runner);
+
+  const isSettled = all.every(({ end }) => end === "done");
+  if (isSettled) check(world.stream?.stage === "open", "all runs are done, but the stream is not open");
+  const [only, other] = all;
+  if (!other && only?.end === "given-up" && accident !== "deleted") {
+    const lost = [...world.acknowledged].filter(
+      (time) => !world.times.includes(time) && !world.backup.some((one) => one.time === time),
+    );
+    check(world.stream?.stage === "open" && lost.length === 0, "the stream is not as the run has found it");
+  }
+  // Whoever sees an error or a kill runs the command again.
+  if (!isSettled) await toItsEnd(start());
+  check(isSettled || all.at(-1)?.end === "done", "an undisturbed run does not succeed");
+  check(world.stream?.stage === "open", "the stream is not open");
+  check(new Set(world.times).size === world.times.length, "a message is there twice");
+  const isKept = (time: number): boolean => world.times.includes(time) || (!setting.keeps && world.everSaved.has(time));
+  check([...world.acknowledged].every(isKept), "an acknowledged message is lost");
+  check(
+    world.backup.every(({ time }) => world.times.includes(time)),
+    "a message of the backup is missing",
+  );
+  for (const { states, end } of all) {
+    for (const state of states) seen.states.add(state);
+    seen.ends.add(end);
+  }
+}
+
+const accidents: readonly ModelAccident[] = ["purged", "deleted", "created-anew"];
+/** An undisturbed swap makes fewer requests than this. */
+const mostRequests = 20;
+
+describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () => {
+  it("SW-01, SW-02, SW-03, SW-04: survives each disturbance before each of its requests", async () => {
+    const interruptions: readonly (readonly Move[])[] = [
+      ...disturbances.map((one) => [one]),
+      ["controller", "publisher"],
+      ["controller", "publisher", "kill"],
+      ["second-runner", "last-to-its-end", "publisher"],
+    ];
+    for (const accident of accidents) {
+      for (let bits = 0; bits < 16; bits++) {
+        const setting = {
+          keeps: !(bits & 1),
+          keepsCreated: !(bits & 2),
+          notesBeginning: !(bits & 4),
+          newer: bits & 8 ? 0 : 2,
+        };
+        for (let requests = 0; requests < mostRequests; requests++) {
+          const before = new Array<Move>(requests).fill("first");
+          for (const moves of interruptions) await play({ ...setting, accident, moves: [...before, ...moves] });
+        }
+      }
+    }
+  });
+
+  it("SW-01, SW-02, SW-03, SW-04: survives many at once, and reaches every state and every end", async () => {
+    const move = fc.oneof(
+      { arbitrary: fc.constantFrom<Move>("first", "last"), weight: 8 },
+      { arbitrary: fc.constantFrom<Move>(...disturbances, "publisher", "last-to-its-end"), weight: 2 },
+    );
+    const stories = fc.record<Story>({
+      accident: fc.constantFrom(...accidents),
+      newer: fc.nat(5),
+      keeps: fc.boolean(),
+      keepsCreated: fc.boolean(),
+      notesBeginning: fc.boolean(),
+      moves: fc.array(move, { maxLength: 90, size: "max" }),
+    });
+    await fc.assert(fc.asyncProperty(stories, play), { seed: testSeed, numRuns: isLong ? 300_000 : 10_000 });
+    assert.deepEqual([...seen.states].sort(), [
+      "blocked",
+      "half-made",
+      "missing",
+      "overtaken",
+      "restored",
+      "saved",
+      "serving",
+    ]);
+    assert.deepEqual([...seen.ends].sort(), ["done", "given-up", "stopped", undefined]);
+  });
+});

@@ -1,0 +1,274 @@
+import { isRelightError, RelightError } from "../../errors.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { asideStage, withoutAside } from "../../jetstream/aside.ts";
+import { isLed } from "../../jetstream/is-led.ts";
+import { clockOf, type EventContext, throwIfCancelled, uncancelled } from "../../system/context.ts";
+import { executeRestore } from "../execute-restore.ts";
+import { refusal } from "../plan/prepare-restore.ts";
+import { awaitQuorum, replicaLag, replicaWait } from "../plan/replicas-behind.ts";
+import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
+import { addReplicas } from "../send/scale-up.ts";
+import { verifiesWhileSending } from "../send/send-backup.ts";
+import { blockPublishers, openStream } from "./block-publishers.ts";
+import { isUnopened, mayBeClosed } from "./closed-config.ts";
+import { freeIfSilent } from "./contested-name.ts";
+import { reportedConsumers } from "./find-led.ts";
+import { findFresh, liveStream } from "./look-at-stream.ts";
+import { NameKeeper } from "./name-keeper.ts";
+import { type LiveStream, mayRestoreAgain, type SwapState, stateOf } from "./next-step.ts";
+import { preparePutBack } from "./put-back.ts";
+import type { SwapSteps } from "./run-swap.ts";
+import { isSameRestore, markOf } from "./stream-mark.ts";
+import { causeOf, isUnanswered, stillChanging } from "./swap-errors.ts";
+import { allOf, hasDeleted, hasGivenUp, planOf, savedStreams, since } from "./swap-facts.ts";
+import { plannedFact, type ServerFact, type SwapJob, takenStreams } from "./swap-job.ts";
+import type { Latecomer, Sending, SwapContent, SwapOrder, TakenStream } from "./swap-order.ts";
+
+type SwapContext = EventContext<StreamRestoreEvent>;
+
+/** The steps of one swap on a real server. Each checks its own ground, because a lock is only a courtesy. */
+export class ServerSteps implements SwapSteps {
+  readonly facts: ServerFact[];
+  /** The stream as the last look or step has left it. */
+  info: StreamInfo | undefined;
+  #live: LiveStream | undefined;
+  readonly #context: SwapContext;
+  readonly #job: SwapJob;
+  readonly #stream: string;
+  readonly #keeper: NameKeeper;
+
+  constructor(context: SwapContext, job: SwapJob, order: SwapOrder) {
+    this.facts = [plannedFact(order)];
+    this.#context = context;
+    this.#job = job;
+    this.#stream = order.entry.config.name;
+    this.#keeper = new NameKeeper(job.session.api, order.entry.config, job.placeholders?.get(this.#stream));
+  }
+
+  get order(): SwapOrder {
+    return planOf(this.facts).order;
+  }
+
+  async look(): Promise<LiveStream | undefined> {
+    if (await this.#job.lock?.confirm(this.#cancellable, this.#stream)) this.facts.push({ kind: "news" });
+    return await this.#lookAtOnce();
+  }
+
+  async plan(): Promise<void> {
+    const isOwnChange =
+      this.order.isContinued || since(this.facts, "planned").some(({ kind }) => kind === "news" || kind === "saved");
+    const order = await this.order.planAgain(this.info, isOwnChange);
+    this.facts.push(plannedFact(order));
+  }
+
+  async block(): Promise<void> {
+    const context = this.#cancellable;
+    const { session } = this.#job;
+    const found = this.info as StreamInfo;
+    const at = clockOf(context).now();
+    throwIfCancelled(context);
+    if (allOf(this.facts, "blocked").length === 0) context.onEvent?.({ kind: "blocking", stream: this.#stream });
+    const info = await blockPublishers(uncancelled(context), session, found).catch((error: unknown) => {
+      if (!this.order.mayGoUnblocked || !isRelightError(error, "API_ERROR", "PERMISSION_DENIED")) throw error;
+    });
+    const isTight = info !== undefined && asideStage(info.config) === "blocked";
+    this.facts.push({ kind: "blocked", stream: markOf(info ?? found), isTight, info: info ?? found, at });
+  }
+
+  async save(): Promise<void> {
+    const { session, safety, journal } = this.#job;
+    const { entry, keeps, isWorthSaving } = this.order;
+    const info = this.info as StreamInfo;
+    const stream = markOf(info);
+    if (isWorthSaving && !isWorthSaving(info)) {
+      this.facts.push({ kind: "saved", stream, holds: stream, taken: undefined });
+      return;
+    }
+    const saved = await safety.save(this.#cancellable, info, entry.backups.at(-1)?.location);
+    await journal.noteSaved(entry, saved);
+    const consumers = keeps ? await reportedConsumers(session, info) : [];
+    const holds = { messages: saved.messages, lastSequence: saved.streamLastSequence };
+    this.facts.push({ kind: "saved", stream, holds, taken: { info, saved, consumers } });
+  }
+
+  delete(): Promise<void> {
+    return this.#remove("saved");
+  }
+
+  async restore(): Promise<void> {
+    const { session, sending } = this.#job;
+    const { keeps, isContinued } = this.order;
+    const content = this.order.content as SwapContent;
+    const isPutBack = hasGivenUp(this.facts);
+    const state = stateOf(this.facts, this.#live);
+    const taken = takenStreams(this.facts);
+    if (isPutBack && since(this.facts, "gave-up").length === 0) this.#context.onEvent?.(this.#putBackEvent(taken));
+    let isFree = false;
+    const request: Sending = {
+      taken,
+      mayClose: keeps || this.#isTight,
+      findLatecomer: async () => (isFree && isStreamed ? await this.#latecomer() : undefined),
+    };
+    let prepared = isPutBack ? await preparePutBack(request, content.target) : await content.prepare(request);
+    if (prepared.plan.action === "refuse") throw refusal(prepared);
+    const free = async (): Promise<void> => {
+      if (state === "missing" && isContinued) await this.#holdName(false);
+      if (state !== "missing") await this.#remove(state);
+      if (state !== "missing") await this.#keeper.letRivalGoFirst(uncancelled(this.#context));
+      prepared = await content.whileMissing(prepared, taken, isPutBack);
+      isFree = true;
+    };
+    // A backup that is verified while it is sent frees the name only when its first piece is ready.
+    const isStreamed = verifiesWhileSending(session, prepared);
+    if (!isStreamed) await free();
+    const done = await executeRestore(session, prepared, {
+      ...sending,
+      ...(keeps && state !== "missing" ? uncancelled(this.#context) : this.#cancellable),
+      ...(isPutBack && content.originals && { restored: content.originals }),
+      beforeRequest: isStreamed ? free : undefined,
+      scalesUp: keeps && this.#mayScaleUp,
+    });
+    const { overtaken } = done.outcome;
+    // A consumer that a controller created first would repeat or skip messages.
+    if (overtaken && isUnopened(done.info.config) && mayRestoreAgain(this.facts)) {
+      const message = `somebody else created consumers of "${this.#stream}" during its restore`;
+      throw new RelightError("RESTORE_MISMATCH", message, { context: { overtaken } });
+    }
+    this.facts.push({ kind: "restored", stream: markOf(done.info), done });
+  }
+
+  async open(): Promise<void> {
+    const { session, journal } = this.#job;
+    const { entry, keeps, work } = this.order;
+    const restored = this.info as StreamInfo;
+    const [first] = hasGivenUp(this.facts) ? takenStreams(this.facts) : [];
+    const config = first ? withoutAside(first.info.config) : (this.order.content as SwapContent).openConfig(restored);
+    const { num_replicas = 1, retention = "limits" } = config;
+    const hasToOpen = keeps || (first ? this.#isTight : asideStage(restored.config) !== undefined);
+    // A killed run may have restored it on one server.
+    if (work === "open" && (restored.config.num_replicas ?? 1) < num_replicas) {
+      await addReplicas(
+        session,
+        { ...restored.config, num_replicas },
+        restored.state.bytes,
+        uncancelled(this.#context),
+      );
+    }
+    // Publishers should not wait longer because one of these fails.
+    await Promise.allSettled([
+      hasToOpen && num_replicas > 1 && awaitQuorum(session.api, this.#stream, replicaWait()),
+      !first && retention !== "limits" && journal.noteComplete(entry, restored),
+    ]);
+    await this.#keeper.release();
+    if (hasToOpen) {
+      this.info = await openStream(session, config);
+      // The update reaches whichever stream has the name. Only a leader's answer shows which one that was.
+      if (isLed(this.info) && !isSameRestore(markOf(restored), markOf(this.info))) throw stillChanging(this.#stream);
+    }
+    if (!first) this.#context.onEvent?.({ kind: "opened", stream: this.#stream });
+  }
+
+  async leave(): Promise<void> {
+    const { session } = this.#job;
+    const found = this.info;
+    await this.#keeper.release();
+    if (found && asideStage(found.config) === "blocked") await openStream(session, withoutAside(found.config));
+    else if (found && !this.order.live && isUnopened(found.config)) await session.api.deleteStream(this.#stream);
+  }
+
+  async setback(thrown: unknown): Promise<void> {
+    const collision = this.#keeper.collision(thrown);
+    const cause = collision ? "dangerous" : (await this.#isOnDeadServer(thrown)) ? "no-scale" : causeOf(thrown);
+    this.facts.push({ kind: "setback", cause, error: collision ?? thrown });
+  }
+
+  giveUp(): void {
+    const last = this.facts.at(-1);
+    const isBlocked = allOf(this.facts, "blocked").at(-1)?.isTight;
+    this.facts.push({
+      kind: "gave-up",
+      error: last?.kind === "setback" ? last.error : stillChanging(this.#stream, isBlocked),
+    });
+  }
+
+  /** A merge can be cancelled until it deletes. A replacement can be until its end, and then puts the old stream back. */
+  get #cancellable(): SwapContext {
+    const isTooLate = hasGivenUp(this.facts) || (this.order.keeps && hasDeleted(this.facts));
+    return isTooLate ? uncancelled(this.#context) : this.#context;
+  }
+
+  /** Whether the server has let this user change the subjects of the first stream. */
+  get #isTight(): boolean {
+    return allOf(this.facts, "blocked")[0]?.isTight ?? false;
+  }
+
+  /** False if a single replica may land on a dead server, or the cluster has failed to add the others. */
+  get #mayScaleUp(): boolean {
+    const { live } = this.order;
+    const hasFailed = allOf(this.facts, "setback").some(({ cause }) => cause === "no-scale");
+    return !hasFailed && (!live || replicaLag(live, []).text === undefined);
+  }
+
+  /** Frees the name if the only replica of the restore was placed on a server that has just died. */
+  async #isOnDeadServer(error: unknown): Promise<boolean> {
+    const isSingle = this.order.keeps && this.#mayScaleUp && (this.order.entry.config.num_replicas ?? 1) > 1;
+    if (!isSingle || !isUnanswered(error, this.#stream)) return false;
+    return await freeIfSilent(this.#job.session.api, this.#stream).catch(() => false);
+  }
+
+  /** It does not wait for the lock, because the other holder may be waiting for this process's turn at the server. */
+  async #lookAtOnce(): Promise<LiveStream | undefined> {
+    const { session, journal, lock } = this.#job;
+    if (await journal.hasNews(this.#stream)) this.facts.push({ kind: "news" });
+    this.info = await findFresh(this.#cancellable, session, this.facts);
+    // The server's answer came after the claims that others made while this process slept.
+    if (lock?.wasContested(this.#stream)) this.facts.push({ kind: "news" });
+    this.#live = this.info && (await liveStream(session, this.facts, this.info));
+    return this.#live;
+  }
+
+  /** Deletes the stream, if one more look finds it in this state. */
+  async #remove(state: SwapState): Promise<void> {
+    const { session } = this.#job;
+    const saved = state === "saved" ? savedStreams(this.facts) : [];
+    const taken = saved.at(-1)?.taken;
+    if (this.order.content && (state === "saved" || this.order.isContinued)) {
+      await this.#holdName(state === "saved" && (saved.length > 1 || !this.order.live));
+    }
+    const consumers = taken && this.order.keeps ? await reportedConsumers(session, taken.info) : [];
+    const live = await this.#lookAtOnce();
+    if (stateOf(this.facts, live) !== state) throw stillChanging(this.#stream);
+    throwIfCancelled(this.#cancellable);
+    this.facts.push({ kind: "deleting", taken, consumers });
+    await session.api.deleteStream(this.#stream);
+  }
+
+  /** A temporary stream with its subjects would keep out a stream that is restored open. */
+  async #holdName(isRival: boolean): Promise<void> {
+    const { keeps, entry } = this.order;
+    if (keeps) await this.#keeper.beforeDeletion({ isRival, isCostly: false });
+    else if (this.#isTight && mayBeClosed(entry.config, this.#job.session.api.serverVersion)) {
+      await this.#keeper.beforeDeletion({ isRival, isCostly: true });
+    }
+  }
+
+  /** A single server lets somebody create the stream while the archive arrives. */
+  async #latecomer(): Promise<Latecomer | undefined> {
+    for (let step = 0; ; step++) {
+      const live = await this.#lookAtOnce();
+      const state = stateOf(this.facts, live);
+      if (step === 0 && (state === "missing" || state === "half-made")) return undefined;
+      if (state === "saved") return { taken: takenStreams(this.facts), remove: () => this.delete() };
+      if (step === 0 && state === "serving") await this.block();
+      else if (step === 1 && state === "blocked") await this.save();
+      else throw stillChanging(this.#stream);
+    }
+  }
+
+  #putBackEvent([first]: readonly TakenStream[]): StreamRestoreEvent {
+    const place = this.order.keeps ? undefined : first?.saved.place;
+    return place && "directory" in place
+      ? { kind: "put-back", stream: this.#stream, directory: place.directory }
+      : { kind: "putting-back", stream: this.#stream };
+  }
+}

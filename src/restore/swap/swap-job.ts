@@ -1,0 +1,47 @@
+import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import { asideStage } from "../../jetstream/aside.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { StreamLock } from "../../jetstream/stream-lock.ts";
+import type { ExecutedRestore } from "../execute-restore.ts";
+import type { SendBackupOptions } from "../send/send-backup.ts";
+import { markOf } from "./stream-mark.ts";
+import { type OfKind, type Planned, type Saved, type SwapFact, savedStreams } from "./swap-facts.ts";
+import type { SwapOrder, TakenStream } from "./swap-order.ts";
+import type { SwapSafety } from "./swap-safety.ts";
+
+/** What the swaps of one job share. */
+export interface SwapJob extends SwapSafety {
+  readonly session: Session;
+  /** Undefined for a stream that the job has not locked. */
+  readonly lock?: StreamLock | undefined;
+  readonly sending?: Pick<SendBackupOptions, "connections" | "restored" | "chunkSize" | "inFlight"> | undefined;
+  /** By stream: the temporary stream with which a killed swap still holds its name. */
+  readonly placeholders?: ReadonlyMap<string, string> | undefined;
+}
+
+/** The facts of a swap on a server, with what its steps and its result need. */
+export type ServerFact =
+  | (Planned & { readonly order: SwapOrder })
+  | (OfKind<SwapFact, "blocked"> & { readonly info: StreamInfo; readonly at: number })
+  | (Saved & { readonly taken: TakenStream | undefined })
+  /** `consumers`: as they were just before the deletion of `taken`. */
+  | (OfKind<SwapFact, "deleting"> & {
+      readonly taken?: TakenStream | undefined;
+      readonly consumers: readonly ConsumerInfo[];
+    })
+  | (OfKind<SwapFact, "restored"> & { readonly done: ExecutedRestore })
+  | (OfKind<SwapFact, "setback" | "gave-up"> & { readonly error: unknown })
+  | OfKind<SwapFact, "news">;
+
+export function plannedFact(order: SwapOrder): ServerFact {
+  const { work, keeps, isContinued, live, content } = order;
+  const newestMs = Date.parse(content?.lastTime ?? "") || 0;
+  // A closed stream goes on copying from its sources.
+  const wasClosed =
+    keeps && live !== undefined && asideStage(live.config) === "restored" && !live.config.sources?.length;
+  return { kind: "planned", order, wasClosed, work, keeps, isContinued, newestMs, live: live && markOf(live) };
+}
+
+/** The streams that have had the name since the plan, oldest first. */
+export const takenStreams = (facts: readonly ServerFact[]): TakenStream[] =>
+  savedStreams(facts).flatMap(({ taken }) => taken ?? []);

@@ -1,0 +1,20 @@
+import type { Session } from "../../jetstream/session.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { RepositoryJournal } from "../journal/repository-journal.ts";
+import type { SwapJournal } from "../journal/swap-journal.ts";
+import { inRepository } from "../safety/in-repository.ts";
+import { SafetyBackups } from "../safety/safety-backups.ts";
+
+/** Where swaps keep the streams that they delete, and their notes of that. */
+export interface SwapSafety {
+  readonly journal: SwapJournal;
+  readonly safety: SafetyBackups;
+}
+
+/** Both in a repository, so that any host can go on. Throws the repository's read errors. */
+export async function safetyInRepository(session: Session, repository: Repository, tool: string): Promise<SwapSafety> {
+  return {
+    journal: await RepositoryJournal.open(repository, session),
+    safety: new SafetyBackups([inRepository(session, { repository, tool })]),
+  };
+}

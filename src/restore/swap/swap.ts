@@ -1,0 +1,113 @@
+import { asRelightError, isRelightError, type RelightError } from "../../errors.ts";
+import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import type { Context, EventContext } from "../../system/context.ts";
+import type { ExecutedRestore } from "../execute-restore.ts";
+import type { SwapJournal } from "../journal/swap-journal.ts";
+import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
+import { placeFields } from "../safety/saved-stream.ts";
+import type { SwapAim } from "./next-step.ts";
+import { runSwap } from "./run-swap.ts";
+import { ServerSteps } from "./server-steps.ts";
+import { againHint, planOutdated, withOutcome } from "./swap-errors.ts";
+import { allOf, hasDeleted, hasGivenUp, since } from "./swap-facts.ts";
+import { type SwapJob, takenStreams } from "./swap-job.ts";
+import type { SwapOrder, TakenStream } from "./swap-order.ts";
+
+/** What a swap has done. */
+export interface Swapped {
+  /** Undefined if it had nothing to do, and the name is free. */
+  readonly info: StreamInfo | undefined;
+  /** The restore that stands. Undefined if the stream was complete already. */
+  readonly sent: ExecutedRestore | undefined;
+  /** The streams that it has deleted, oldest first, with their consumers at that moment. */
+  readonly deleted: readonly { readonly taken: TakenStream; readonly consumers: readonly ConsumerInfo[] }[];
+  /** When it began to refuse publishers; ms since 1970. */
+  readonly blockedAt: number | undefined;
+  /** Consumers that somebody else created during a restore, which was then repeated. */
+  readonly overtaken: readonly string[];
+}
+
+/**
+ * Puts another stream in the place of a live one: it blocks, saves and deletes that, restores the new one without its
+ * subjects, proves it, and opens it. If it fails, it puts the old stream back.
+ *
+ * Methods throw PLAN_OUTDATED, and what a backup and a restore throw. The message says what has become of the stream.
+ * After a success, the caller ends the journal's entry.
+ */
+export class Swap {
+  readonly #context: Context;
+  readonly #journal: SwapJournal;
+  readonly #steps: ServerSteps;
+
+  constructor(context: EventContext<StreamRestoreEvent>, job: SwapJob, order: SwapOrder) {
+    this.#context = context;
+    this.#journal = job.journal;
+    this.#steps = new ServerSteps(context, job, order);
+  }
+
+  /** Goes only as far as the deletion. {@link run} can go on from there, and so can the next run. */
+  takeAway(): Promise<Swapped> {
+    return this.#reach("take-away");
+  }
+
+  run(): Promise<Swapped> {
+    return this.#reach("swap");
+  }
+
+  /** The stream that has come back after a failure. */
+  get putBack(): TakenStream | undefined {
+    const { facts } = this.#steps;
+    const isBack = hasGivenUp(facts) && since(facts, "gave-up").some(({ kind }) => kind === "restored");
+    return isBack ? takenStreams(facts)[0] : undefined;
+  }
+
+  async #reach(aim: SwapAim): Promise<Swapped> {
+    const end = await runSwap(this.#context, this.#steps, aim);
+    if (end !== "done") throw end === "given-up" ? await this.#givenUp() : this.#stopped();
+    const { facts, info } = this.#steps;
+    const deleted = new Map(allOf(facts, "deleting").map(({ taken, consumers }) => [taken, consumers]));
+    const overtaken = allOf(facts, "setback").flatMap(({ error }) => asRelightError(error).context.overtaken ?? []);
+    return {
+      info,
+      sent: allOf(since(facts, "planned"), "restored").at(-1)?.done,
+      deleted: takenStreams(facts).map((taken) => ({ taken, consumers: deleted.get(taken) ?? [] })),
+      blockedAt: allOf(facts, "blocked").find(({ isTight, stream }) => isTight || stream.isMirror)?.at,
+      overtaken: [...new Set(overtaken as string[])],
+    };
+  }
+
+  async #givenUp(): Promise<RelightError> {
+    const { facts, order } = this.#steps;
+    const error = allOf(facts, "gave-up")[0]?.error;
+    const context = this.#places;
+    if (order.isContinued)
+      return withOutcome(error, "the earlier restore is not finished either", {
+        context,
+        hint: this.#journal.wayBack(order.entry.config.name),
+      });
+    await this.#journal.withdraw(order.entry.config.name);
+    return withOutcome(error, this.putBack ? "the original stream was put back" : "nothing was changed", {
+      context,
+    });
+  }
+
+  #stopped(): RelightError {
+    const { facts, order } = this.#steps;
+    const { name } = order.entry.config;
+    const [gaveUp, last] = [allOf(facts, "gave-up")[0], facts.at(-1)];
+    const options = { context: this.#places, hint: this.#journal.wayBack(name) ?? againHint };
+    const error = last?.kind === "setback" ? last.error : planOutdated(name);
+    if (isRelightError(error) && error.context.isCollision) return error;
+    if (!gaveUp) return withOutcome(error, `"${name}" is complete, but takes no messages yet`, options);
+    const why = asRelightError(error).message;
+    const outcome = hasDeleted(facts)
+      ? `the original stream could NOT be put back (${why}), but no message is lost`
+      : `"${name}" may be blocked now (${why}), but no message is lost`;
+    return withOutcome(gaveUp.error, outcome, options);
+  }
+
+  get #places(): Readonly<Record<string, unknown>> {
+    const [first] = takenStreams(this.#steps.facts);
+    return first ? placeFields(first.saved.place) : {};
+  }
+}

@@ -1,0 +1,39 @@
+import { asRelightError, RelightError } from "../../errors.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { Context } from "../../system/context.ts";
+import type { BegunSwap } from "../journal/swap-journal.ts";
+import { Swap, type Swapped } from "./swap.ts";
+import { planOutdated } from "./swap-errors.ts";
+import type { SwapJob } from "./swap-job.ts";
+import type { SwapOrder } from "./swap-order.ts";
+
+export interface Leaving extends Pick<SwapOrder, "isContinued" | "mayGoUnblocked" | "isWorthSaving"> {
+  /** What the journal gets, so that a later swap finds the stream as a killed one would have left it. */
+  readonly entry: BegunSwap;
+  readonly live: StreamInfo;
+}
+
+/** Blocks, saves and deletes a stream. Throws what {@link Swap} throws; the stream is open again then. */
+export function takeAway(context: Context, job: SwapJob, leaving: Leaving): Promise<Swapped> {
+  const order: SwapOrder = {
+    ...leaving,
+    work: "swap",
+    keeps: true,
+    content: undefined,
+    planAgain: () => Promise.reject(planOutdated(leaving.live.config.name)),
+  };
+  return new Swap({ signal: context.signal, clock: context.clock }, job, order).takeAway();
+}
+
+/** The same for a copy that must be gone during its origin's swap. Its errors are the origin's, so they name it. */
+export async function takeCopyAway(context: Context, job: SwapJob, leaving: Leaving): Promise<Swapped> {
+  try {
+    return await takeAway(context, job, leaving);
+  } catch (error) {
+    const { code, message, hint } = asRelightError(error);
+    throw new RelightError(code, `the copy "${leaving.live.config.name}" could not be set aside: ${message}`, {
+      cause: error,
+      hint,
+    });
+  }
+}
