@@ -10,7 +10,7 @@ import type { ExitCode } from "../../src/errors.ts";
 import type { Manifest, ManifestConsumer } from "../../src/formats/directory/manifest.ts";
 import type { StreamConfig, StreamInfo, StreamState } from "../../src/jetstream/api-types.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../../src/restore/plan/restore-plan.ts";
-import type { Loss } from "../../src/restore/update/update-plan.ts";
+import type { UpdateLoss } from "../../src/restore/update/update-plan.ts";
 import type { BackupResultJson } from "../../src/results/backup-result-json.ts";
 import type { Documents, EventJson } from "../../src/results/documents.ts";
 import type { ConvertedStreamJson, ExtractedStreamJson } from "../../src/results/edit-result-json.ts";
@@ -61,7 +61,7 @@ export interface SchemaParts {
     result: AccountRestoreJson;
     configurationResult: ConfigurationResultJson;
     unreadable: UnreadableBackupJson;
-    loss: Loss;
+    loss: UpdateLoss;
   };
   "archive-edit": { result: ConvertedStreamJson };
   "archive-extract": { result: ExtractedStreamJson };

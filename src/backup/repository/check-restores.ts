@@ -7,9 +7,9 @@ import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { type ExpectedStream, expectEnds, type JudgedStream, judgeStream } from "../../source/judge-stream.ts";
 import { timeText } from "../../text/text.ts";
+import type { CurrentStream } from "../loss/stream-change.ts";
 import type { LastBackup } from "./check-backup.ts";
 import { findLoss, type Loss } from "./find-loss.ts";
-import type { CurrentStream } from "./find-loss-change.ts";
 import { endingAt, readFromSequence } from "./read-messages.ts";
 import type { StoreContext } from "./store-context.ts";
 

@@ -97,7 +97,7 @@ export const checkRegressions: Check = {
       }),
       ...finding("D10", "warning", {
         title: "These streams were created again, or are gone: a person did it, or every copy was lost.",
-        evidence: texts("recreated", "vanished"),
+        evidence: texts("created-anew", "vanished"),
         cure:
           "Ask who did it. If nobody did: relight cluster plan --backups <dir> --restore ACCOUNT/STREAM. If it is right as it is: " +
           "relight cluster plan --accept ACCOUNT/STREAM.",

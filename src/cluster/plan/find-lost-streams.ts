@@ -99,8 +99,8 @@ export function findLostStreams(view: View): readonly LostStream[] {
       why: text,
       blockers,
       stub: kind !== "vanished",
-      anew: kind === "recreated" && (health?.state?.lastSeq ?? 0) > 0,
-      another: kind === "recreated",
+      anew: kind === "created-anew" && (health?.state?.lastSeq ?? 0) > 0,
+      another: kind === "created-anew",
     });
   }
   for (const loss of onlyInBackups(view)) if (!losses.has(loss.key)) losses.set(loss.key, loss);

@@ -252,7 +252,7 @@ function comesBack({ backup, baseline }: Coverage): string {
  */
 function censusStep(view: View): PlanStep | null {
   const lost = view.regressions.filter(({ kind, certain, account, stream }) => {
-    const gone = certain && (kind === "vanished" || kind === "recreated");
+    const gone = certain && (kind === "vanished" || kind === "created-anew");
     return gone && !isDeletedByRelight(view, streamKey(account, stream));
   });
   // An operator who names every one of them knows about it.

@@ -29,7 +29,7 @@ describe("signs that something was lost", () => {
   it("RG-02: a last sequence that went back, another creation time, and a stream that does not exist any more", () => {
     const cases = [
       [replicated("ONE", ["+n1"], "n1", { lastSeq: 499 }), "went-back true"],
-      [replicated("ONE", ["+n1"], "n1", { created: "2026-01-01T11:00:00Z" }), "recreated true"],
+      [replicated("ONE", ["+n1"], "n1", { created: "2026-01-01T11:00:00Z" }), "created-anew true"],
       [undefined, "vanished true"],
     ] as const;
     for (const [stream, kind] of cases) {

@@ -1,3 +1,4 @@
+import type { LossKind } from "../../backup/loss/compare-states.ts";
 import { compareStates } from "../../backup/loss/compare-states.ts";
 import type { ClusterState, ObservedStream, Probe, StreamCounters } from "./cluster-state.ts";
 import { isKnown, knownOr } from "./known.ts";
@@ -7,18 +8,11 @@ import { asState, isSameStream } from "./stream-identity.ts";
 
 /** A sign that something is lost that the ledger remembers. */
 export interface Regression {
-  readonly kind: /** The stream is empty but has the same creation time: an R1 stream that was re-created. */
-    | "emptied"
-    /** Its last sequence is lower than it was. */
-    | "went-back"
-    /**
-     * The creation time changed: the stream was deleted and created again, by a person or because every copy was gone.
-     */
-    | "recreated"
-    /** The account does not list it any more: a person deleted it, or the servers forgot it. */
-    | "vanished"
-    /** A consumer's acknowledgements went back: it was reset and delivers messages again. */
-    | "consumer-reset";
+  /**
+   * `emptied`: it went back so far that it has no sequence at all, as an R1 stream whose server lost its disk.
+   * `consumer-reset`: a consumer's acknowledgements went back, so it delivers messages again.
+   */
+  readonly kind: Exclude<LossKind, "messages-lost"> | "emptied" | "consumer-reset";
   readonly account: string;
   readonly stream: string;
   readonly consumer: string | null;
@@ -118,7 +112,7 @@ function compare(
     const held = `${name} held sequences up to ${known.counters?.lastSeq ?? "?"} on ${known.countersAt ?? known.seenAt}`;
     const whole = state !== null && known.counters !== null && holdsAll(state, known.counters);
     const same = whole ? "; it has at least as many messages, as after a restore by hand" : "";
-    sign("recreated", `${held}, but it was created again on ${created}${same}`, certain);
+    sign("created-anew", `${held}, but it was created again on ${created}${same}`, certain);
     return;
   }
   const text = `${name} held sequences up to ${baseline?.lastSeq ?? "?"} on ${countersAt ?? known.seenAt}`;

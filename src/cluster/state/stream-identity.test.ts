@@ -38,7 +38,9 @@ describe("whether two streams of one name are the same", () => {
     assert.deepEqual(kinds(old, restored("n3")), []);
     const replica = { ...remembered("ORDERS", three), created: "2026-01-01T00:00:00.4Z" };
     assert.deepEqual(kinds({ ...emptyLedger, streams: [replica] }, replicated("ORDERS", ["+n1"], "n1")), []);
-    assert.deepEqual(kinds(ledger, replicated("ORDERS", ["+n1", "+n2", "+n3"], "n1", { created: now })), ["recreated"]);
+    assert.deepEqual(kinds(ledger, replicated("ORDERS", ["+n1", "+n2", "+n3"], "n1", { created: now })), [
+      "created-anew",
+    ]);
   });
 
   it("LG-20: counts the creation time of its backup, which a restored stream reports after a restart", () => {
@@ -47,7 +49,7 @@ describe("whether two streams of one name are the same", () => {
     const state = { messages: 20, bytes: 100, firstSeq: 501, lastSeq: 520, deleted: 0 };
     const purged = (created: string): ObservedStream => replicated("ONE", ["+n1"], "n1", { created, state });
     assert.deepEqual(kinds(ledger, purged("2025-12-01T00:00:00.1Z")), []);
-    assert.deepEqual(kinds(ledger, purged(now)), ["recreated"]);
+    assert.deepEqual(kinds(ledger, purged(now)), ["created-anew"]);
   });
 
   it("LG-20: counts a stream that Relight has just restored, whose creation time the ledger does not know yet", () => {

@@ -8,13 +8,13 @@ import type { Refusal } from "../plan/restore-plan.ts";
 import { startNote, startWithin, withExistingStart } from "../publish/start-within.ts";
 import { uncovered } from "./consumer-conflicts.ts";
 import { fixedConsumerFields } from "./fixed-settings.ts";
-import type { ConsumerUpdate, LiveStream, Loss, WantedStream } from "./update-plan.ts";
+import type { ConsumerUpdate, LiveStream, UpdateLoss, WantedStream } from "./update-plan.ts";
 
 export interface ConsumerUpdates {
   readonly updates: readonly ConsumerUpdate[];
   readonly changes: readonly string[];
   readonly notes: readonly string[];
-  readonly losses: readonly Loss[];
+  readonly losses: readonly UpdateLoss[];
   readonly refusals: readonly Refusal[];
 }
 
@@ -28,7 +28,7 @@ export function planConsumerUpdates(
   const updates: ConsumerUpdate[] = [];
   const changes: string[] = [];
   const notes: string[] = [];
-  const losses: Loss[] = [];
+  const losses: UpdateLoss[] = [];
   const refusals: Refusal[] = [];
   const present = new Map(live.consumers.map((info) => [info.name, info]));
   for (const { name, config: given } of wanted) {
@@ -104,8 +104,8 @@ function fixedFieldsRefusal(
   };
 }
 
-function consumerLosses(info: ConsumerInfo, before: Fields, after: Fields): Loss[] {
-  const losses: Loss[] = [];
+function consumerLosses(info: ConsumerInfo, before: Fields, after: Fields): UpdateLoss[] {
+  const losses: UpdateLoss[] = [];
   const by = `consumer ${info.name}`;
   const add = (text: string): void =>
     void losses.push({ by, messages: null, text: `consumer "${info.name}": ${text}` });

@@ -3,7 +3,7 @@ import { isAtLeast, type ServerVersion } from "../../jetstream/server-version.ts
 import { countText, groupDigits } from "../../text/text.ts";
 import { uncovered } from "./consumer-conflicts.ts";
 import type { MeasuredLosses } from "./measure-losses.ts";
-import type { LiveStream, Loss, WantedStream } from "./update-plan.ts";
+import type { LiveStream, UpdateLoss, WantedStream } from "./update-plan.ts";
 
 const waitsForAll = ({ deliver_policy: from = "all", filter_subject, filter_subjects }: ConsumerConfig): boolean =>
   from === "all" && !filter_subject && !(filter_subjects as readonly unknown[] | undefined)?.length;
@@ -17,9 +17,9 @@ export function planStreamLosses(
   { config, consumers: created }: WantedStream,
   measured: MeasuredLosses,
   version: ServerVersion,
-): Loss[] {
+): UpdateLoss[] {
   const { config: before, state } = info;
-  const losses: Loss[] = [];
+  const losses: UpdateLoss[] = [];
   const all = state.messages;
   const deletes = (by: string, messages: number, what: string, exact = true): void => {
     if (messages <= 0) return;
@@ -81,7 +81,7 @@ export function planStreamLosses(
 }
 
 /** A stream with discard "new" keeps its messages, but refuses new ones if it exceeds the new limits. */
-function refusesMore({ config: before, state }: StreamInfo, config: StreamConfig): Loss[] {
+function refusesMore({ config: before, state }: StreamInfo, config: StreamConfig): UpdateLoss[] {
   const held = { max_msgs: state.messages, max_bytes: state.bytes } as const;
   const isFull = (of: StreamConfig, field: keyof typeof held): boolean =>
     of.discard === "new" && (of[field] ?? -1) > 0 && held[field] >= Number(of[field]);
@@ -97,7 +97,7 @@ function refusesMore({ config: before, state }: StreamInfo, config: StreamConfig
 const copiedFrom = ({ mirror, sources }: StreamConfig): readonly string[] =>
   [...(mirror ? [mirror] : []), ...(sources ?? [])].map(({ name }) => name);
 
-function lostSubjects(before: StreamConfig, after: StreamConfig): Loss[] {
+function lostSubjects(before: StreamConfig, after: StreamConfig): UpdateLoss[] {
   const gone = uncovered(before.subjects ?? [], after.subjects ?? [after.name]);
   if (gone.length === 0) return [];
   const text = `subjects: the stream no longer stores all new messages to ${gone.join(", ")}; stored messages stay`;

@@ -11,7 +11,7 @@ import { fixedStreamFields } from "./fixed-settings.ts";
 import type { MeasuredLosses } from "./measure-losses.ts";
 import { planConsumerUpdates } from "./plan-consumer-updates.ts";
 import { planStreamLosses } from "./plan-losses.ts";
-import type { LiveStream, Loss, UpdateOptions, UpdatePlan, WantedStream } from "./update-plan.ts";
+import type { LiveStream, UpdateLoss, UpdateOptions, UpdatePlan, WantedStream } from "./update-plan.ts";
 
 export interface PlannedConfig {
   readonly config: StreamConfig;
@@ -134,7 +134,7 @@ function fixedFieldsRefusal(stream: string, fixed: readonly string[]): Refusal {
  * a consumer with another leader than its stream moves to the stream's leader. With a single replica it loses its
  * unacknowledged messages, and on 2.9 its position. With more it can lose the deliveries of the last second. Pure.
  */
-function lostPositions({ info, consumers }: LiveStream, config: StreamConfig, version: ServerVersion): Loss[] {
+function lostPositions({ info, consumers }: LiveStream, config: StreamConfig, version: ServerVersion): UpdateLoss[] {
   const { config: before, cluster } = info;
   const [had, gets] = [before.num_replicas ?? 1, config.num_replicas ?? 1];
   const fields = differingFields(comparedStream(before), comparedStream(config));
@@ -158,7 +158,7 @@ function lostPositions({ info, consumers }: LiveStream, config: StreamConfig, ve
   );
 }
 
-const lossOf = ({ name }: ConsumerInfo, text: string): Loss => ({
+const lossOf = ({ name }: ConsumerInfo, text: string): UpdateLoss => ({
   by: `consumer ${name}`,
   messages: null,
   text: `consumer "${name}": ${text}`,

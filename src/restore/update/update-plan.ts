@@ -23,7 +23,7 @@ export interface LiveStream {
 }
 
 /** Something that the update would lose for good. */
-export interface Loss {
+export interface UpdateLoss {
   /** The setting that causes it, or for example "consumer billing". */
   readonly by: string;
   /** How many messages are deleted; null: no stored messages, or an unknown number. */
@@ -52,6 +52,6 @@ export interface UpdatePlan {
   readonly changes: readonly string[];
   /** Differences from the backup that stay, and other notes. */
   readonly notes: readonly string[];
-  readonly losses: readonly Loss[];
+  readonly losses: readonly UpdateLoss[];
   readonly refusals: readonly Refusal[];
 }

@@ -10,7 +10,7 @@ import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
 import { executeUpdate } from "./execute-update.ts";
 import { measureLosses } from "./measure-losses.ts";
 import { planLiveConfig, planUpdate } from "./plan-update.ts";
-import type { Loss, UpdateOptions, UpdatePlan, WantedStream } from "./update-plan.ts";
+import type { UpdateLoss, UpdateOptions, UpdatePlan, WantedStream } from "./update-plan.ts";
 
 /** The settings of one stream in a backup. Its consumers are read only if the stream exists. */
 export interface UpdateSource {
@@ -34,7 +34,7 @@ export interface UpdateResult {
   readonly status: "updated" | "unchanged" | "planned" | "failed";
   /** What was changed and lost, or would be, as sentences. */
   readonly changes: readonly string[];
-  readonly losses?: readonly Loss[] | undefined;
+  readonly losses?: readonly UpdateLoss[] | undefined;
   /** Number of messages in the stream now. */
   readonly messages?: number;
   readonly error?: RelightError;

@@ -1,1 +1,0 @@
-export type { CurrentStream } from "../loss/stream-change.ts";
