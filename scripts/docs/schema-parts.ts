@@ -2,20 +2,20 @@
 
 import type { ReasonCounts } from "../../src/archive/read/gaps.ts";
 import type { StreamBackupEvent } from "../../src/backup/stream/backup-events.ts";
-import type { RecoveryOutcome, StepRecord } from "../../src/cluster/apply/recovery-request.ts";
-import type { ChangeOutcome } from "../../src/cluster/change/change-outcome.ts";
-import type { PlanStep } from "../../src/cluster/plan/cluster-plan.ts";
+import type { StepRecord } from "../../src/cluster/apply/recovery-request.ts";
 import type * as state from "../../src/cluster/state/cluster-state.ts";
 import type { ExitCode } from "../../src/errors.ts";
 import type { Manifest, ManifestConsumer } from "../../src/formats/directory/manifest.ts";
 import type { StreamConfig, StreamInfo, StreamState } from "../../src/jetstream/api-types.ts";
-import type { RestorePlan, StreamRestoreEvent } from "../../src/restore/plan/restore-plan.ts";
+import type { RestorePlan } from "../../src/restore/plan/restore-plan.ts";
 import type { UpdateLoss } from "../../src/restore/update/update-plan.ts";
 import type { BackupResultJson } from "../../src/results/backup-result-json.ts";
+import type { ChangeOutcomeJson, PlanStepJson, RecoveryOutcomeJson } from "../../src/results/cluster-plan-json.ts";
 import type { Documents, EventJson } from "../../src/results/documents.ts";
 import type { ConvertedStreamJson, ExtractedStreamJson } from "../../src/results/edit-result-json.ts";
 import type { ErrorJson } from "../../src/results/error-json.ts";
 import type { UnreleasedLossJson } from "../../src/results/repository-json.ts";
+import type { RefusalJson, RestorePlanJson, ShownRestoreEvent } from "../../src/results/restore-plan-json.ts";
 import type {
   AccountRestoreJson,
   ConfigurationResultJson,
@@ -46,11 +46,11 @@ export interface SchemaParts {
     streamInfo: StreamInfo;
     /** v1: a tar of the store's files (nats-server up to 2.14). v2: NATSARC1 (2.15). */
     archiveFormat: RestorePlan["format"];
-    refusal: RestorePlan["refusals"][number];
-    plan: RestorePlan;
+    refusal: RefusalJson;
+    plan: RestorePlanJson;
     consumerOutcome: ConsumerOutcome;
     restoreResult: RestoreResultJson;
-    restoreEvent: EventJson<StreamRestoreEvent>;
+    restoreEvent: EventJson<ShownRestoreEvent>;
     backupEvent: EventJson<StreamBackupEvent>;
     salvage: SalvageJson;
     streamWarnings: WarningsJson;
@@ -66,7 +66,7 @@ export interface SchemaParts {
   "archive-edit": { result: ConvertedStreamJson };
   "archive-extract": { result: ExtractedStreamJson };
   "archive-info": { reasons: ReasonCounts };
-  "cluster-change": { outcome: ChangeOutcome };
+  "cluster-change": { outcome: ChangeOutcomeJson };
   "cluster-picture": {
     unseen: state.Unknown;
     peer: state.ObservedPeer;
@@ -78,8 +78,8 @@ export interface SchemaParts {
     meta: state.ObservedMeta;
     sample: state.Probe;
   };
-  "cluster-plan": { step: PlanStep };
-  "cluster-recovery": { outcome: RecoveryOutcome; record: StepRecord };
+  "cluster-plan": { step: PlanStepJson };
+  "cluster-recovery": { outcome: RecoveryOutcomeJson; record: StepRecord };
   "cluster-watch": {
     change: WatchEventJson<"change">;
     /** What could be done has changed. */

@@ -29,7 +29,7 @@ describe("an alarm about the cluster", () => {
     const alarms = new ClusterAlarms(["-r", "my backups"]);
     alarms.see([dead, { ...dead, subject: "disk" }], 0);
     assert.deepEqual(
-      alarms.open([], 0).flatMap(({ cure }) => commandsIn(cure)),
+      alarms.open([], 0).flatMap(({ hint }) => commandsIn(hint)),
       ["relight cluster apply --if-exists merge --yes -r 'my backups'"],
     );
   });

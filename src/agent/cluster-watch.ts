@@ -159,13 +159,13 @@ export class ClusterAlarms {
   }
 }
 
-function wordsOf({ subject, name, reason }: AlarmedThing, typed: readonly string[]): Pick<Alarm, "text" | "cure"> {
+function wordsOf({ subject, name, reason }: AlarmedThing, typed: readonly string[]): Pick<Alarm, "text" | "hint"> {
   if (subject === "disk") {
     const apply = shellCommand`relight cluster apply --if-exists merge --yes ${{ typed }}`;
-    return { text: `server ${name}: ${reason}`, cure: `Bring them back, and keep the newer messages, with: ${apply}` };
+    return { text: `server ${name}: ${reason}`, hint: `Bring them back, and keep the newer messages, with: ${apply}` };
   }
   return {
     text: `${subject === "meta" ? "the cluster" : `${subject} ${name}`}: ${reason}`,
-    cure: `See what can be done with: ${shellCommand`relight cluster plan ${{ typed }}`}`,
+    hint: `See what can be done with: ${shellCommand`relight cluster plan ${{ typed }}`}`,
   };
 }

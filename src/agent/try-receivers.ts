@@ -82,7 +82,7 @@ export async function sendTestAlarm(
     since,
     until: new Date(now + testMs).toISOString(),
     text: "this is a test of Relight's alarms, and nothing is wrong",
-    cure: "Do nothing. Somebody has run `relight agent test-alarm`.",
+    hint: "Do nothing. Somebody has run `relight agent test-alarm`.",
   };
   const deliveries = channels.map(({ name, send }): Attempt => {
     return [name, () => send({ began: [alarm], ended: [] }).then(() => "it has accepted the alarm")];

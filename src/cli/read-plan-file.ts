@@ -1,14 +1,14 @@
-import type { ClusterPlan } from "../cluster/plan/cluster-plan.ts";
 import { RelightError } from "../errors.ts";
 import { deepestNesting, isNestedTooDeeply } from "../formats/json/parse-json.ts";
 import { savedText } from "../formats/json/read-edited-json.ts";
 import { jsonIn } from "../formats/json/server-json.ts";
 import { hintWith } from "../hints/hint.ts";
 import { suggested } from "../hints/shell-command.ts";
+import type { ClusterPlanJson } from "../results/cluster-plan-json.ts";
 import { readLimited } from "../system/files/read-limited.ts";
 
 /** Reads a plan that `cluster plan --json` printed. Throws USAGE for anything else, and FILE_SYSTEM. */
-export async function readPlanFile(path: string): Promise<ClusterPlan> {
+export async function readPlanFile(path: string): Promise<ClusterPlanJson> {
   const bytes = await readLimited(path, { kind: "a plan", code: "USAGE" });
   const text = savedText(bytes, { name: path, code: "USAGE" });
   const hint = hintWith`Make one: ${suggested`relight cluster plan --json`} > plan.json`;
@@ -17,7 +17,7 @@ export async function readPlanFile(path: string): Promise<ClusterPlan> {
       hint,
     });
   }
-  const plan = jsonIn<Partial<ClusterPlan> | null>(text);
+  const plan = jsonIn<Partial<ClusterPlanJson> | null>(text);
   const isPlan =
     plan?.format === "relight-cluster-plan" &&
     plan.formatVersion === 1 &&
@@ -26,5 +26,5 @@ export async function readPlanFile(path: string): Promise<ClusterPlan> {
   if (!isPlan) {
     throw new RelightError("USAGE", `${path} is not a plan that this release can read`, { hint });
   }
-  return plan as ClusterPlan;
+  return plan as ClusterPlanJson;
 }

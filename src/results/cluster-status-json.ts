@@ -1,5 +1,10 @@
 import type { ClusterStatus, StreamStatus } from "../cluster/diagnose/cluster-status.ts";
+import type { Examination } from "../cluster/doctor/examine.ts";
+import type { Finding } from "../cluster/doctor/finding.ts";
+import type { BlindSpot } from "../cluster/state/blind-spots.ts";
 import type { ClusterState } from "../cluster/state/cluster-state.ts";
+import type { WithCure } from "../hints/released-field.ts";
+import { withCure } from "../hints/released-field.ts";
 
 export interface ClusterStatusJson extends Omit<ClusterStatus, "streams" | "notSeen">, NotSeenJson {
   /** The worst come first. */
@@ -12,7 +17,7 @@ export interface ClusterStatusJson extends Omit<ClusterStatus, "streams" | "notS
 
 export interface NotSeenJson {
   /** What could not be seen, and so may not be healthy. */
-  readonly not_seen: ClusterStatus["notSeen"];
+  readonly not_seen: readonly WithCure<BlindSpot>[];
 }
 
 /** The health of a cluster, with the cluster state that it was judged from. */
@@ -28,7 +33,21 @@ export function clusterStatusJson(status: ClusterStatus, picture: ClusterState):
       leaderless_consumers: leaderlessConsumers,
     })),
     returned,
-    not_seen: notSeen,
+    not_seen: notSeen.map(withCure),
     picture,
   };
+}
+
+export interface ExaminationJson extends Omit<Examination, "findings">, NotSeenJson {
+  /** The most severe come first, then by number. */
+  readonly findings: readonly WithCure<Finding>[];
+  readonly picture: ClusterState;
+}
+
+export function examinationJson(
+  examination: Examination,
+  notSeen: readonly BlindSpot[],
+  picture: ClusterState,
+): ExaminationJson {
+  return { ...examination, findings: examination.findings.map(withCure), not_seen: notSeen.map(withCure), picture };
 }

@@ -1,22 +1,19 @@
 import type { AgentEvent } from "../agent/job-context.ts";
 import type { StreamBackupEvent } from "../backup/stream/backup-events.ts";
-import type { RecoveryOutcome } from "../cluster/apply/recovery-request.ts";
-import type { ChangeOutcome } from "../cluster/change/change-outcome.ts";
-import type { Examination } from "../cluster/doctor/examine.ts";
-import type { ClusterPlan } from "../cluster/plan/cluster-plan.ts";
 import type { ClusterState } from "../cluster/state/cluster-state.ts";
 import type { Manifest } from "../formats/directory/manifest.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
 import type { StreamList } from "../jetstream/jetstream-api.ts";
 import type { UnfinishedRestore } from "../jetstream/unfinished-restore.ts";
-import type { StreamRestoreEvent } from "../restore/plan/restore-plan.ts";
 import type { ArchiveOverviewJson, ArchiveVerdictJson } from "./archive-json.ts";
 import type { BackupResultJson } from "./backup-result-json.ts";
-import type { ClusterStatusJson, NotSeenJson } from "./cluster-status-json.ts";
+import type { ChangeOutcomeJson, ClusterPlanJson, RecoveryOutcomeJson } from "./cluster-plan-json.ts";
+import type { ClusterStatusJson, ExaminationJson } from "./cluster-status-json.ts";
 import type { ConvertedStreamJson, ExtractedStreamJson } from "./edit-result-json.ts";
 import type { FollowEventJson } from "./follow-event-json.ts";
 import type { BucketEntryJson, MessageJson } from "./message-json.ts";
 import type { CopiedSnapshotJson, ImportedSetJson, RunResultJson } from "./repository-json.ts";
+import type { ShownRestoreEvent } from "./restore-plan-json.ts";
 import type { AccountRestoreJson, RestoreResultJson } from "./restore-result-json.ts";
 import type { SitePlanJson, SiteResultJson } from "./site-restore-json.ts";
 import type { FailureJson, Summary, SummaryCommand } from "./summary-json.ts";
@@ -30,7 +27,7 @@ export interface Documents {
   /** Events, a result for each stream, and a summary last. @title relight account backup --json */
   "account-backup": EventJson<StreamBackupEvent> | BackupResultJson | Ended<"account backup">;
   /** Events, a result for each stream, and a summary last. @title relight account restore --json */
-  "account-restore": EventJson<StreamRestoreEvent> | AccountRestoreJson | Ended<"account restore">;
+  "account-restore": EventJson<ShownRestoreEvent> | AccountRestoreJson | Ended<"account restore">;
   /** A line for each event. With --check and test-alarm it is one summary. @title relight agent --json */
   "agent-events":
     | ({ readonly type: AgentEvent["kind"]; readonly time: string } & Pick<AgentEvent, "text" | "hint" | "failed">)
@@ -48,15 +45,15 @@ export interface Documents {
   /** A line for each backup, and a summary last. @title relight archive verify --json */
   "archive-verify": ArchiveVerdictJson | Ended<"archive verify">;
   /** @title relight stream cluster peer-remove|step-down|move --json, relight server raft peer-remove --json */
-  "cluster-change": ChangeOutcome | FailureJson;
+  "cluster-change": ChangeOutcomeJson | FailureJson;
   /** @title relight cluster doctor --json */
-  "cluster-doctor": (Examination & NotSeenJson & { readonly picture: ClusterState }) | FailureJson;
+  "cluster-doctor": ExaminationJson | FailureJson;
   /** @title The state of a cluster */
   "cluster-picture": ClusterState;
   /** @title relight cluster plan --json */
-  "cluster-plan": ClusterPlan;
+  "cluster-plan": ClusterPlanJson;
   /** @title relight cluster apply --json */
-  "cluster-recovery": RecoveryOutcome | FailureJson;
+  "cluster-recovery": RecoveryOutcomeJson | FailureJson;
   /** @title relight cluster status --json */
   "cluster-status": ClusterStatusJson | FailureJson;
   /** @title relight cluster verify --json */
@@ -88,9 +85,9 @@ export interface Documents {
   /** @title relight stream ls --json */
   "stream-list": (StreamList & { readonly unfinished?: readonly UnfinishedRestore[] }) | FailureJson;
   /** Events, a result for each stream, and a summary last. @title relight [stream] restore --json */
-  "stream-restore": EventJson<StreamRestoreEvent> | RestoreResultJson | Ended<"stream restore" | "restore">;
+  "stream-restore": EventJson<ShownRestoreEvent> | RestoreResultJson | Ended<"stream restore" | "restore">;
   /** Events, the result of the stream, and a summary last. @title relight undo --json */
-  undo: EventJson<StreamRestoreEvent> | RestoreResultJson | Ended<"undo">;
+  undo: EventJson<ShownRestoreEvent> | RestoreResultJson | Ended<"undo">;
   /** @title relight web --json, relight web user --json */
   web: { readonly type: "page"; readonly address: string } | Ended<"web" | "web user">;
   /** What people began on the page, and how it ended, oldest first. @title relight web changes --json */

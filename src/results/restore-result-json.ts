@@ -1,21 +1,22 @@
 import type { ExitCode, RelightError } from "../errors.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
 import type { KeysOutcome } from "../restore/plan/keys-plan.ts";
-import type { RestorePlan } from "../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../restore/restore-streams.ts";
 import type { ConfigurationRestoreResult } from "../restore/update/restore-configuration.ts";
 import type { UpdateResult } from "../restore/update/update-streams.ts";
 import type { ConsumerOutcome } from "../source/backup-source.ts";
 import { type ErrorJson, errorJson, type FailedJson, type Result } from "./error-json.ts";
 import { exitCodeOf } from "./exit-code-of.ts";
+import type { RestorePlanJson } from "./restore-plan-json.ts";
+import { restorePlanJson } from "./restore-plan-json.ts";
 
 export type RestoreResultJson = Result<
   { readonly stream: string } & (
     | RestoredJson
-    | { readonly status: "skipped" | "planned"; readonly plan: RestorePlan }
+    | { readonly status: "skipped" | "planned"; readonly plan: RestorePlanJson }
     | ({
         readonly status: "failed" | "refused";
-        readonly plan?: RestorePlan | undefined;
+        readonly plan?: RestorePlanJson | undefined;
         readonly error: ErrorJson;
       } & Pick<RestoredJson, "keys" | "safety_snapshot">)
   )
@@ -23,7 +24,7 @@ export type RestoreResultJson = Result<
 
 interface RestoredJson {
   readonly status: "restored";
-  readonly plan: RestorePlan;
+  readonly plan: RestorePlanJson;
   readonly seconds: number;
   readonly info: StreamInfo;
   readonly notes: readonly string[];
@@ -54,7 +55,7 @@ export function restoreResultJson(result: StreamRestoreResult): RestoreResultJso
     return {
       stream,
       status: "restored",
-      plan: result.plan,
+      plan: restorePlanJson(result.plan),
       seconds,
       info,
       notes,
@@ -68,9 +69,9 @@ export function restoreResultJson(result: StreamRestoreResult): RestoreResultJso
   if ("error" in result) {
     const { status, plan, done } = result;
     const written = done && { keys: done.keys, safety_snapshot: done.safetySnapshot };
-    return { stream, status, plan, error: errorJson(result.error), ...written };
+    return { stream, status, plan: plan && restorePlanJson(plan), error: errorJson(result.error), ...written };
   }
-  return { stream, status: result.status, plan: result.plan };
+  return { stream, status: result.status, plan: restorePlanJson(result.plan) };
 }
 
 export type ConfigurationResultJson = Result<

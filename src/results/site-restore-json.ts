@@ -1,10 +1,12 @@
 import { ExitCode } from "../errors.ts";
+import { withCure } from "../hints/released-field.ts";
 import type { SiteComparison } from "../restore/site/compare-site.ts";
 import { isComplete, type RestoredSite, siteErrors } from "../restore/site/restored-site.ts";
-import type { Remainder, SitePlan } from "../restore/site/site-plan.ts";
+import type { PlannedAccount, PlannedStream, Remainder, SitePlan } from "../restore/site/site-plan.ts";
 import type { SiteStreamResult } from "../restore/site/site-run.ts";
 import { type ErrorJson, errorJson, type Result } from "./error-json.ts";
 import { exitCodeOf } from "./exit-code-of.ts";
+import type { RefusalJson } from "./restore-plan-json.ts";
 
 export type SiteResultJson = Result<
   Pick<SiteStreamResult, "key" | "account" | "stream" | "name" | "status" | "messages" | "notes"> & {
@@ -15,7 +17,22 @@ export type SiteResultJson = Result<
 >;
 
 /** The first line. Nothing has been changed yet. */
-export type SitePlanJson = { readonly type: "plan" } & SitePlan;
+export interface SitePlanJson extends Omit<SitePlan, "accounts" | "streams"> {
+  readonly type: "plan";
+  /** In the order in which their JWTs are pushed: exporters first. */
+  readonly accounts: readonly (Omit<PlannedAccount, "refusal"> & {
+    /** Why its streams cannot be restored. */
+    readonly refusal?: RefusalJson | undefined;
+  })[];
+  readonly streams: readonly (Omit<PlannedStream, "refusals"> & { readonly refusals: readonly RefusalJson[] })[];
+}
+
+export const sitePlanJson = (plan: SitePlan): SitePlanJson => ({
+  type: "plan",
+  ...plan,
+  accounts: plan.accounts.map((account) => ({ ...account, refusal: account.refusal && withCure(account.refusal) })),
+  streams: plan.streams.map((stream) => ({ ...stream, refusals: stream.refusals.map(withCure) })),
+});
 
 export interface RestoredSiteJson {
   readonly dry_run: boolean;

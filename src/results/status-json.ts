@@ -1,4 +1,5 @@
-import type { AlarmRow, OverviewDocument, PageState, SessionDocument, StreamRow } from "../web/server/api.ts";
+import type { RaisedAlarm } from "../maintenance/overview/alarm.ts";
+import type { OverviewDocument, PageState, SessionDocument, StreamRow } from "../web/server/api.ts";
 
 /** What the page's first view shows. */
 export type Status = Omit<OverviewDocument, keyof SessionDocument>;
@@ -12,10 +13,11 @@ export interface StatusJson {
   /** The first words of the page, a sentence each. */
   readonly headline: readonly string[];
   /** Worst first. */
-  readonly alarms: readonly Pick<
-    AlarmRow,
-    "id" | "kind" | "state" | "account" | "stream" | "text" | "cure" | "since"
-  >[];
+  readonly alarms: readonly (Pick<RaisedAlarm, "id" | "kind" | "account" | "stream" | "text" | "since"> & {
+    readonly state: PageState;
+    /** What to do. */
+    readonly cure: string;
+  })[];
   readonly streams: readonly (Pick<StreamRow, "account" | "stream" | "state" | "note" | "messages"> & {
     /** For people; only where `account` is a key. */
     readonly account_name?: string | undefined;

@@ -3,6 +3,7 @@ import type { ClusterState } from "../cluster/state/cluster-state.ts";
 import { repairSteps } from "../cluster/verify/repair-steps.ts";
 import type { VerifiedReplica, VerifiedStream } from "../cluster/verify/verified-stream.ts";
 import type { VerifiedCluster } from "../cluster/verify/verify-cluster.ts";
+import { withCure } from "../hints/released-field.ts";
 import type { NotSeenJson } from "./cluster-status-json.ts";
 
 export interface VerifiedClusterJson extends Omit<VerifiedCluster, "streams">, NotSeenJson {
@@ -32,7 +33,7 @@ export function verifiedClusterJson(
     verdict,
     deep,
     streams: streams.map((stream) => ({ ...streamJson(stream), cure: repairSteps(stream, clusterState) })),
-    not_seen: blindSpots(clusterState.later),
+    not_seen: blindSpots(clusterState.later).map(withCure),
   };
 }
 

@@ -1,18 +1,20 @@
-import type { RecoveryOutcome, StepRecord } from "../cluster/apply/recovery-request.ts";
+import type { StepRecord } from "../cluster/apply/recovery-request.ts";
 import type { Proposal, WatchEvent } from "../cluster/watch/watch-request.ts";
 import type { WatchedChange } from "../cluster/watch/watched-things.ts";
+import type { ClusterPlanJson, RecoveryOutcomeJson } from "./cluster-plan-json.ts";
+import { clusterPlanJson, recoveryOutcomeJson } from "./cluster-plan-json.ts";
 
 /** The lines of a watch, by their `type`. */
 interface WatchLines {
   readonly change: WatchedChange;
-  readonly proposal: Proposal;
+  readonly proposal: Omit<Proposal, "plan"> & { readonly plan: ClusterPlanJson };
   readonly lost: { readonly reason: string };
   readonly back: { readonly seconds: number };
   readonly acting: { readonly steps: readonly string[] };
   readonly step: { readonly id: string; readonly state: "begun" | StepRecord["state"] } & Partial<
     Pick<StepRecord, "seconds" | "error">
   >;
-  readonly acted: { readonly recovery: RecoveryOutcome };
+  readonly acted: { readonly recovery: RecoveryOutcomeJson };
   "stood-down": { readonly reason: string };
   readonly trouble: { readonly message: string; readonly hint: string };
 }
@@ -29,7 +31,7 @@ export function watchEventJson(event: WatchEvent): readonly WatchEventJson[] {
     case "changed":
       return event.changes.map((change) => ({ type: "change", time: event.at, ...change }));
     case "proposed":
-      return [{ type: "proposal", time: event.at, ...event.proposal }];
+      return [{ type: "proposal", time: event.at, ...event.proposal, plan: clusterPlanJson(event.proposal.plan) }];
     case "lost":
       return [{ type: "lost", time: event.at, reason: event.reason }];
     case "back":
@@ -45,7 +47,7 @@ export function watchEventJson(event: WatchEvent): readonly WatchEventJson[] {
       return [{ type: "step", time: event.at, id, state, seconds, error }];
     }
     case "acted":
-      return [{ type: "acted", time: event.at, recovery: event.outcome }];
+      return [{ type: "acted", time: event.at, recovery: recoveryOutcomeJson(event.outcome) }];
     case "stood-down":
       return [{ type: "stood-down", time: event.at, reason: event.reason }];
     case "trouble":

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { withCure } from "../hints/released-field.ts";
 import { causedBy } from "../maintenance/overview/alarm.ts";
 import { problemsOf } from "./problems.ts";
 import type { AlarmRow } from "./server/api.ts";
@@ -13,7 +14,7 @@ const late = (stream: string, since: string, failure = full): AlarmRow => ({
   stream,
   since,
   until: null,
-  ...causedBy(`APP/${stream} is late`, failure),
+  ...withCure(causedBy(`APP/${stream} is late`, failure)),
 });
 const alarms = [late("A", "09:05"), late("B", "09:00", { text: "no leader", hint: "Wait." }), late("C", "09:01")];
 

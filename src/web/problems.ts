@@ -13,7 +13,7 @@ export interface Problem {
   /** What each alarm says, without the cause. */
   readonly details: readonly string[];
   readonly cause: string | undefined;
-  readonly cure: string;
+  readonly hint: string;
   /** When the first alarm began. */
   readonly since: string | undefined;
   /** Set if all of it is about one stream. */
@@ -74,8 +74,8 @@ export function titleOf(worst: Named, alarms: readonly Named[]): string {
 /** Groups alarms by their cause, worst first. `trouble`: why the repository cannot be read. Pure. */
 export function problemsOf(alarms: readonly AlarmRow[], trouble?: ErrorDocument | null): readonly Problem[] {
   // Without a known cause, the same advice shows that alarms belong together. Each lost stream needs its own undo.
-  const groups = Map.groupBy(alarms, ({ kind, account, stream, cause, cure }) =>
-    kind === "history" ? `${account}/${stream}` : (cause ?? cure),
+  const groups = Map.groupBy(alarms, ({ kind, account, stream, cause, cure: hint }) =>
+    kind === "history" ? `${account}/${stream}` : (cause ?? hint),
   );
   const problems = [...groups].flatMap(([id, group]) => (group[0] ? [problemOf(id, group[0], group)] : []));
   if (!trouble) return problems;
@@ -88,7 +88,7 @@ export function problemsOf(alarms: readonly AlarmRow[], trouble?: ErrorDocument 
     about: undefined,
     details: caused?.details ?? [],
     cause: trouble.message,
-    cure: trouble.hint,
+    hint: trouble.hint,
     since: undefined,
   };
   return [unreadable, ...problems.filter((one) => one !== caused)];
@@ -102,14 +102,14 @@ const detailOf = ({ text, cause }: AlarmRow): string =>
     .replace(/^\$G\//, "");
 
 function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Problem {
-  const { state, kind, cause, cure, account, stream } = worst;
+  const { state, kind, cause, cure: hint, account, stream } = worst;
   const isOne = group.every((one) => one.account === account && one.stream === stream);
   return {
     id,
     state,
     kind,
     cause,
-    cure,
+    hint,
     title: titleOf(worst, group),
     details: [...new Set(group.map(detailOf))],
     since: group.map(({ since }) => since).sort()[0],

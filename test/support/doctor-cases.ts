@@ -29,7 +29,7 @@ export function itFinds(cases: readonly DoctorCase[]): void {
         JSON.stringify(found, undefined, 1),
       );
       for (const finding of findings)
-        assert.ok(finding.evidence.length > 0 && finding.cure.endsWith("."), finding.title);
+        assert.ok(finding.evidence.length > 0 && finding.hint.endsWith("."), finding.title);
     });
   }
 }

@@ -13,7 +13,7 @@ const alarm = (id: string): RaisedAlarm => ({
   stream: null,
   until: null,
   text: id,
-  cure: "",
+  hint: "",
   since: "2026-12-18T10:00:00.000Z",
 });
 const none = { subject: undefined, slack: undefined, alertmanager: undefined, webhook: undefined };

@@ -72,7 +72,7 @@ export class AlarmService {
   /** Logs and sends what has changed. Without a change, it does the same as `repeat`. */
   announce(changes: AlarmChanges): void {
     const { began, ended } = changes;
-    for (const { text, cure } of began) this.#report("alarm", text, cure);
+    for (const { text, hint } of began) this.#report("alarm", text, hint);
     for (const alarm of ended) this.#report("alarm-ended", overText(alarm));
     if (began.length + ended.length > 0) this.#tell(changes);
     else this.repeat(changes);

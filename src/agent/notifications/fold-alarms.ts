@@ -7,7 +7,7 @@ import { countText, shortNameList } from "../../text/text.ts";
  */
 export function markTogether({ lasting, began, ended }: AlarmChanges): AlarmChanges {
   const unread = began.filter(({ kind, account }) => kind === "no-access" && account !== null);
-  const groups = [...Map.groupBy(unread, ({ since, cure }) => `${since} ${cure}`).values()];
+  const groups = [...Map.groupBy(unread, ({ since, hint }) => `${since} ${hint}`).values()];
   const ids = new Map(
     groups
       .filter((group) => group.length > 1)
@@ -32,9 +32,9 @@ const folded = (alarms: readonly RaisedAlarm[]): readonly RaisedAlarm[] =>
   [...Map.groupBy(alarms, ({ id, together = id }) => together)].map(([id, group]) => {
     const [first] = group as [RaisedAlarm];
     if (first.together === undefined) return first;
-    const { kind, since, until, cure, cause = "" } = first;
+    const { kind, since, until, hint, cause = "" } = first;
     const names = group.map(({ account, accountName }) => accountName ?? account ?? "").sort();
     const wrong = `${countText(names.length, "account")} (${shortNameList(names)}) cannot be read, so their streams are not backed up`;
     const text = group.every((one) => one.cause === cause) ? cause : `${cause}, and others that the page shows`;
-    return { id, kind, account: null, stream: null, since, until, ...causedBy(wrong, { text, hint: cure }) };
+    return { id, kind, account: null, stream: null, since, until, ...causedBy(wrong, { text, hint }) };
   });

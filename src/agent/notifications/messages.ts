@@ -1,4 +1,5 @@
 import { hostname } from "node:os";
+import { withCure } from "../../hints/released-field.ts";
 import { type AlarmKind, type AlarmOrigin, overText, type RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import { timeText } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
@@ -49,8 +50,8 @@ export function slackMessage({ began, ended }: SentNews, { installation, host, p
   const lines = [
     ...urgentFirst.map((alarm, index) => {
       const mark = severityOf(alarm) === "critical" ? ":red_circle:" : ":warning:";
-      const isCureNext = index + 1 < alarmsShown && urgentFirst[index + 1]?.cure === alarm.cure;
-      return `${mark} ${escaped(alarm.text)}${isCureNext ? "" : `\n      ${escaped(alarm.cure)}`}`;
+      const isHintNext = index + 1 < alarmsShown && urgentFirst[index + 1]?.hint === alarm.hint;
+      return `${mark} ${escaped(alarm.text)}${isHintNext ? "" : `\n      ${escaped(alarm.hint)}`}`;
     }),
     ...ended.map((one) => `:white_check_mark: ${escaped(overText(one))} (raised ${timeText(one.since)})`),
   ];
@@ -69,7 +70,7 @@ const alertMs = hourMs;
 /** For `/api/v2/alerts` of Prometheus' Alertmanager. `began`: all open alarms. */
 export function alertmanagerAlerts({ began, ended }: SentNews, origin: AlarmOrigin, now: Date): readonly object[] {
   const alert = (alarm: SentAlarm, endsInMs: number): object => {
-    const { id, kind, account, accountName, stream, text, cure, cause, since } = alarm;
+    const { id, kind, account, accountName, stream, text, hint, cause, since } = alarm;
     return {
       labels: {
         alertname: `Relight ${kind}`,
@@ -83,7 +84,7 @@ export function alertmanagerAlerts({ began, ended }: SentNews, origin: AlarmOrig
       },
       annotations: {
         summary: visibleText(text),
-        description: visibleText(cure),
+        description: visibleText(hint),
         host: origin.host,
         page: origin.page,
         ...(cause === undefined ? {} : { cause: visibleText(cause) }),
@@ -104,10 +105,9 @@ export function alertmanagerAlerts({ began, ended }: SentNews, origin: AlarmOrig
 /** For other webhooks, and for NATS. The sentences are for people, and the other fields hold the exact names. */
 export function plainMessage({ began, ended }: SentNews, origin: AlarmOrigin): object {
   const shown = (one: SentAlarm): object => ({
-    ...one,
+    ...withCure({ ...one, hint: visibleText(one.hint) }),
     severity: severityOf(one),
     text: visibleText(one.text),
-    cure: visibleText(one.cure),
     ...(one.cause === undefined ? {} : { cause: visibleText(one.cause) }),
   });
   return { type: "alarms", ...origin, began: began.map(shown), ended: ended.map(shown) };

@@ -3,6 +3,7 @@ import type { ApplyStart } from "../../cluster/apply/apply-recovery.ts";
 import type { RecoveryEvent, RecoveryOutcome } from "../../cluster/apply/recovery-request.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
+import { recoveryOutcomeJson } from "../../results/cluster-plan-json.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
 import {
   addRecoveryOptions,
@@ -114,7 +115,7 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
         else printPlan = planPrinter(event, useColor());
       },
       text: (outcome) => printOutcome(outcome, usesSite(command)),
-      json: (outcome) => printJson(outcome),
+      json: (outcome) => printJson(recoveryOutcomeJson(outcome)),
     },
   });
 }

@@ -6,6 +6,7 @@ import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import { changeOutcomeJson } from "../../results/cluster-plan-json.ts";
 import { addLedgerOptions } from "../options/connection-options.ts";
 import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { printJson, printText, useColor } from "../output/print-text.ts";
@@ -111,7 +112,7 @@ export async function performChange<Connection>(
     exitCode: changeExitCode,
     renderer: {
       text: (outcome) => printText(renderChange(outcome, useColor())),
-      json: (outcome) => printJson(outcome),
+      json: (outcome) => printJson(changeOutcomeJson(outcome)),
     },
   });
 }

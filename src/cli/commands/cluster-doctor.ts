@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import { ExitCode } from "../../errors.ts";
+import { examinationJson } from "../../results/cluster-status-json.ts";
 import { groupDigits } from "../../text/text.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/recovery-options.ts";
@@ -74,7 +75,7 @@ export function registerClusterDoctor(parent: Command): void {
           printText(suggestForSite(renderFindings(examination, notSeen, useColor())));
         },
         json: ({ examination, clusterState, notSeen }) =>
-          printJson({ ...examination, not_seen: notSeen, picture: clusterState }),
+          printJson(examinationJson(examination, notSeen, clusterState)),
       },
     }),
   );

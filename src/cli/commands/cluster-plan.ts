@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { PlannedRecovery } from "../../cluster/apply/plan-recovery.ts";
 import { ExitCode } from "../../errors.ts";
+import { clusterPlanJson } from "../../results/cluster-plan-json.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
 import {
@@ -62,7 +63,7 @@ export function showClusterPlan(command: Command, flags: RecoveryFlags): Promise
       return planned;
     },
     exitCode: ({ plan }) => (plan.complete ? ExitCode.ok : ExitCode.incomplete),
-    renderer: { text: printPlan, json: ({ plan }) => printJson(plan) },
+    renderer: { text: printPlan, json: ({ plan }) => printJson(clusterPlanJson(plan)) },
   });
 }
 

@@ -70,15 +70,15 @@ const subjectOf = ({ account, accountName, stream }: AlarmRow): string =>
   `${accountName ?? account}${stream === null ? "" : `/${stream}`}`;
 
 function printStatus({ at, headline, shards, alarms }: Status): void {
-  const [worst, ...others] = foldByCause(alarms, ({ kind, account, cause, cure }) =>
-    cause && account ? `${kind} ${cause} ${cure}` : undefined,
+  const [worst, ...others] = foldByCause(alarms, ({ kind, account, cause, cure: hint }) =>
+    cause && account ? `${kind} ${cause} ${hint}` : undefined,
   );
-  const details = ({ fault: { text, since, cure }, same }: (typeof others)[number]): string =>
+  const details = ({ fault: { text, since, cure: hint }, same }: (typeof others)[number]): string =>
     [
       `${text}\n`,
       same.length > 0 ? `  The same goes for ${shortNameList(same.map(subjectOf).sort())}.\n` : "",
       since < at ? `  Since ${momentText(new Date(since), new Date(at))}.\n` : "",
-      `  ${suggest(cure)}\n`,
+      `  ${suggest(hint)}\n`,
     ].join("");
   const [first, ...rest] = headline;
   printText(`${first}\n`);

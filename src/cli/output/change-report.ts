@@ -28,7 +28,7 @@ export function renderChange(outcome: ChangeOutcome, color: boolean): string {
   }
   if (status !== "nothing" && blockers.length > 0) {
     lines.push("", forced ? "Done in spite of:" : "Reasons against it:");
-    for (const { text, cure } of blockers) lines.push(`  - ${readableTimes(text)}`, `    ${readableTimes(cure)}`);
+    for (const { text, hint } of blockers) lines.push(`  - ${readableTimes(text)}`, `    ${readableTimes(hint)}`);
   }
   if (record?.error) lines.push(`     ${record.error.hint}`);
   if (left.length > 0) lines.push("", "Left to be done:", ...left.map((text) => `  - ${readableTimes(text)}`));

@@ -36,18 +36,18 @@ export function renderFindings(examination: Examination, notSeen: readonly Blind
   return `${lines.join("\n")}\n`;
 }
 
-function renderFinding({ id, severity, title, evidence, cure }: Finding, color: boolean): readonly string[] {
+function renderFinding({ id, severity, title, evidence, hint }: Finding, color: boolean): readonly string[] {
   const rest = evidence.length - shownLines;
   return [
     `${paint(colors[severity], marks[severity], color)} ${id}: ${title}`,
     ...evidence.slice(0, shownLines).map((line) => `    ${readableTimes(line)}`),
     ...(rest > 0 ? [`    and ${rest} more (--json has all)`] : []),
     // An undo needs the connection that was typed here.
-    `  Hint: ${id === "D19" ? suggest(cure) : cure}`,
+    `  Hint: ${id === "D19" ? suggest(hint) : hint}`,
   ];
 }
 
 /** A line for each thing that could not be seen, with its hint. */
 export function notSeenLines(spots: readonly BlindSpot[]): readonly string[] {
-  return spots.map(({ what, cure, detail }) => `Not seen: ${what}${detail ? ` (${detail})` : ""}. To see it, ${cure}.`);
+  return spots.map(({ what, hint, detail }) => `Not seen: ${what}${detail ? ` (${detail})` : ""}. To see it, ${hint}.`);
 }

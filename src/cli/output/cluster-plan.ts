@@ -54,7 +54,7 @@ export function renderClusterPlan(
   lines.push("", ...(applied ? [] : leftForPerson(plan)));
   for (const note of plan.notes) lines.push(`Note: ${readableTimes(note)}`);
   if (plan.steps.length > 0) {
-    for (const { text, cure } of plan.hazards) lines.push(`Known fault: ${text}. ${cure}`);
+    for (const { text, hint } of plan.hazards) lines.push(`Known fault: ${text}. ${hint}`);
   }
   lines.push(...notSeenLines(notSeen));
   const versions = plan.versions.length > 0 ? ` nats-server ${plan.versions.join(", ")}.` : "";
@@ -87,10 +87,10 @@ function renderStep(step: PlanStep, number: number, plan: ClusterPlan, color: bo
   if (risk !== "none") add("Risk", risk);
   for (const [label, text] of argumentRows(step)) add(label, text);
   const hints = new Set<string>();
-  for (const { code, text, cure } of blockers.slice(0, shownLines)) {
+  for (const { code, text, hint } of blockers.slice(0, shownLines)) {
     if (text !== why) add("Blocked", `${text} [${code}]`);
-    if (!hints.has(cure)) add("Hint", cure);
-    hints.add(cure);
+    if (!hints.has(hint)) add("Hint", hint);
+    hints.add(hint);
   }
   if (blockers.length > shownLines) add("Blocked", `by ${blockers.length - shownLines} more (--json has all)`);
   for (const line of evidence.slice(0, shownLines)) add("Seen", line);
@@ -135,7 +135,7 @@ function leftForPerson({ steps, complete }: ClusterPlan): readonly string[] {
     if (step.by === "relight" && step.blockers.length === 0) continue;
     for (const { code } of step.blockers) codes.add(code);
     if (step.arguments.fewerWillDo) codes.add(step.kind);
-    const hint = [...new Set(step.blockers.map((blocker) => blocker.cure))].join(" ") || step.why;
+    const hint = [...new Set(step.blockers.map((blocker) => blocker.hint))].join(" ") || step.why;
     const same = left.get(`${step.kind} ${hint}`);
     if (same) same.indices.push(index);
     else left.set(`${step.kind} ${hint}`, { hint, verb: verbOf(step), indices: [index] });

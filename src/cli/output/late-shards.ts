@@ -15,15 +15,15 @@ const mostShown = 5;
 /** Begins a summary. The shard may come from the environment, and nobody should take its streams for all. */
 export const ofShard = (shard: Shard | undefined): string => (shard ? `shard ${shardText(shard)}, ` : "");
 
-/** `withCure`: not before a restore, where a backup of the empty servers would report every stream as lost. */
-export function printLateShards(late: readonly LateShard[], { withCure = true } = {}): void {
+/** `withHint`: not before a restore, where a backup of the empty servers would report every stream as lost. */
+export function printLateShards(late: readonly LateShard[], { withHint = true } = {}): void {
   const [first] = late;
   if (first === undefined) return;
   for (const one of late.slice(0, mostShown)) printMessage(`warning: ${lateShardText(one)}\n`);
   if (late.length > mostShown)
     printMessage(`warning: the same for ${countText(late.length - mostShown, "more shard")}\n`);
   const command = suggested`relight backup --shard ${shardText(first.shard)}`;
-  if (withCure) printMessage(suggest(hintWith`Run each shard that is not running now, such as: ${command}\n`));
+  if (withHint) printMessage(suggest(hintWith`Run each shard that is not running now, such as: ${command}\n`));
 }
 
 /** Says so if `wanted` is the id of a shard's snapshot, which nobody should take for a backup of everything. */

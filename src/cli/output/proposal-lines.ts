@@ -23,10 +23,10 @@ export function proposalLines({ plan, unasked }: Proposal, { auto, backups }: Pr
   if (steps.length > shownLines) lines.push(`and ${steps.length - shownLines} more: relight cluster plan`);
   const blockers = new Map(steps.flatMap((step) => step.blockers).map((blocker) => [blocker.text, blocker]));
   const shown = [...blockers.values()].slice(0, shownLines);
-  for (const [index, { text, cure }] of shown.entries()) {
+  for (const [index, { text, hint }] of shown.entries()) {
     lines.push(`blocked: ${readableTimes(text)}`);
     // A hint that several have in common is printed after the last of them.
-    if (!shown.slice(index + 1).some((other) => other.cure === cure)) lines.push(`  hint: ${readableTimes(cure)}`);
+    if (!shown.slice(index + 1).some((other) => other.hint === hint)) lines.push(`  hint: ${readableTimes(hint)}`);
   }
   const flags = decisionFlags(new Set(steps.flatMap((step) => step.blockers.map(({ code }) => code))));
   if (flags.length > 0) {

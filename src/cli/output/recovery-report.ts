@@ -36,10 +36,10 @@ export function renderRecovery(outcome: RecoveryOutcome, color: boolean): string
   // With steps, the plan and its notes were printed before.
   if (steps.length === 0) for (const note of plan?.notes ?? []) lines.push(`Note: ${readableTimes(note)}`);
   if (left.length > 0) lines.push("", "Left for a person:");
-  for (const [index, { text, cure }] of left.entries()) {
+  for (const [index, { text, hint }] of left.entries()) {
     if (text !== left[index - 1]?.text) lines.push(`  - ${readableTimes(text)}`);
     // A hint that several have in common is printed after the last of them.
-    if (cure !== text && cure !== left[index + 1]?.cure) lines.push(`    ${cure}`);
+    if (hint !== text && hint !== left[index + 1]?.hint) lines.push(`    ${hint}`);
   }
   lines.push(...decisionLines(blockerCodes(outcome)), "");
   if (done.some(({ kind }) => makesBackup.has(kind))) {

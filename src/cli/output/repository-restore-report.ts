@@ -4,7 +4,7 @@ import type { RestoredAccounts, SiteEvent } from "../../restore/repository/resto
 import type { ShardEnd } from "../../restore/shards/restore-shard.ts";
 import { lateShardsJson } from "../../results/repository-json.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
-import { restoredSiteJson, siteResultJson } from "../../results/site-restore-json.ts";
+import { restoredSiteJson, sitePlanJson, siteResultJson } from "../../results/site-restore-json.ts";
 import type { ShardJson } from "../../results/summary-json.ts";
 import { countText, timeText } from "../../text/text.ts";
 import { printLateShards, printUnfinishedShards } from "./late-shards.ts";
@@ -31,7 +31,7 @@ export function accountRenderer(printTimes: PrintTimes, dryRun: boolean): Render
       printEnd(restored, dryRun);
     },
     json: (restored, exitCode) => {
-      printLateShards(restored.late, { withCure: false });
+      printLateShards(restored.late, { withHint: false });
       printSummary("restore", exitCode, { streams: restored.results.map(restoreResultJson), ...endJson(restored) });
     },
   };
@@ -50,7 +50,7 @@ export function siteRenderer(printTimes: PrintTimes, dryRun: boolean): Renderer<
       else printOther(event);
     },
     eventJson: (event) => {
-      if (event.kind === "plan") printJson({ type: "plan", ...event.plan });
+      if (event.kind === "plan") printJson(sitePlanJson(event.plan));
       else if (event.kind === "site-result") printJson({ type: "result", ...siteResultJson(event.result) });
       else printOther(event);
     },
@@ -67,7 +67,7 @@ export function siteRenderer(printTimes: PrintTimes, dryRun: boolean): Renderer<
       printEnd(restored, dryRun);
     },
     json: (restored, exitCode) => {
-      printLateShards(restored.late, { withCure: false });
+      printLateShards(restored.late, { withHint: false });
       printSummary("restore --all-accounts", exitCode, { ...restoredSiteJson(restored, dryRun), ...endJson(restored) });
     },
   };
@@ -82,7 +82,7 @@ function printChosen({ lostAt, lost }: Extract<SiteEvent, { kind: "chosen" }>): 
 }
 
 function printEnd({ late, lost, shard }: RunEnd, dryRun: boolean): void {
-  printLateShards(late, { withCure: false });
+  printLateShards(late, { withHint: false });
   printLost(lost);
   if (shard && !dryRun) printUnfinishedShards(shardJson(shard));
 }

@@ -60,9 +60,9 @@ export function printRestoreResult(result: StreamRestoreResult): void {
       const { refusals = [], warnings = [] } = result.plan ?? {};
       const only = refusals.length === 1;
       printMessage(`relight: ${only ? result.error.message : `"${result.stream}" is not restored:`}\n`);
-      for (const { text, cure } of refusals) {
+      for (const { text, hint } of refusals) {
         if (!only) printMessage(`  ${text}\n`);
-        printMessage(`   hint: ${suggest(cure)}\n`);
+        printMessage(`   hint: ${suggest(hint)}\n`);
       }
       for (const warning of warnings) printMessage(`   note: ${warning}\n`);
     }

@@ -25,7 +25,7 @@ export function sitePlanText(plan: SitePlan, leftOut: readonly Finding[], isWhol
   );
   const told = new Set(ofAccounts.map(({ text }) => text));
   const findings = (all: typeof refusals): Finding[] =>
-    joined(all.map(({ name, text, cure }) => ({ about: [name], text, hint: cure })));
+    joined(all.map(({ name, text, hint }) => ({ about: [name], text, hint })));
   const sentences = (pick: (one: PlannedStream) => readonly string[]): Finding[] =>
     plan.streams.flatMap((one) => pick(one).map((text) => ({ about: [one.name], text })));
   const warnings = plan.accounts.flatMap(({ name, warnings }) => warnings.map((text) => ({ about: [name], text })));
@@ -149,7 +149,7 @@ const listText = (title: string, findings: readonly Finding[]): string =>
 
 function itemsText(findings: readonly Finding[]): string {
   const items = findings.slice(0, shown.findings).map(({ about, text, hint }, at) => {
-    // Neighbours with one cure name it once.
+    // Neighbours with one hint name it once.
     const isTold = hint === undefined || (at + 1 < shown.findings && findings[at + 1]?.hint === hint);
     return `  ${shortCommaList(about)}: ${text}\n${isTold ? "" : `    hint: ${suggest(hint)}\n`}`;
   });

@@ -52,7 +52,7 @@ export class WatchLines {
       case "acted":
         return [
           `${event.outcome.status === "recovered" ? "ok    " : "LEFT  "}${event.outcome.summary}`,
-          ...event.outcome.left.flatMap(({ text, cure }) => [`      left: ${readableTimes(text)}`, `        ${cure}`]),
+          ...event.outcome.left.flatMap(({ text, hint }) => [`      left: ${readableTimes(text)}`, `        ${hint}`]),
           `      What was done is in ${event.outcome.audit}.`,
         ];
       case "stood-down":

@@ -33,7 +33,7 @@ describe("what a person has to check after a step", () => {
       ["ask:consumer:APP/ONE > late"],
     );
     assert.match(asked[0]?.text ?? "", /late had acknowledged up to 5, but it is not in the backup/);
-    assert.match(asked[0]?.cure ?? "", /opt_start_seq 6/);
+    assert.match(asked[0]?.hint ?? "", /opt_start_seq 6/);
   });
 
   it("nothing after other steps", () => {

@@ -152,7 +152,7 @@ describe("the next step", () => {
     assert.equal(step, null);
     const removal = left.find((one) => one.step === "peer-remove:n3");
     assert.match(removal?.text ?? "", /every replica would be lost/);
-    assert.match(removal?.cure ?? "", /give a backup that reaches that far/);
+    assert.match(removal?.hint ?? "", /give a backup that reaches that far/);
   });
 
   it("needs a confirmation if it cannot be undone or decides which data survives", () => {

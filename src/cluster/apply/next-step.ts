@@ -45,23 +45,23 @@ export function nextStep(plan: ClusterPlan, allowances: Allowances): NextStep {
     const failure = allowances.failed?.get(streamOfStep(target) ?? "");
     const hangs = after.map((before) => held.get(before)).find((before) => before !== undefined);
     if (by === "operator" || blockers.length > 0) {
-      const hint = [...new Set(blockers.map((blocker) => blocker.cure))].join(" ");
+      const hint = [...new Set(blockers.map((blocker) => blocker.hint))].join(" ");
       const said = shortTextList(
         blockers.map(({ text }) => text),
         blockersSaid,
       );
-      left.push({ step: id, text: said || one.why, cure: hint || one.why });
+      left.push({ step: id, text: said || one.why, hint: hint || one.why });
     } else if (failure !== undefined) {
       held.set(id, failure.step);
     } else if (hangs !== undefined) {
       held.set(id, hangs);
       if (kind !== "wait") {
         const text = `${id} was not begun, because ${hangs} failed`;
-        left.push({ step: id, text, cure: "Fix this and run the command again. It continues where it stopped." });
+        left.push({ step: id, text, hint: "Fix this and run the command again. It continues where it stopped." });
       }
     } else if (id.startsWith("wait:returned:")) {
       // Only a person knows whether the server is wanted, and a stream that needs it is down in the meantime.
-      left.push({ step: id, text: one.why, cure: `${removedHint} Or run the command again once it is a member.` });
+      left.push({ step: id, text: one.why, hint: `${removedHint} Or run the command again once it is a member.` });
     } else if (kind === "wait") {
       if (state === "waiting" || state === "ready") waits.push(one);
     } else if (state === "ready" && plan.outlook !== "hold") {
@@ -114,13 +114,13 @@ const blockersSaid = 6;
 function whyNot({ id, kind, target }: PlanStep, allowances: Allowances): Omit<LeftOver, "step"> | null {
   const { accounts, only, done, declined } = allowances;
   if (only && !only.has(id)) {
-    return { text: `${id} is not in the given plan`, cure: "The cluster has changed since: make a new plan." };
+    return { text: `${id} is not in the given plan`, hint: "The cluster has changed since: make a new plan." };
   }
-  if (declined.has(id)) return { text: `${id} was declined`, cure: "Run the command again to be asked again." };
+  if (declined.has(id)) return { text: `${id} was declined`, hint: "Run the command again to be asked again." };
   if (done.has(id)) {
     return {
       text: `${id} was done and verified, but is needed again`,
-      cure: "To find the cause, run: relight cluster doctor.",
+      hint: "To find the cause, run: relight cluster doctor.",
     };
   }
   const ofSystem = target.stream === null || kind === "move" || kind === "cancel-move";
@@ -128,7 +128,7 @@ function whyNot({ id, kind, target }: PlanStep, allowances: Allowances): Omit<Le
     return {
       account: target.account,
       text: `${id} was not begun: it needs a credential of account ${target.account}`,
-      cure: `Run the command again and add a credential of account ${target.account}: --account-context <context> or --account-creds <file>.`,
+      hint: `Run the command again and add a credential of account ${target.account}: --account-context <context> or --account-creds <file>.`,
     };
   }
   return null;
@@ -153,5 +153,5 @@ export const isForServer = ({ id }: Pick<PlanStep, "id">): boolean => id.startsW
 export const leftOf = (wait: PlanStep): LeftOver => ({
   step: wait.id,
   text: wait.why,
-  cure: "Wait, and run the command again.",
+  hint: "Wait, and run the command again.",
 });

@@ -31,7 +31,7 @@ export interface EndedRun {
  */
 export function outcomeOf(status: RecoveryOutcome["status"], run: EndedRun): RecoveryOutcome {
   const { begun, seconds, steps, tally, asked, found, plan, ledger, audit } = run;
-  const deviations = tally.deviations.map(({ step, error }) => ({ step, text: error.message, cure: error.hint }));
+  const deviations = tally.deviations.map(({ step, error }) => ({ step, text: error.message, hint: error.hint }));
   const all = [...deviations, ...found].map((one) => [one.step ?? one.text, one] as const);
   const known = [...new Map([...asked, ...all]).values()];
   const left = [...known, ...stillMissing(run, known)];
@@ -58,7 +58,7 @@ function stillMissing({ missing }: EndedRun, known: readonly LeftOver[]): readon
   const said = new Set(known.map(({ step }) => step?.slice(step.lastIndexOf(":") + 1)));
   return missing
     .filter(({ key }) => !said.has(key))
-    .map(({ key, text, hint }) => ({ step: `missing:${key}`, text, cure: hint }));
+    .map(({ key, text, hint }) => ({ step: `missing:${key}`, text, hint }));
 }
 
 /** The failed steps that did not stop the run, and the one that did, if any. */
@@ -125,5 +125,5 @@ export function manualChecks(step: PlanStep, { steps }: ClusterPlan, { copies }:
       const ofStream = target.account === account && target.stream === stream;
       return flows.has(id) || (ofStream && id.startsWith("ask:consumer:"));
     })
-    .map(({ id, why, blockers }) => ({ step: id, text: why, cure: blockers[0]?.cure ?? why }));
+    .map(({ id, why, blockers }) => ({ step: id, text: why, hint: blockers[0]?.hint ?? why }));
 }

@@ -95,7 +95,7 @@ export class RecoveryBackups {
       damaged: damaged.map(({ backup, error }) => ({
         step: `backup:${backup.path}`,
         text: `not counted as a backup: ${error.message}`,
-        cure: error.hint,
+        hint: error.hint,
       })),
     };
   }

@@ -124,5 +124,5 @@ export interface LeftOver {
   /** The step's id. Null if the text is not about a step. */
   readonly step: string | null;
   readonly text: string;
-  readonly cure: string;
+  readonly hint: string;
 }

@@ -47,7 +47,7 @@ export class SettleTimer {
     const changes = this.changes(now);
     if (changes.length === 0) return [];
     const text = `since ${step === undefined ? "it began" : `the last step (${step})`}: ${changes.join("; ")}`;
-    return [{ step: null, text, cure: "Fix this and run the command again. It continues where it stopped." }];
+    return [{ step: null, text, hint: "Fix this and run the command again. It continues where it stopped." }];
   }
 
   /** A state that lasts this long is permanent. The plan now decides what to do about it. */

@@ -25,11 +25,11 @@ export async function endSharedRecovery(shared: SharedRecovery | undefined): Pro
   const left: LeftOver[] = (shared?.damaged ?? []).map((name) => ({
     step: null,
     text: `${name} in the repository cannot be read, and may list work that an earlier recovery did not finish`,
-    cure: "Run the command on the host that began that recovery, or check the streams yourself. Then delete that object.",
+    hint: "Run the command on the host that began that recovery, or check the streams yourself. Then delete that object.",
   }));
   await shared?.share({ hasEnded: true }).catch((thrown: unknown) => {
     const { message, hint } = asRelightError(thrown);
-    left.push({ step: null, text: `the repository does not know what this run has done: ${message}`, cure: hint });
+    left.push({ step: null, text: `the repository does not know what this run has done: ${message}`, hint });
   });
   return left;
 }

@@ -78,7 +78,7 @@ describe("planChange: peer-remove", () => {
       blockers.map(({ code }) => code),
       ["last-copy"],
     );
-    assert.match(blockers[0]?.cure ?? "", /relight stream cluster move S --from n1$/);
+    assert.match(blockers[0]?.hint ?? "", /relight stream cluster move S --from n1$/);
   });
 
   it("refuses if no server can take the replica, which up to 2.14 the server would still drop", () => {

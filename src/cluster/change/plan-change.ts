@@ -134,7 +134,7 @@ export function planChange(request: PlanRequest, change: StreamChange, version?:
   const view: View = told ? seen : { ...seen, rules: clusterRules([version]) };
   const stream = findStream(view, change.stream);
   const blockers: Blocker[] = [];
-  const block: Block = (code, text, hint) => blockers.push({ code, text, cure: hint });
+  const block: Block = (code, text, hint) => blockers.push({ code, text, hint });
   checkAnyChange(view, stream, change, block);
   const step = verbs[change.verb](view, stream, change as never, block);
   return { step, blockers };

@@ -63,7 +63,7 @@ function whyNoStep({ name, kind }: ServerHealth, plan: ClusterPlan): readonly Bl
   return [block("no-step", plan.steps[0]?.why ?? plan.summary, "See what comes first: relight cluster plan.")];
 }
 
-const block = (code: string, text: string, hint: string): Blocker => ({ code, text, cure: hint });
+const block = (code: string, text: string, hint: string): Blocker => ({ code, text, hint });
 
 function whyNotYet(step: PlanStep, plan: ClusterPlan): readonly Blocker[] {
   const first = step.after.flatMap((id) => {
@@ -71,7 +71,7 @@ function whyNotYet(step: PlanStep, plan: ClusterPlan): readonly Blocker[] {
     if (before === undefined) return [];
     const hint =
       before.by === "operator"
-        ? (before.blockers[0]?.cure ?? "A person has to do this.")
+        ? (before.blockers[0]?.hint ?? "A person has to do this.")
         : `${shellCommand`relight cluster apply --gone ${step.target.server}`} does that and the other steps in order.`;
     return [block("comes-first", `${before.kind} comes first: ${before.why}`, hint)];
   });

@@ -131,7 +131,7 @@ describe("clusterStatus", () => {
     };
     const status = clusterStatus(sketchClusterState(probe, null));
     assert.deepEqual([status.light, status.meta.light], ["green", "unknown"]);
-    assert.match(status.notSeen[0]?.cure ?? "", /--system-creds/);
+    assert.match(status.notSeen[0]?.hint ?? "", /--system-creds/);
   });
 
   it("knows a standalone server", () => {
@@ -149,6 +149,6 @@ describe("clusterStatus", () => {
     const status = clusterStatus(sketchClusterState({ ...healthy, meta, accounts }));
     assert.equal(status.meta.light, "red");
     assert.match(status.notSeen[0]?.what ?? "", /^the list of streams of account APP/);
-    assert.match(status.notSeen[0]?.cure ?? "", /for the meta group to elect a leader$/);
+    assert.match(status.notSeen[0]?.hint ?? "", /for the meta group to elect a leader$/);
   });
 });

@@ -10,7 +10,7 @@ export const checkAccounts: Check = {
       finding("D22", "critical", {
         title: "Relight cannot open these accounts, so it can neither check nor recover their streams.",
         evidence: accounts.map(({ account, reason }) => `${account}: ${reason}`),
-        cure: hint,
+        hint,
       }),
     ),
 };

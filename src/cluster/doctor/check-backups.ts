@@ -47,17 +47,17 @@ export const checkBackups: Check = {
       ...finding("D2", "critical", {
         title: "These streams have less than their backups: they lost messages, or were created again.",
         evidence: ahead,
-        cure: "Keep these backups, and see what can be recovered: relight cluster plan --backups <dir>.",
+        hint: "Keep these backups, and see what can be recovered: relight cluster plan --backups <dir>.",
       }),
       ...finding("D2", "warning", {
         title: "These streams are in no proven backup.",
         evidence: missing,
-        cure: "Back them up: relight account backup <dir>.",
+        hint: "Back them up: relight account backup <dir>.",
       }),
       ...finding("D2", "warning", {
         title: "Backups of these streams are more than a day old.",
         evidence: old,
-        cure: "Back them up on a schedule.",
+        hint: "Back them up on a schedule.",
       }),
     ];
   },
@@ -93,19 +93,19 @@ export const checkRegressions: Check = {
       ...finding("D10", "critical", {
         title: "These streams lost messages, and were not created again.",
         evidence: texts("emptied", "went-back"),
-        cure: "See what can be recovered: relight cluster plan --backups <dir>. Until then, do not let anybody write to them.",
+        hint: "See what can be recovered: relight cluster plan --backups <dir>. Until then, do not let anybody write to them.",
       }),
       ...finding("D10", "warning", {
         title: "These streams were created again, or are gone: a person did it, or every copy was lost.",
         evidence: texts("created-anew", "vanished"),
-        cure:
+        hint:
           "Ask who did it. If nobody did: relight cluster plan --backups <dir> --restore ACCOUNT/STREAM. If it is right as it is: " +
           "relight cluster plan --accept ACCOUNT/STREAM.",
       }),
       ...finding("D10", "warning", {
         title: "These consumers went back, and deliver acknowledged messages again.",
         evidence: texts("consumer-reset"),
-        cure: "Make sure that their clients can handle duplicates, or create the consumers again with a start sequence.",
+        hint: "Make sure that their clients can handle duplicates, or create the consumers again with a start sequence.",
       }),
     ];
   },

@@ -19,7 +19,7 @@ export const checkLeftovers: Check = {
         ? finding("D19", stream.unfinished.run === "killed" ? "critical" : "warning", {
             title: "A restore has left a stream blocked.",
             evidence: [`${streamLabel(stream)}: ${unfinishedText(stream.unfinished)}`],
-            cure: finishHint(nameForCommand(stream, later)),
+            hint: finishHint(nameForCommand(stream, later)),
           })
         : [],
     );
@@ -32,7 +32,7 @@ export const checkLeftovers: Check = {
       title:
         "Restores leave these streams behind when they are killed. Unless a restore runs now, its stream is incomplete.",
       evidence,
-      cure: "When no restore runs, delete each of them (nats stream rm NAME --force), and restore its stream again.",
+      hint: "When no restore runs, delete each of them (nats stream rm NAME --force), and restore its stream again.",
     });
     return [...blocked, ...others];
   },

@@ -16,7 +16,7 @@ export const checkMembers: Check = {
 function findings(meta: ObservedMeta, probe: Probe, ledger: Ledger | undefined): readonly Finding[] {
   const found: Finding[] = [];
   const add = (severity: Finding["severity"], title: string, evidence: readonly string[], hint: string): void => {
-    found.push(...finding("D6", severity, { title, evidence, cure: hint }));
+    found.push(...finding("D6", severity, { title, evidence, hint }));
   };
   if (meta.leader === null) {
     add(
@@ -77,12 +77,12 @@ export const checkReturned: Check = {
       ...finding("D14", "critical", {
         title: "These servers were removed for good. They are back under their old names, but they are not members.",
         evidence: told("removed"),
-        cure: removedHint,
+        hint: removedHint,
       }),
       ...finding("D14", "warning", {
         title: "These servers were removed for good, but are members again under their old names.",
         evidence: told("member-again"),
-        cure: "Their old data is gone. When you have time, replace each by a server with a new server_name and an empty store directory.",
+        hint: "Their old data is gone. When you have time, replace each by a server with a new server_name and an empty store directory.",
       }),
     ];
   },

@@ -10,7 +10,7 @@ export const checkMirrors: Check = {
     finding("D21", "critical", {
       title: "These mirrors do not hold what their origins hold.",
       evidence: mirrors.map(({ account, stream, text }) => `${account} > ${stream}: ${text}`),
-      cure:
+      hint:
         "Back up each, as it may have messages that its origin has lost, and make it again, without its consumers: " +
         `${remakeMirrorCommand(mirrors[0]?.stream ?? "MIRROR")} (it then copies all that its origin has).`,
     }),

@@ -24,19 +24,19 @@ export const checkDivergence: Check = {
       ...finding("D9", "critical", {
         title: "A replica has more than its leader: the leader may have been elected with an empty store.",
         evidence: ahead.map(compared),
-        cure: "Before anything else, stop writing to these streams, and copy the store directory of the replica that has more.",
+        hint: "Before anything else, stop writing to these streams, and copy the store directory of the replica that has more.",
       }),
       ...finding("D9", "critical", {
         title: "Servers report lost messages in these replicas.",
         evidence: lost.map(
           ({ stream, replica }) => `${streamLabel(stream)} on ${replica.server}: ${replica.lost} messages`,
         ),
-        cure: "Verify the other replicas, then have this one copied again from a good one: relight cluster verify --deep.",
+        hint: "Verify the other replicas, then have this one copied again from a good one: relight cluster verify --deep.",
       }),
       ...finding("D9", "warning", {
         title: "Replicas with the same last sequence hold different messages.",
         evidence: unlike.map(compared),
-        cure: "Read each replica to find a good one, then have the others copied again: relight cluster verify --deep.",
+        hint: "Read each replica to find a good one, then have the others copied again: relight cluster verify --deep.",
       }),
     ];
   },
@@ -64,12 +64,12 @@ export const checkContent: Check = {
       ...finding("D11", "critical", {
         title: "Replicas of these streams cannot be read, or differ from the others.",
         evidence: told("damaged"),
-        cure: "Read all of them, and follow the advice: relight cluster verify --deep.",
+        hint: "Read all of them, and follow the advice: relight cluster verify --deep.",
       }),
       ...finding("D11", "info", {
         title: "The content of these streams could not be verified.",
         evidence: told("unproven"),
-        cure: "A backup reads and checks the leader's replica: relight stream backup <stream> <dir>.",
+        hint: "A backup reads and checks the leader's replica: relight stream backup <stream> <dir>.",
       }),
     ];
   },
@@ -86,12 +86,12 @@ export const checkReplicas: Check = {
       ...finding("D7", "warning", {
         title: "These streams work with fewer replicas than they should have.",
         evidence: short.map(({ account, stream, reason }) => `${streamLabel({ account, name: stream })}: ${reason}`),
-        cure: "Bring the missing servers back. While a lost server is still a member, the cluster does not replace its replicas.",
+        hint: "Bring the missing servers back. While a lost server is still a member, the cluster does not replace its replicas.",
       }),
       ...finding("D7", "warning", {
         title: "These changes made no progress between the two probes.",
         evidence: stuckChanges(clusterState),
-        cure: "Look again in a few minutes. If a change still waits, its text says what it lacks.",
+        hint: "Look again in a few minutes. If a change still waits, its text says what it lacks.",
       }),
     ];
   },
@@ -130,14 +130,14 @@ export const checkLeaders: Check = {
       ...finding("D8", "critical", {
         title: "These streams do not accept messages.",
         evidence: lost.map(({ account, stream, reason }) => `${streamLabel({ account, name: stream })}: ${reason}`),
-        cure:
+        hint:
           "Bring their servers back with their disks. Before you remove a server or scale these streams down, see what is safe: " +
           "relight cluster plan.",
       }),
       ...finding("D8", "critical", {
         title: "These consumers have no leader and deliver nothing.",
         evidence: consumers,
-        cure: "Bring their servers back. If a consumer has fewer replicas than its stream, it can be lost while the stream still works.",
+        hint: "Bring their servers back. If a consumer has fewer replicas than its stream, it can be lost while the stream still works.",
       }),
     ];
   },
@@ -151,7 +151,7 @@ function ledTwice(clusterState: ClusterState): readonly Finding[] {
   return finding("D8", "critical", {
     title: "More than one server claims to lead these streams: the network may be split.",
     evidence: claimed.map((stream) => `${streamLabel(stream)}: ${stream.claimants.join(" and ")}`),
-    cure: "Repair the network, then look again in half a minute. Do not remove servers or scale streams until there is one leader.",
+    hint: "Repair the network, then look again in half a minute. Do not remove servers or scale streams until there is one leader.",
   });
 }
 
@@ -181,7 +181,7 @@ export const checkSpread: Check = {
     return finding("D4", "warning", {
       title: "All replicas of these streams are in one place, which can fail as a whole.",
       evidence: together,
-      cure: `Set jetstream.unique_tag: "${prefix}" on the servers, then move the streams.`,
+      hint: `Set jetstream.unique_tag: "${prefix}" on the servers, then move the streams.`,
     });
   },
 };

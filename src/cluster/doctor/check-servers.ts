@@ -19,7 +19,7 @@ export const checkBacklog: Check = {
       waiting.push(`meta leader: ${knownOr(later.meta.pending, 0)} proposals`);
     }
     const hint = "Find the clients that send so many requests, for example because they create consumers in a loop.";
-    return finding("D15", "warning", { title: "JetStream API requests pile up.", evidence: waiting, cure: hint });
+    return finding("D15", "warning", { title: "JetStream API requests pile up.", evidence: waiting, hint });
   },
 };
 
@@ -38,7 +38,7 @@ export const checkClocks: Check = {
     return finding("D16", "warning", {
       title: "The clocks of the servers differ.",
       evidence: skews.map(({ name, clockSkewMs }) => `${name}: ${(clockSkewMs / 1000).toFixed(1)} s`),
-      cure: "Synchronise the clocks of all servers.",
+      hint: "Synchronise the clocks of all servers.",
     });
   },
 };
@@ -57,12 +57,12 @@ export const checkAnswers: Check = {
       ...finding("D17", "critical", {
         title: "These servers do not answer.",
         evidence: silent,
-        cure: "Start them again with their disks. Remove a server only when it will never come back.",
+        hint: "Start them again with their disks. Remove a server only when it will never come back.",
       }),
       ...finding("D17", "warning", {
         title: "These servers answer only some requests.",
         evidence: mute,
-        cure: "Check whether they are overloaded.",
+        hint: "Check whether they are overloaded.",
       }),
     ];
   },
@@ -86,7 +86,7 @@ export const checkLoad: Check = {
       evidence: later.servers.flatMap(({ name, jetstream }) =>
         isKnown(jetstream) && jetstream.haAssets > many ? [`${name}: ${jetstream.haAssets}`] : [],
       ),
-      cure: "Spread them over more servers, or give consumers that do not need more one replica. Use a long --gone-after.",
+      hint: "Spread them over more servers, or give consumers that do not need more one replica. Use a long --gone-after.",
     }),
 };
 
@@ -100,7 +100,7 @@ export const checkMonitoring: Check = {
     return finding("D18", "info", {
       title: "Other machines can reach the monitoring port of these servers, which has no access control.",
       evidence: open.map(({ server, host, port }) => `${server}: ${host}:${port}`),
-      cure: "It shows accounts, streams and clients. Limit who can reach it, or listen on 127.0.0.1.",
+      hint: "It shows accounts, streams and clients. Limit who can reach it, or listen on 127.0.0.1.",
     });
   },
 };
@@ -112,12 +112,12 @@ export const checkVersions: Check = {
   needs: ["system-account"],
   examine: ({ later }) => {
     const seen = later.servers.flatMap(({ name, version }) => (isKnown(version) ? [{ name, version }] : []));
-    return versionHazards(seen.map(({ version }) => version)).map(({ text, cure }) => ({
+    return versionHazards(seen.map(({ version }) => version)).map(({ text, hint }) => ({
       id: "D13",
       severity: "info",
       title: `${text}.`,
       evidence: seen.map(({ name, version }) => `${name}: ${version}`),
-      cure,
+      hint,
     }));
   },
 };

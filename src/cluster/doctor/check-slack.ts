@@ -29,20 +29,20 @@ export const checkSingleCopies: Check = {
           ? "These streams have one copy: it is lost with the server's disk."
           : "These streams have one copy: it is lost with the disk of its server, and also if that server is removed.",
         evidence: single.map(({ label }) => label),
-        cure: standalone
+        hint: standalone
           ? "Back them up on a schedule."
           : "Back them up on a schedule, or give important ones three replicas.",
       }),
       ...finding("D1", "info", {
         title: "These streams are in the memory of one server: they are empty after its restart.",
         evidence: memory.map(({ label }) => label),
-        cure: "Store them in files, or make sure that you can lose their messages.",
+        hint: "Store them in files, or make sure that you can lose their messages.",
       }),
       ...finding("D1", "info", {
         title:
           "These streams have an even number of replicas: they survive no more failures than with one replica less.",
         evidence: even.map(({ label, replicas }) => `${label}: R${replicas}`),
-        cure: "Scale them to an odd number. R2 stops taking messages as soon as one of its servers is down.",
+        hint: "Scale them to an odd number. R2 stops taking messages as soon as one of its servers is down.",
       }),
     ];
   },
@@ -78,7 +78,7 @@ export const checkSlack: Check = {
     return finding("D5", "critical", {
       title: "If one more server fails, this stops working.",
       evidence,
-      cure: "Bring the missing servers back before you restart, upgrade or move anything.",
+      hint: "Bring the missing servers back before you restart, upgrade or move anything.",
     });
   },
 };
@@ -108,7 +108,7 @@ function irreplaceable(clusterState: ClusterState, now: string): readonly Findin
   return finding("D5", "info", {
     title: "If one of these servers is lost, no other server can take its replicas of these streams.",
     evidence,
-    cure: "Keep a spare server, or make sure that you can add one quickly.",
+    hint: "Keep a spare server, or make sure that you can add one quickly.",
   });
 }
 

@@ -27,17 +27,17 @@ export const checkStorage: Check = {
       ...finding("D12", "critical", {
         title: "JetStream is off on members of the meta group.",
         evidence: off.map(({ name }) => name),
-        cure: "The server's log says why: no storage left, a failed write, or a removal. Fix that, then restart the server.",
+        hint: "The server's log says why: no storage left, a failed write, or a removal. Fix that, then restart the server.",
       }),
       ...finding("D12", "warning", {
         title: "Servers report that they are not healthy.",
         evidence: unwell,
-        cure: "Read their logs.",
+        hint: "Read their logs.",
       }),
       ...finding("D12", "warning", {
         title: "Servers have little storage left: replicas of a lost server may not fit there.",
         evidence: full,
-        cure: "Add storage and raise max_file_store, or delete what is not needed.",
+        hint: "Add storage and raise max_file_store, or delete what is not needed.",
       }),
     ];
   },
@@ -62,7 +62,7 @@ export const checkDurability: Check = {
         ? "A power cut loses messages that were acknowledged since the last sync."
         : "A power cut that takes all replicas of a stream at once loses messages that were acknowledged.",
       evidence: lazy,
-      cure: later.sight.standalone
+      hint: later.sight.standalone
         ? "If you cannot accept that, set sync_interval: always."
         : "Spread the replicas over places that do not fail together. If that is not enough, set sync_interval: always.",
     });

@@ -30,7 +30,7 @@ export interface Finding {
   /** What was seen, one fact a line. Never empty. @minItems 1 */
   readonly evidence: readonly string[];
   /** What to do about it. */
-  readonly cure: string;
+  readonly hint: string;
 }
 
 /** critical: data or service is lost, or nearly so; warning: fix it soon; info: good to know. */
@@ -52,9 +52,9 @@ export type Need = "system-account" | "two-looks" | "ledger" | "backups" | "cont
 export function finding(
   id: string,
   severity: Severity,
-  { title, evidence, cure }: { readonly title: string; readonly evidence: readonly string[]; readonly cure: string },
+  { title, evidence, hint }: { readonly title: string; readonly evidence: readonly string[]; readonly hint: string },
 ): readonly Finding[] {
-  return evidence.length === 0 ? [] : [{ id, severity, title, evidence, cure }];
+  return evidence.length === 0 ? [] : [{ id, severity, title, evidence, hint }];
 }
 
 /** How evidence names a stream: "APP > ORDERS", as the servers do. */

@@ -179,5 +179,5 @@ export type ConditionCode =
 export interface Blocker {
   readonly code: string;
   readonly text: string;
-  readonly cure: string;
+  readonly hint: string;
 }

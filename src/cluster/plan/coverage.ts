@@ -187,7 +187,7 @@ export function lossBlocker(view: View, account: string, name: string): Blocker 
   return {
     code: "r1-uncovered",
     text: `every replica would be lost: ${coverage.text}`,
-    cure:
+    hint:
       `Bring the server back with its disk, or give a backup that reaches that far (--backups, -r). If you can lose what is missing, ` +
       `release the stream by its name (${shellCommand`--release ${key}`}).${mirror}`,
   };
@@ -225,7 +225,7 @@ function lackBlockers(view: View, coverage: Coverage, { key, health, cutOff }: L
     {
       code: "r1-uncovered",
       text: coverage.text,
-      cure: `Give a backup that reaches further, or release ${key} if you can lose what is missing.`,
+      hint: `Give a backup that reaches further, or release ${key} if you can lose what is missing.`,
     },
   ];
 }

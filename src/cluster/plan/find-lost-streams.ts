@@ -67,7 +67,7 @@ export function findLostStreams(view: View): readonly LostStream[] {
     const silent = home.filter((server) => mayReturn(view, server));
     const blockers: Blocker[] = [];
     const block = (code: string, reason: string, hint: string): void => {
-      blockers.push({ code, text: reason, cure: hint });
+      blockers.push({ code, text: reason, hint });
     };
     if (silent.length > 0) {
       block(
@@ -117,7 +117,7 @@ export function findLostStreams(view: View): readonly LostStream[] {
 const writtenSince = (key: string): Blocker => ({
   code: "written-since",
   text: `${key} has new messages that arrived since`,
-  cure: `To merge them with the backup, pass ${shellCommand`--restore ${key}`} or --if-exists merge.`,
+  hint: `To merge them with the backup, pass ${shellCommand`--restore ${key}`} or --if-exists merge.`,
 });
 
 /**

@@ -27,7 +27,7 @@ function crampedBlocker(servers: readonly string[], streams: string): Blocker {
   return {
     code: "no-room",
     text: `the meta leader would place a replica of ${streams} on ${names}, which has no room for it: it does not check what the stream holds`,
-    cure: `Add a server with room, give ${names} more storage, or free some there and restart it.`,
+    hint: `Add a server with room, give ${names} more storage, or free some there and restart it.`,
   };
 }
 

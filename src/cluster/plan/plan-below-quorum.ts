@@ -31,7 +31,7 @@ export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue 
     const text = `${key} is below its quorum, and ${waiting.join(", ")} may still come back`;
     return {
       steps: [],
-      blockers: [{ code: "may-come-back", text, cure: "Start it, or pass --gone if it will not come back." }],
+      blockers: [{ code: "may-come-back", text, hint: "Start it, or pass --gone if it will not come back." }],
     };
   }
   const without = emptied(stream);

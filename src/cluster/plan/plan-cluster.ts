@@ -41,7 +41,7 @@ function stepsOf(view: View): readonly PlanStep[] {
         {
           code: "no-sight",
           text: "Relight cannot see the servers' own answers, so it cannot plan anything",
-          cure:
+          hint:
             sightHints[clusterState.later.sight.system.unseen] ?? "No server answered. Look again in half a minute.",
         },
       ]),
@@ -58,7 +58,7 @@ function stepsOf(view: View): readonly PlanStep[] {
     return [
       holdStep(
         "partition",
-        view.hold.map((text) => ({ code: "two-leaders", text, cure: hint })),
+        view.hold.map((text) => ({ code: "two-leaders", text, hint })),
       ),
     ];
   }

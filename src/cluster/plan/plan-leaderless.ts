@@ -66,7 +66,7 @@ export function planLeaderless(view: View, stream: StreamHealth): readonly PlanS
     blockers.push({
       code: "no-copy",
       text: `${key} cannot be read without a leader, and no backup reaches ${furthest}`,
-      cure: "Give a backup that does, or release the stream by its name.",
+      hint: "Give a backup that does, or release the stream by its name.",
     });
   }
   const lacking = survivorBlocker(view, stream);

@@ -38,7 +38,7 @@ export function planMetaDown(view: View): readonly PlanStep[] {
             {
               code: "meta-quorum",
               text: `members that do not answer: ${names([...others, ...gone]) || `${missing} of unknown names`}${off}`,
-              cure: "Start them. Pass --gone for each one that will never come back, but only if the network is not cut.",
+              hint: "Start them. Pass --gone for each one that will never come back, but only if the network is not cut.",
             },
           ]
         : [],
@@ -64,7 +64,7 @@ export function planMetaDown(view: View): readonly PlanStep[] {
       blockers.push({
         code: "no-survivor",
         text: "no member of the meta group answers",
-        cure: "Restore the backups to a new cluster.",
+        hint: "Restore the backups to a new cluster.",
       });
     }
     const rescue = makeStep({

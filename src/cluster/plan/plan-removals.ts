@@ -96,7 +96,7 @@ function draft(view: View, server: ServerHealth, before: Before): Draft {
     blockers.push({
       code: "meta-quorum",
       text: `${meta.living.length} of ${meta.size} members of the meta group answer, and ${meta.quorum} are needed`,
-      cure: "Start the others first.",
+      hint: "Start the others first.",
     });
   }
   for (const stream of affected) {
@@ -136,7 +136,7 @@ function draft(view: View, server: ServerHealth, before: Before): Draft {
     blockers.push({
       code: "inventory-unseen",
       text: `Relight does not know all streams of account ${account}: the removal could lose one whose last replica is on ${server.name}, and nobody would notice. ${memory.text}`,
-      cure:
+      hint:
         beside === null
           ? `Give a credential of account ${account} too, or a repository with its backups (-r), or release all its streams: ${account}/*.`
           : `${beside}. Give it a JetStream domain of its own, or release all streams of the account: ${account}/*.`,
@@ -186,7 +186,7 @@ function judgeStream(view: View, stream: StreamHealth): JudgedStream {
   if (stream.divergence.length > 0) {
     const text = `the replicas of ${key} differ, and the good one may be on the server that is gone`;
     return {
-      blocker: { code: "diverged", text, cure: "Repair the stream first." },
+      blocker: { code: "diverged", text, hint: "Repair the stream first." },
       evidence,
       safe: false,
       ...givenUpNone,
@@ -195,7 +195,7 @@ function judgeStream(view: View, stream: StreamHealth): JudgedStream {
   if (stream.kind === "below-quorum" && stream.moving && !isEvicting(view, stream)) {
     const text = `${key} is below its quorum while it is being moved`;
     return {
-      blocker: { code: "moving", text, cure: "Cancel the move, or bring a peer back." },
+      blocker: { code: "moving", text, hint: "Cancel the move, or bring a peer back." },
       evidence,
       safe: false,
       ...givenUpNone,

@@ -86,7 +86,7 @@ describe("the plan for removed servers that are back", () => {
     const made = planOf({ servers: ["n1", "n2", "n3", "n4"], streams: [both], ...comeBack(60_000) });
     assert.equal(made.outlook, "hold");
     assert.match(
-      made.steps[0]?.blockers[0]?.cure ?? "",
+      made.steps[0]?.blockers[0]?.hint ?? "",
       /^Stop n4\. A removed server may come back only with a new server_name/,
     );
   });

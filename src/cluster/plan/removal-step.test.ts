@@ -151,6 +151,6 @@ describe("the step that removes a server", () => {
     };
     const [blocker] = stepOf(situation, "peer-remove:n3").blockers;
     assert.equal(blocker?.code, "r1-uncovered");
-    assert.match(blocker?.cure ?? "", /APP\/COPY copies from it/);
+    assert.match(blocker?.hint ?? "", /APP\/COPY copies from it/);
   });
 });

@@ -38,7 +38,7 @@ export function ask(
   hint: string,
   more: Pick<StepDraft, "target" | "evidence"> = {},
 ): PlanStep {
-  const blockers = [{ code: "person", text: why, cure: hint }];
+  const blockers = [{ code: "person", text: why, hint }];
   return makeStep({ ...more, kind: "ask", id, by: "operator", why, verify: verifications.person, blockers });
 }
 

@@ -24,7 +24,7 @@ export function survivorBlocker(view: View, stream: StreamHealth, but: StreamHea
   if (coverage.released) return null;
   const hint =
     "Bring a dead server back with its disk, or give a backup that reaches further, or release the stream by its name.";
-  const block = (code: string, text: string): Blocker => ({ code, text: `${stream.key}: ${text}`, cure: hint });
+  const block = (code: string, text: string): Blocker => ({ code, text: `${stream.key}: ${text}`, hint });
   const left = survivors(stream).filter((replica) => !but.includes(replica));
   const best = left[0]?.state.lastSeq;
   if (best === undefined) return block("survivor-unseen", `${stream.alive.join(", ")} did not report what it holds`);

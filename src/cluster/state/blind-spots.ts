@@ -9,7 +9,7 @@ export interface BlindSpot {
   /** What the server or the client said; null: nothing. */
   readonly detail: string | null;
   /** How to see it. */
-  readonly cure: string;
+  readonly hint: string;
 }
 
 const hints: Readonly<Record<UnknownReason, string>> = {
@@ -39,7 +39,7 @@ export function blindSpots({ sight, meta, servers, accounts }: Probe): readonly 
       ? "bring enough servers back for the meta group to elect a leader"
       : undefined;
   const add = (what: string, { unseen, detail }: Unknown, hint = hints[unseen]): void => {
-    spots.push({ what, why: unseen, detail: detail ?? null, cure: hint });
+    spots.push({ what, why: unseen, detail: detail ?? null, hint });
   };
   if (isUnknown(sight.system)) {
     const what = sight.standalone

@@ -62,7 +62,7 @@ export interface ClusterRules {
 export interface VersionHazard {
   readonly id: string;
   readonly text: string;
-  readonly cure: string;
+  readonly hint: string;
 }
 
 export function clusterRules(versions: readonly string[]): ClusterRules {
@@ -108,7 +108,7 @@ export function versionHazards(versions: readonly string[]): readonly VersionHaz
     hazards.push({
       id: "lost-streams",
       text: `nats-server ${named(lost)} can forget whole streams when several nodes are killed at once`,
-      cure: "Upgrade to 2.10.23 or newer, and back up first.",
+      hint: "Upgrade to 2.10.23 or newer, and back up first.",
     });
   }
   const open = parsed.filter(
@@ -118,7 +118,7 @@ export function versionHazards(versions: readonly string[]): readonly VersionHaz
     hazards.push({
       id: "open-admin-api",
       text: `nats-server ${named(open)} lets any user of a JetStream account remove servers`,
-      cure: "Upgrade to 2.10.27, 2.11.1 or newer.",
+      hint: "Upgrade to 2.10.27, 2.11.1 or newer.",
     });
   }
   const membership = older(2, 12, 3);
@@ -126,7 +126,7 @@ export function versionHazards(versions: readonly string[]): readonly VersionHaz
     hazards.push({
       id: "membership",
       text: `nats-server ${named(membership)} can lose data if peers change while nodes are killed or cut off`,
-      cure: "Change one peer at a time, and wait each time until everything is current.",
+      hint: "Change one peer at a time, and wait each time until everything is current.",
     });
   }
   const minors = new Set(parsed.map(({ major, minor }) => `${major}.${minor}`));
@@ -134,7 +134,7 @@ export function versionHazards(versions: readonly string[]): readonly VersionHaz
     hazards.push({
       id: "mixed-versions",
       text: `the cluster runs nats-server ${named(parsed)}: Relight follows the most careful rules of each`,
-      cure: "Finish the upgrade once everything is whole again.",
+      hint: "Finish the upgrade once everything is whole again.",
     });
   }
   return hazards;

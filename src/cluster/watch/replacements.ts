@@ -122,7 +122,7 @@ export class Replacements {
     const { may, reasons } = await this.judge(plan, planned, contacts);
     if (may) return null;
     const text = `the automatic recovery stopped: ${reasons.map((one) => one.text).join("; ")}`;
-    return { step: null, text, cure: "To see what is left, run: relight cluster plan." };
+    return { step: null, text, hint: "To see what is left, run: relight cluster plan." };
   }
 
   #ended(outcome: RecoveryOutcome): void {

@@ -65,6 +65,6 @@ export async function recoverDrill(context: EventContext<DrillStep>, recovery: D
   );
   return {
     whole: status === "recovered" || status === "whole",
-    left: left.map(({ text, cure }) => `${text}. ${cure}`),
+    left: left.map(({ text, hint }) => `${text}. ${hint}`),
   };
 }

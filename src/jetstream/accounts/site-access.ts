@@ -122,7 +122,7 @@ export class SiteAccess implements AccountAccess {
   }
 }
 
-/** A server gives no reason, and the flags of an ordinary user are not the cure. */
+/** A server gives no reason, and the flags of an ordinary user are not the hint. */
 function refusedByAccount(error: RelightError, isExpired: boolean): RelightError {
   const hint = isExpired
     ? "The account's JWT has expired. Issue it again with the operator's key, and push it."

@@ -51,7 +51,7 @@ export interface Alarm {
   /** Why, if that is known. `text` ends with it. */
   readonly cause?: string;
   /** What to do. */
-  readonly cure: string;
+  readonly hint: string;
   /** When it began, if the facts tell that; RFC 3339. */
   readonly since?: string | undefined;
   /** It ends then; null: when its reason is gone. */
@@ -66,13 +66,13 @@ export interface Failure {
 
 export const failureOf = ({ message, hint }: RelightError): Failure => ({ text: message, hint });
 
-type Words = Pick<Alarm, "text" | "cause" | "cure">;
+type Words = Pick<Alarm, "text" | "cause" | "hint">;
 
 /** The words of an alarm whose cause is known. */
 export function causedBy(wrong: string, { text, hint }: Failure): Words {
   // An unexpected error has its stack below, which the log shows.
   const [cause = ""] = text.split(/\n +at /);
-  return { text: `${wrong}. Cause: ${cause}`, cause, cure: hint };
+  return { text: `${wrong}. Cause: ${cause}`, cause, hint };
 }
 
 /** Tells the end of an alarm. Its cause is left out, which would read like new trouble. */
@@ -82,7 +82,7 @@ export const overText = ({ text, cause }: Pick<Alarm, "text" | "cause">): string
 /** The words of an alarm about work that is overdue. `isWorking`: they come from the agent that does the work. */
 export function overdue(wrong: string, failure: Failure | undefined, isWorking: boolean): Words {
   if (failure) return causedBy(wrong, failure);
-  if (!isWorking) return { text: wrong, cure: "Check that an agent is running, and read its log." };
+  if (!isWorking) return { text: wrong, hint: "Check that an agent is running, and read its log." };
   return causedBy(wrong, {
     text: "nothing has failed, but no agent was running or the work takes too long",
     hint: "The agent is catching up. If this alarm does not end soon, read its log.",

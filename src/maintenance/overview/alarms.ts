@@ -63,18 +63,18 @@ export function alarmsOf(
     ...(facts.newest.alarms?.content.lasting ?? []).filter(({ kind }) => kind === "cluster"),
   ]
     .map((alarm) => namedAlarm(alarm, facts.site?.names))
-    .map((alarm) => ({ ...alarm, cure: withWhereabouts(alarm.cure, whereabouts(alarm.account)) }));
+    .map((alarm) => ({ ...alarm, hint: withWhereabouts(alarm.hint, whereabouts(alarm.account)) }));
 }
 
 /** Puts names in the place of keys where people read them. Pure. */
 export function namedAlarm<Given extends Alarm>(alarm: Given, names: AccountNames | undefined): Given {
   if (names === undefined) return alarm;
-  const { account, text, cause, cure } = alarm;
+  const { account, text, cause, hint } = alarm;
   const accountName = account === null ? null : names.nameOf(account);
   return {
     ...alarm,
     text: names.inText(text),
-    cure: names.inText(cure),
+    hint: names.inText(hint),
     ...(cause !== undefined && { cause: names.inText(cause) }),
     ...(accountName !== account && { accountName }),
   };
@@ -124,7 +124,7 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
         stream: null,
         until: null,
         text: `the last backup of ${who} is dated in the future, at ${timeText(last)}, so its age is unknown`,
-        cure: "When the clocks are right, the next backup corrects the date. Compare them with: relight check",
+        hint: "When the clocks are right, the next backup corrects the date. Compare them with: relight check",
       },
     ];
   }
@@ -167,7 +167,7 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
         kind: "slow-restore",
         ...about,
         text: `a restore of ${account}/${stream} would take about ${spanText(restoreMs)} by its last drill, but \`back within\` allows ${spanText(target.backWithinMs)}`,
-        cure: "Give the stream limits, split it, or allow more time with `back within`.",
+        hint: "Give the stream limits, split it, or allow more time with `back within`.",
       });
     }
   }

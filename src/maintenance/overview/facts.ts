@@ -11,12 +11,14 @@ import { newestCover } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import type { VerifiedRepository } from "../../repository/verify/verify-repository.ts";
 import { systemClock } from "../../system/clock.ts";
-import type { Failure, RaisedAlarm, UnsentAlarms } from "./alarm.ts";
+import type { Failure } from "./alarm.ts";
 import { type FollowedFacts, followedFacts } from "./followed-facts.ts";
 import { type FoundDrills, findDrills } from "./last-drills.ts";
 import { type RestoreDrillReport, restoreDrill } from "./restore-drill-report.ts";
 import { isShardKind, ShardReader, type ShardReport, type ShardState } from "./shard-facts.ts";
 import { faultsOfRuns, readSiteFacts, type SiteFacts, type SiteFault } from "./site-facts.ts";
+import type { AlarmsReport, StoredAlarms } from "./stored-alarms.ts";
+import { readStoredAlarms, storedAlarms } from "./stored-alarms.ts";
 
 /** The reports that an agent writes, by their kind. */
 export interface AgentReports {
@@ -33,11 +35,7 @@ export interface AgentReports {
     readonly lockWarning?: string | undefined;
   };
   /** All open alarms. The agent writes a new report whenever an alarm begins, ends or is delivered late. */
-  readonly alarms: {
-    readonly lasting: readonly RaisedAlarm[];
-    readonly ended: readonly RaisedAlarm[];
-    readonly unsent?: UnsentAlarms | undefined;
-  };
+  readonly alarms: AlarmsReport;
   /** Written whenever it changes. */
   readonly "site-faults": { readonly faults: readonly SiteFault[] };
   readonly "new-streams": { readonly streams: readonly NewStream[] };
@@ -222,8 +220,10 @@ export class FactReader {
     const read: Record<string, Reported<unknown>> = {};
     for (const report of reports.toReversed()) {
       if (!isOfAgent(report.kind) || report.kind in read) continue;
-      const content = await contentOf(report);
-      if (content !== undefined) read[report.kind] = { at: report.time.toISOString(), content };
+      const stored = await contentOf(report);
+      if (stored === undefined) continue;
+      const content = report.kind === "alarms" ? readStoredAlarms(stored as StoredAlarms) : stored;
+      read[report.kind] = { at: report.time.toISOString(), content };
     }
     const newest = read as RepositoryFacts["newest"];
     const targets = newest.targets?.content;
@@ -301,5 +301,5 @@ export async function reportOf<Kind extends keyof AgentReports>(
   kind: Kind,
   content: AgentReports[Kind],
 ): Promise<void> {
-  await writeReport(repository, kind, content);
+  await writeReport(repository, kind, kind === "alarms" ? storedAlarms(content as AlarmsReport) : content);
 }

@@ -5,7 +5,7 @@ import { countText, shortNameList } from "../../text/text.ts";
 import { type Alarm, causedBy } from "./alarm.ts";
 import type { Reported } from "./facts.ts";
 
-type Told = Pick<Alarm, "id" | "kind" | "text" | "cause" | "cure">;
+type Told = Pick<Alarm, "id" | "kind" | "text" | "cause" | "hint">;
 
 /** Alarms about what a verification has found. Pure. */
 export function findingAlarms({
@@ -51,8 +51,8 @@ function unavailableAlarm({ code, objects, streams, text, hint }: Unavailable): 
   const backups = streams.length > 0 ? `backups of ${shortNameList(streams)}` : "some backups";
   if (code === "OBJECT_ARCHIVED") {
     const wrong = `the store has archived objects, so ${backups} restore only after a thaw`;
-    const cure = "Keep the repository out of rules that archive objects. Before a restore, run: relight thaw";
-    return { id: "archived", kind: "archived", ...causedBy(wrong, { text, hint: cure }) };
+    const hint = "Keep the repository out of rules that archive objects. Before a restore, run: relight thaw";
+    return { id: "archived", kind: "archived", ...causedBy(wrong, { text, hint }) };
   }
   const effect = harmless(objects) || `, so ${backups} cannot be read`;
   const wrong = `the store does not give out ${countText(objects.length, "object")}${effect}`;

@@ -6,7 +6,7 @@ import { timeText } from "../../text/text.ts";
 import { dayMs } from "../../time/duration.ts";
 import type { Alarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
-import { curesOfLostTogether } from "./lost-together.ts";
+import { hintsOfLostTogether } from "./lost-together.ts";
 import type { RepositoryOverview } from "./overview.ts";
 import { isUnfinished } from "./unfinished-alarms.ts";
 
@@ -35,11 +35,11 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
     const text = `it ${isGone ? "vanished" : "lost data"} after its backup of ${timeText(backups[0])}`;
     return [alarmOf(loss, { code: isGone ? "vanished" : "loss", at: backups[0], text })];
   });
-  return withCures(alarms, facts.newest.targets?.content.allAccounts === true);
+  return withHints(alarms, facts.newest.targets?.content.allAccounts === true);
 }
 
-/** The cure is made anew each time, because it depends on the other losses. */
-function withCures(alarms: readonly Alarm[], isWholeSite: boolean): readonly Alarm[] {
+/** The hint is made anew each time, because it depends on the other losses. */
+function withHints(alarms: readonly Alarm[], isWholeSite: boolean): readonly Alarm[] {
   const losses = alarms.map((alarm) => ({
     alarm,
     account: alarm.account ?? "",
@@ -47,11 +47,11 @@ function withCures(alarms: readonly Alarm[], isWholeSite: boolean): readonly Ala
     code: alarm.id.slice(0, alarm.id.indexOf(" ")),
     at: foundAt(alarm),
   }));
-  const together = curesOfLostTogether(losses, isWholeSite);
-  return losses.map((loss) => ({ ...loss.alarm, cure: cureOf(keyOf(loss), together.get(loss)) }));
+  const together = hintsOfLostTogether(losses, isWholeSite);
+  return losses.map((loss) => ({ ...loss.alarm, hint: hintOf(keyOf(loss), together.get(loss)) }));
 }
 
-function cureOf(
+function hintOf(
   key: string,
   bringBack = `Bring the messages back with \`${shellCommand`relight undo ${key}`}\`.`,
 ): string {
@@ -73,7 +73,7 @@ function alarmOf(
     text: `${key}: ${text}`,
     since: at,
     until: null,
-    cure: cureOf(key),
+    hint: hintOf(key),
   };
 }
 
@@ -98,14 +98,14 @@ export function contentAlarms(facts: RepositoryFacts, { streams, at: now }: Repo
         id,
         kind: code,
         since: at,
-        cure: hint,
+        hint,
         until: new Date(Date.parse(at) + differedMs).toISOString(),
       });
     }
     if (code === "incomplete" && at >= safeUntil) {
       const id = `incomplete ${key}`;
       const hint = "Run the agent closer to the stream's leader, or give it a faster link.";
-      alarms.set(id, { ...about, id, kind: "stream-not-backed-up", cure: hint, until: null });
+      alarms.set(id, { ...about, id, kind: "stream-not-backed-up", hint, until: null });
     }
   }
   return [...alarms.values()].filter(({ until }) => until === null || until > now);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { commandsIn } from "../../hints/suggested-commands.ts";
-import { curesOfLostTogether, type FoundLoss } from "./lost-together.ts";
+import { type FoundLoss, hintsOfLostTogether } from "./lost-together.ts";
 
 function loss(key: string, code = "went-back", minute = 0): FoundLoss {
   const [account = "", stream = ""] = key.split("/");
@@ -9,8 +9,8 @@ function loss(key: string, code = "went-back", minute = 0): FoundLoss {
 }
 
 function commandsFor(losses: readonly FoundLoss[], isWholeSite = false): readonly (string | undefined)[] {
-  const cures = curesOfLostTogether(losses, isWholeSite);
-  return losses.map((one) => commandsIn(cures.get(one) ?? "")[0]);
+  const hints = hintsOfLostTogether(losses, isWholeSite);
+  return losses.map((one) => commandsIn(hints.get(one) ?? "")[0]);
 }
 
 describe("streams that were lost together", () => {

@@ -21,21 +21,21 @@ const mostNamed = 40;
  * Finds streams that were lost together, and gives for each of their losses the sentences with the one command that
  * brings them all back. `isWholeSite`: a restore can take several accounts. Pure.
  */
-export function curesOfLostTogether<Loss extends FoundLoss>(
+export function hintsOfLostTogether<Loss extends FoundLoss>(
   losses: readonly Loss[],
   isWholeSite: boolean,
 ): ReadonlyMap<Loss, string> {
   const whole = losses.filter(({ code }) => ofWholeStreams.includes(code)).sort((a, b) => a.at.localeCompare(b.at));
-  const cures = new Map<Loss, string>();
+  const hints = new Map<Loss, string>();
   for (const ofAccount of Map.groupBy(whole, ({ account }) => (isWholeSite ? "" : account)).values()) {
     for (const group of byMoment(ofAccount)) {
       const keys = [...new Set(group.map(keyOf))].sort();
       if (keys.length < 2) continue;
-      const cure = cureOf(keys, isWholeSite ? ["--all-accounts"] : []);
-      for (const loss of group) cures.set(loss, cure);
+      const hint = hintOf(keys, isWholeSite ? ["--all-accounts"] : []);
+      for (const loss of group) hints.set(loss, hint);
     }
   }
-  return cures;
+  return hints;
 }
 
 function byMoment<Loss extends FoundLoss>(sorted: readonly Loss[]): readonly (readonly Loss[])[] {
@@ -51,7 +51,7 @@ function byMoment<Loss extends FoundLoss>(sorted: readonly Loss[]): readonly (re
   return groups;
 }
 
-function cureOf(keys: readonly string[], typed: readonly string[]): string {
+function hintOf(keys: readonly string[], typed: readonly string[]): string {
   // Without names the merge undoes other losses too, so a person has to see its plan.
   const command =
     keys.length > mostNamed

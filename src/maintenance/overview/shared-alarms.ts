@@ -62,7 +62,7 @@ const ofCommand = (late: LateShard): Alarm => ({
   kind: "no-shard",
   ...general,
   text: lateShardText(late),
-  cure: `Read the log of its last run. Then repeat its backup, with --shard ${shardText(late.shard)}.`,
+  hint: `Read the log of its last run. Then repeat its backup, with --shard ${shardText(late.shard)}.`,
 });
 
 function ofShards(facts: RepositoryFacts, streams: readonly LateStream[], now: string): readonly Shared[] {

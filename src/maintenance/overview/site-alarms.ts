@@ -81,7 +81,7 @@ function leftOutAlarms(facts: RepositoryFacts): readonly Alarm[] {
       stream: null,
       until: null,
       text: `the agent does not back up the ${who}, with ${countText(streams.length, "stream")}`,
-      cure: `Add \`all accounts: true\` and a way into them to the agent's file. If they need no backup here, list them under \`exclude\`, as "${keyOf({ account: accounts[0] ?? "", stream: "*" })}".`,
+      hint: `Add \`all accounts: true\` and a way into them to the agent's file. If they need no backup here, list them under \`exclude\`, as "${keyOf({ account: accounts[0] ?? "", stream: "*" })}".`,
     },
   ];
 }

@@ -25,7 +25,7 @@ export function unfinishedAlarms(facts: RepositoryFacts): readonly Alarm[] {
         ...about,
         id,
         text: `${key}: it takes no messages, because a restore has not ended`,
-        cure: finishHint(key),
+        hint: finishHint(key),
       };
     }
     return {
@@ -33,7 +33,7 @@ export function unfinishedAlarms(facts: RepositoryFacts): readonly Alarm[] {
       id,
       since,
       text: `${key}: a merge that began at ${timeText(since)} has not ended, so the stream may be blocked or missing`,
-      cure: `Continue it with \`${shellCommand`relight undo ${key}`}\`.`,
+      hint: `Continue it with \`${shellCommand`relight undo ${key}`}\`.`,
     };
   });
 }

@@ -87,7 +87,7 @@ function copyAlarms({ newest, failures }: RepositoryFacts, now: number): readonl
         kind: "damaged",
         ...general,
         text: `${countText(damaged.length, "snapshot")} cannot be copied to ${name}, as something in the repository is damaged`,
-        cure: "See what is affected with: relight verify --read-data",
+        hint: "See what is affected with: relight verify --read-data",
       });
     }
     return alarms;

@@ -43,7 +43,7 @@ const checkAccount: RefusalCheck = ({ account, store }) => {
   const fault = accountFault(account);
   if (fault) {
     const text = `"${account}" is not a valid account: ${fault}`;
-    return [{ code: "account", text, cure: "Pass --account with its exact name." }];
+    return [{ code: "account", text, hint: "Pass --account with its exact name." }];
   }
   const keys = store.accounts.filter((name) => publicKey.test(name));
   if (account !== globalAccount || keys.length === 0 || store.accounts.includes(globalAccount)) return [];
@@ -51,7 +51,7 @@ const checkAccount: RefusalCheck = ({ account, store }) => {
     {
       code: "account",
       text: `the store belongs to a server in operator mode, which has no account ${globalAccount}`,
-      cure: `Pass ${keys.map((key) => shellCommand`--account ${key}`).join(" or ")}.`,
+      hint: `Pass ${keys.map((key) => shellCommand`--account ${key}`).join(" or ")}.`,
     },
   ];
 };
@@ -61,14 +61,14 @@ const checkName: RefusalCheck = ({ config, store }) => {
   const fault = streamNameFault(name);
   if (fault) {
     const text = `"${name}" is not a valid stream name: ${fault}`;
-    return [{ code: "name", text, cure: "Pass --name with another one." }];
+    return [{ code: "name", text, hint: "Pass --name with another one." }];
   }
   if (!store.streams.some((stream) => stream.name === name)) return [];
   return [
     {
       code: "exists",
       text: `Stream "${name}" already exists in ${store.directory}`,
-      cure: "Use another store, or pass --name with another name; the subjects must differ too.",
+      hint: "Use another store, or pass --name with another name; the subjects must differ too.",
     },
   ];
 };
@@ -83,7 +83,7 @@ const checkSubjects: RefusalCheck = ({ config, store }) =>
       {
         code: "subjects",
         text: `subject "${clash[0]}" overlaps with "${clash[1]}" of stream "${name}": the server would not load one of the two`,
-        cure: "Change the subjects in the archive first (relight archive convert --subject-map), or use another store.",
+        hint: "Change the subjects in the archive first (relight archive convert --subject-map), or use another store.",
       },
     ];
   });
@@ -95,7 +95,7 @@ const checkSourceFields: RefusalCheck = ({ lostOfSources, options }) =>
         {
           code: "source-fields",
           text: `nats-server ${options.version?.text} does not know ${lostOfSources.join(", ")}: the stream would copy the wrong messages`,
-          cure: "Restore through a server, with a configuration of your own (relight stream restore --config).",
+          hint: "Restore through a server, with a configuration of your own (relight stream restore --config).",
         },
       ];
 

@@ -1,6 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { SubjectRule } from "../../formats/subjects/subject-map.ts";
+import { withCure } from "../../hints/released-field.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
@@ -112,6 +113,9 @@ export function extractRefusal({ stream, refusals }: Pick<ExtractPlan, "stream" 
   return new RelightError(
     onlyExists ? "STREAM_EXISTS" : "RESTORE_REFUSED",
     onlyExists ? reasons : `"${stream}" is not extracted: ${reasons}`,
-    { context: { stream, refusals }, hint: [...new Set(refusals.map(({ cure }) => cure))].join(" ") },
+    {
+      context: { stream, refusals: refusals.map(withCure) },
+      hint: [...new Set(refusals.map(({ hint }) => hint))].join(" "),
+    },
   );
 }

@@ -220,7 +220,7 @@ describe("the plan of an extraction", () => {
     const key = `A${"B".repeat(55)}`;
     const inOperatorMode = { accounts: [key] };
     assert.deepEqual(codes({ store: inOperatorMode }), ["account"]);
-    assert.match(plan({ store: inOperatorMode }).refusals[0]?.cure ?? "", new RegExp(`--account ${key}`));
+    assert.match(plan({ store: inOperatorMode }).refusals[0]?.hint ?? "", new RegExp(`--account ${key}`));
     assert.deepEqual(codes({ store: inOperatorMode, options: { account: key } }), []);
     assert.deepEqual(codes({ store: { accounts: [key, "$G"] } }), [], "it was not always in operator mode");
     assert.match(plan({ store: { accounts: ["APP"] } }).notes.join(), /has no account "\$G" yet.* holds APP/);

@@ -7,7 +7,7 @@ export function storeRefusals(store: StoreState, self: Self): Refusal[] {
   const { directory, kind, raft, users, owner } = store;
   const refusals: Refusal[] = [];
   const refuse = (code: string, text: string, hint: string): void => {
-    refusals.push({ code, text, cure: hint });
+    refusals.push({ code, text, hint });
   };
   if (kind === "missing") {
     refuse(
@@ -53,6 +53,6 @@ export function inUseRefusals(directory: string, { inUse }: StoreUsers): Refusal
   return inUse.map(({ program, pid, evidence }) => ({
     code: "in-use",
     text: `${program} (process ${pid}) uses ${directory}: it ${evidence}`,
-    cure: "Stop the server first, or restore through it: relight stream restore <backup>.",
+    hint: "Stop the server first, or restore through it: relight stream restore <backup>.",
   }));
 }

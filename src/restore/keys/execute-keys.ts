@@ -1,4 +1,5 @@
 import { asRelightError, RelightError } from "../../errors.ts";
+import { withCure } from "../../hints/released-field.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Context } from "../../system/context.ts";
 import { countText, groupDigits } from "../../text/text.ts";
@@ -81,9 +82,9 @@ export const impossibleKeys = ({ keys }: KeysPlan): LeftKey[] =>
 
 /** The error for a plan with refusals. Pure. */
 export function keysRefusal({ plan: { stream }, refusals }: PreparedKeys): RelightError {
-  const [texts, hints] = [refusals.map(({ text }) => text), refusals.map(({ cure }) => cure)];
+  const [texts, hints] = [refusals.map(({ text }) => text), refusals.map(({ hint }) => hint)];
   return new RelightError("RESTORE_REFUSED", texts.join("; "), {
-    context: { stream, refusals },
+    context: { stream, refusals: refusals.map(withCure) },
     hint: hints.join(" "),
   });
 }

@@ -36,7 +36,7 @@ export class KeySelection {
     if (this.#unmatched.size === 0) return undefined;
     const patterns = shortNameList([...this.#unmatched].map((pattern) => `"${pattern}"`));
     const text = `no ${entryWord(this.#kind)} of "${stream}" or its backup matches ${patterns}`;
-    return { code: "no-match", text, cure: patternHint(this.#kind) };
+    return { code: "no-match", text, hint: patternHint(this.#kind) };
   }
 }
 

@@ -24,7 +24,7 @@ const underAnotherName = "Restore the backup under another name with --as, and c
 export function keysRefusals(checked: CheckedWrites): readonly Refusal[] {
   const { kind, info, backups, selection, writes } = checked;
   const { name, mirror, sealed, no_ack, subject_transform, discard } = info.config;
-  const refuse = (code: string, text: string, cure: string): Refusal[] => [{ code, text, cure }];
+  const refuse = (code: string, text: string, hint: string): Refusal[] => [{ code, text, hint }];
   if (backups.some(({ origin }) => bucketKind(origin.config) !== kind)) {
     return refuse("other-kind", `"${name}" has ${entryWord(kind)}s, but the backup has none`, underAnotherName);
   }

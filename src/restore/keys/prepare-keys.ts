@@ -86,7 +86,7 @@ export async function subjectsOfKeys(
     }
   }
   const unmatched = selection.refusal(config.name);
-  if (unmatched) throw new RelightError("RESTORE_REFUSED", unmatched.text, { hint: unmatched.cure });
+  if (unmatched) throw new RelightError("RESTORE_REFUSED", unmatched.text, { hint: unmatched.hint });
   return [...subjects];
 }
 
@@ -109,7 +109,7 @@ async function namesakeRefusals(api: JetStreamApi, { config, created }: StreamIn
     {
       code: "unwritable",
       text: `another "${config.name}" would get the writes too: the subjects of an object store name no domain`,
-      cure: "Connect to a server that reaches only the object store that you mean.",
+      hint: "Connect to a server that reaches only the object store that you mean.",
     },
   ];
 }

@@ -91,7 +91,7 @@ export function limitRefusals(
       {
         code: "account-tier",
         text: `the account has no JetStream limits for ${replicas} replicas`,
-        cure: `Pass --replicas with one of: ${Object.keys(account.tiers ?? {}).join(", ")}.`,
+        hint: `Pass --replicas with one of: ${Object.keys(account.tiers ?? {}).join(", ")}.`,
       },
     ];
   }
@@ -109,7 +109,7 @@ export function limitRefusals(
       refusals.push({
         code: "account-storage",
         text: `the account may store ${mebibytes(limit)} and uses ${mebibytes(used)}; this stream needs about ${mebibytes(needed)}`,
-        cure: "Make room, or raise the account's limit.",
+        hint: "Make room, or raise the account's limit.",
       });
     }
     const reserve = (config.max_bytes ?? -1) > 0 ? (config.max_bytes as number) * factor : 0;
@@ -120,7 +120,7 @@ export function limitRefusals(
       refusals.push({
         code: "account-reservation",
         text: `max_bytes reserves ${mebibytes(reserve)}; ${mebibytes(reserved)} of the account's ${mebibytes(limit)} are reserved already`,
-        cure: "Pass --config with a smaller max_bytes, or raise the account's limit.",
+        hint: "Pass --config with a smaller max_bytes, or raise the account's limit.",
       });
     } else if (unpacked > 0 && reserved + reserve + unpacked * factor > limit) {
       refusals.push({
@@ -128,7 +128,7 @@ export function limitRefusals(
         text:
           `the server reserves ${mebibytes(unpacked * factor)} for the archive during a restore; with max_bytes of ` +
           `all streams, ${mebibytes(reserved + reserve)}, that exceeds the account's ${mebibytes(limit)}`,
-        cure: "Raise the account's limit, or lower max_bytes until the restore is done: of this stream with --config.",
+        hint: "Raise the account's limit, or lower max_bytes until the restore is done: of this stream with --config.",
       });
     }
   }
@@ -137,28 +137,28 @@ export function limitRefusals(
     refusals.push({
       code: "account-streams",
       text: `the account may have ${maxStreams} streams and has ${usage.streams}`,
-      cure: "Delete a stream, or raise the account's limit.",
+      hint: "Delete a stream, or raise the account's limit.",
     });
   }
   if (maxConsumers > 0 && facts.consumers.length > maxConsumers) {
     refusals.push({
       code: "account-consumers",
       text: `a stream of this account may have ${maxConsumers} consumers, and the backup holds ${facts.consumers.length}`,
-      cure: "Raise the account's limit.",
+      hint: "Raise the account's limit.",
     });
   }
   if (maxConsumers > 0 && Number(config.max_consumers ?? -1) > maxConsumers) {
     refusals.push({
       code: "account-consumers",
       text: `max_consumers is ${config.max_consumers}, and the account allows a stream ${maxConsumers} at most`,
-      cure: "Pass --config with a smaller max_consumers, or raise the account's limit.",
+      hint: "Pass --config with a smaller max_consumers, or raise the account's limit.",
     });
   }
   if (usage.limits.max_bytes_required && (config.max_bytes ?? -1) <= 0) {
     refusals.push({
       code: "account-max-bytes",
       text: "the account requires max_bytes on every stream, and this one has none",
-      cure: "Pass --config with max_bytes.",
+      hint: "Pass --config with max_bytes.",
     });
   }
   const perStream = Number(usage.limits[memory ? "memory_max_stream_bytes" : "storage_max_stream_bytes"] ?? -1);
@@ -166,7 +166,7 @@ export function limitRefusals(
     refusals.push({
       code: "account-max-bytes",
       text: `max_bytes is ${config.max_bytes}, and the account allows a stream ${perStream} at most`,
-      cure: "Pass --config with a smaller max_bytes, or raise the account's limit.",
+      hint: "Pass --config with a smaller max_bytes, or raise the account's limit.",
     });
   }
   return refusals;

@@ -95,6 +95,6 @@ export function sequencesRestart(facts: ArchiveFacts, target: RestoreTarget): Re
     text:
       `nats-server ${target.version.text} cannot read how newer servers record a purge: the next message would get ` +
       `sequence ${lastSequence + 1} instead of ${streamLastSequence + 1}`,
-    cure: "Restore to a server of version 2.10 or newer.",
+    hint: "Restore to a server of version 2.10 or newer.",
   };
 }

@@ -17,7 +17,7 @@ export interface ConfigHints {
 export function configRefusals(config: StreamConfig, target: RestoreTarget, hints: ConfigHints): Refusal[] {
   const refusals: Refusal[] = [];
   const refuse = (code: string, text: string, hint: string): void => {
-    refusals.push({ code, text, cure: hint });
+    refusals.push({ code, text, hint });
   };
   if ((config.num_replicas ?? 1) > 1 && !target.clustered) {
     refuse(
@@ -55,7 +55,7 @@ export function sourceRefusals(given: StreamConfig, version: ServerVersion): Ref
     {
       code: "source-fields",
       text: `nats-server ${version.text} does not know ${lost.join(", ")}: the stream would copy the wrong messages`,
-      cure: "Pass --config with a mirror or sources that this server understands, or without them.",
+      hint: "Pass --config with a mirror or sources that this server understands, or without them.",
     },
   ];
 }

@@ -49,8 +49,8 @@ const gapsOf = (facts: ArchiveFacts): number =>
 export function messageRefusals(facts: ArchiveFacts, config: StreamConfig, target: RestoreTarget): Refusal[] {
   const refusals: Refusal[] = [];
   const server = `nats-server ${target.version.text}`;
-  const refuse = (code: string, text: string, cure = "Restore to nats-server 2.15 or newer."): void => {
-    refusals.push({ code, text, cure });
+  const refuse = (code: string, text: string, hint = "Restore to nats-server 2.15 or newer."): void => {
+    refusals.push({ code, text, hint });
   };
   if (config.mirror) {
     refuse(

@@ -22,7 +22,7 @@ export function checkAges(expired: number, messages: number, config: StreamConfi
   const text = `max_age would remove ${expired} of ${messages} messages ${when}`;
   if (expired < messages) return { warnings: [`${text}; --lift-max-age keeps them`], refusals: [] };
   const hint = "Pass --lift-max-age to keep them, and set max_age again when you have what you need.";
-  return { warnings: [], refusals: [{ code: "max-age", text: `${text}: the stream would be empty`, cure: hint }] };
+  return { warnings: [], refusals: [{ code: "max-age", text: `${text}: the stream would be empty`, hint }] };
 }
 
 export const checkTtl = (messages: number): readonly string[] =>

@@ -87,7 +87,7 @@ const stream = (name: string, subjects: readonly string[]): StreamInfo => ({
 function refused(change: Parameters<typeof plan>[0]): string[] {
   const made = plan(change);
   assert.equal(made.action === "refuse", made.refusals.length > 0);
-  for (const { cure } of made.refusals) assert.ok(cure.length > 0);
+  for (const { hint } of made.refusals) assert.ok(hint.length > 0);
   return made.refusals.map(({ code }) => code);
 }
 

@@ -6,6 +6,7 @@ import { renameConsumerFilters } from "../../formats/edit/edit-consumers.ts";
 import type { EditedStream } from "../../formats/edit/stream-editor.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { SubjectMap } from "../../formats/subjects/subject-map.ts";
+import { withCure } from "../../hints/released-field.ts";
 import { withFields } from "../../jetstream/adapt-consumer.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
@@ -224,12 +225,12 @@ export function refusal({ plan }: PreparedRestore): RelightError {
     // The error code is about the existing stream: that must be settled first.
     const others = reasons.filter((text) => text !== exists.text);
     return new RelightError("STREAM_EXISTS", [exists.text, ...others].join("; and "), {
-      context: { stream: plan.stream, refusals: plan.refusals },
-      hint: exists.cure,
+      context: { stream: plan.stream, refusals: plan.refusals.map(withCure) },
+      hint: exists.hint,
     });
   }
   return new RelightError("RESTORE_REFUSED", `"${plan.stream}" is not restored: ${reasons.join("; ")}`, {
-    context: { stream: plan.stream, refusals: plan.refusals },
-    hint: plan.refusals.map((reason) => reason.cure).join(" "),
+    context: { stream: plan.stream, refusals: plan.refusals.map(withCure) },
+    hint: plan.refusals.map((reason) => reason.hint).join(" "),
   });
 }

@@ -134,7 +134,7 @@ function unpublishable({ kernels, rows, count }: EntryBatch, maxPayload: number)
       return {
         code: "max-payload",
         text: `message ${sequence[row]} has to be published again, but it has ${bytes} bytes, and max_payload is ${maxPayload}`,
-        cure: "Pass --storage file, or raise the server's max_payload.",
+        hint: "Pass --storage file, or raise the server's max_payload.",
       };
     }
     // The client sends subjects as text, so the message would get another subject.
@@ -143,7 +143,7 @@ function unpublishable({ kernels, rows, count }: EntryBatch, maxPayload: number)
     return {
       code: "binary-subject",
       text: `the subject of message ${sequence[row]} is not valid UTF-8, so it cannot be published`,
-      cure: "Restore the stream to file storage (--storage file), which accepts such subjects, or leave these messages out with --subject.",
+      hint: "Restore the stream to file storage (--storage file), which accepts such subjects, or leave these messages out with --subject.",
     };
   }
   return undefined;

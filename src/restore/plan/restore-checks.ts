@@ -43,12 +43,12 @@ const checkName: RefusalCheck = ({ config, outcome, halfMade, options, existing 
   const { name } = config;
   if (outcome === "skip" && halfMade) {
     return [
-      { code: "half-made", text: leftoverText(halfMade), cure: "Pass --if-exists replace, once no restore runs." },
+      { code: "half-made", text: leftoverText(halfMade), hint: "Pass --if-exists replace, once no restore runs." },
     ];
   }
   if (outcome === "replace" && options.ifExists === "replace" && existing === undefined) {
     const text = `"${name}" exists but does not answer, so no safety backup of it can be made`;
-    return [{ code: "offline", text, cure: "Bring the stream online, or delete it yourself." }];
+    return [{ code: "offline", text, hint: "Bring the stream online, or delete it yourself." }];
   }
   if (outcome !== "fail") return [];
   const text = `Stream "${name}" already exists`;
@@ -57,14 +57,14 @@ const checkName: RefusalCheck = ({ config, outcome, halfMade, options, existing 
         {
           code: "exists",
           text: `${text}, half-made by a restore that was killed or still runs`,
-          cure: "If no restore runs, pass --if-exists replace, which restores it again after a safety backup of what is there.",
+          hint: "If no restore runs, pass --if-exists replace, which restores it again after a safety backup of what is there.",
         },
       ]
     : [
         {
           code: "exists",
           text,
-          cure: "Pass --if-exists merge to add what it has lost, --if-exists skip to leave it, --if-exists replace to replace it after a safety backup, or --if-exists side-by-side to restore under another name.",
+          hint: "Pass --if-exists merge to add what it has lost, --if-exists skip to leave it, --if-exists replace to replace it after a safety backup, or --if-exists side-by-side to restore under another name.",
         },
       ];
 };
@@ -78,7 +78,7 @@ const checkMemory: RefusalCheck = (one) => {
     {
       code: "memory-storage",
       text: "this archive cannot be restored to memory storage: the server would create an empty stream and report success",
-      cure: "Restore to file storage: pass --storage file.",
+      hint: "Restore to file storage: pass --storage file.",
     },
   ];
 };
@@ -109,7 +109,7 @@ const checkNewQueue: RefusalCheck = ({ source, config, target }) => {
     const reason = fit.reasonAgainst(name, own);
     if (reason === undefined) continue;
     const hint = "Keep the retention of the backup, or restore a copy made with relight archive edit --no-consumers.";
-    return [{ code: "config", text: `consumer "${name}" cannot be restored: ${reason}`, cure: hint }];
+    return [{ code: "config", text: `consumer "${name}" cannot be restored: ${reason}`, hint }];
   }
   return [];
 };
@@ -236,5 +236,5 @@ export function wayBackRefusals(back: RestorePlan, target: RestoreTarget): reado
 export const noWayBack = (reason: string, hint?: string): Refusal => ({
   code: "no-way-back",
   text: `the existing stream could not be put back if the restore failed: ${reason}`,
-  cure: `${hint ? `${hint} Or restore` : "Restore"} under another name with --as, or back the stream up and delete it yourself.`,
+  hint: `${hint ? `${hint} Or restore` : "Restore"} under another name with --as, or back the stream up and delete it yourself.`,
 });

@@ -75,7 +75,7 @@ export interface RestoreSource {
 export interface Refusal {
   readonly code: string;
   readonly text: string;
-  readonly cure: string;
+  readonly hint: string;
 }
 
 /** Everything that a restore would do. `--dry-run` prints it, and `executeRestore` carries it out. */

@@ -24,13 +24,13 @@ export interface Decision {
 const exists: Refusal = {
   code: "exists",
   text: "a stream of this name exists, and it is not the restored backup",
-  cure: "Pass --if-exists merge to bring the backup's messages into it, or --if-exists skip to leave it.",
+  hint: "Pass --if-exists merge to bring the backup's messages into it, or --if-exists skip to leave it.",
 };
 
 const bareName: Refusal = {
   code: "bare-name",
   text: "the cluster has its name, but no server has the stream",
-  cure: "Unless somebody is restoring it now, pass --if-exists merge.",
+  hint: "Unless somebody is restoring it now, pass --if-exists merge.",
 };
 
 const silent = (): RelightError =>
@@ -71,7 +71,7 @@ export async function decideStream(
     if ((await run.judge(session, one, info)) === "back") return { action: "finish", leftovers };
     const isUnused =
       info.state.messages === 0 || Date.parse(info.state.last_ts) <= Date.parse(one.backup?.lastTime ?? "");
-    const refusal = { code: "half-made", text: leftoverText(halfMade), cure: "Save its new messages first." };
+    const refusal = { code: "half-made", text: leftoverText(halfMade), hint: "Save its new messages first." };
     return isUnused ? anew : { action: "refuse", refusal };
   }
   if (ifExists === "merge") return { action: "merge", leftovers };

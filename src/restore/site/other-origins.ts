@@ -9,7 +9,7 @@ import type { SiteStream } from "./site-streams.ts";
 export const afterOrigin = (origin: SiteStream): Refusal => ({
   code: "origin-exists",
   text: `it would miss messages of its origin ${origin.name}, which is not the restored backup`,
-  cure: "Pass --if-exists merge to bring back both.",
+  hint: "Pass --if-exists merge to bring back both.",
 });
 
 /** Refuses the copies of origins that are refused because they exist, and warns if those are skipped. Pure. */

@@ -61,9 +61,9 @@ function decide(
     const action = target === id && jwt !== null && there !== jwt ? "keep-newer" : "keep";
     return { action, refusal: expiry(there, now) };
   }
-  const refuse = (code: string, text: string, cure: string) => ({
+  const refuse = (code: string, text: string, hint: string) => ({
     action: "refuse" as const,
-    refusal: { code, text, cure },
+    refusal: { code, text, hint },
   });
   // A memory or URL resolver shows an account only once somebody has used it.
   if (target !== id || (jwt === null && (isListed || !site.listsAll))) return { action: "keep" };
@@ -106,6 +106,6 @@ function expiry(jwt: string, now: number): Refusal | undefined {
   return {
     code: "jwt-expired",
     text: `its JWT expired at ${timeText(new Date(exp * 1_000).toISOString())}, so no user can connect`,
-    cure: "Issue it again with the operator's key, push it, and run this command again.",
+    hint: "Issue it again with the operator's key, push it, and run this command again.",
   };
 }

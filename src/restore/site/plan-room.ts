@@ -105,7 +105,7 @@ const freeIn = ({ most, used, reserved }: Space): number => Math.max(0, most - M
 const noServer = (domain: string | null): Refusal => ({
   code: "site-domain",
   text: `no server has JetStream ${domain === null ? "without a domain" : `in the domain ${domain}`}`,
-  cure: "Start those servers, with the domain that they had. A leaf node needs a connection for the system account.",
+  hint: "Start those servers, with the domain that they had. A leaf node needs a connection for the system account.",
 });
 
 /** Source: nats-server server/jetstream_cluster.go (`selectPeerGroup`). */
@@ -121,12 +121,12 @@ function place(demand: Demand, hosts: readonly Host[]): Refusal | undefined {
     return {
       code: "site-cluster",
       text: `no server is in the cluster ${cluster}`,
-      cure: "Give the cluster that name, or pass --cluster.",
+      hint: "Give the cluster that name, or pass --cluster.",
     };
   }
   if (!choose(inCluster)) {
     const text = `${countText(replicas, "replica")} need as many servers in one cluster${hosts[0]?.uniqueTag ? ", each with its own unique_tag" : ""}`;
-    return { code: "site-servers", text, cure: "Start more servers, or pass --replicas with a smaller number." };
+    return { code: "site-servers", text, hint: "Start more servers, or pass --replicas with a smaller number." };
   }
   const tagged = inCluster.filter((host) => tags.every((tag) => hasTag(host, tag)));
   if (!choose(tagged)) {
@@ -134,7 +134,7 @@ function place(demand: Demand, hosts: readonly Host[]): Refusal | undefined {
     return {
       code: "site-tags",
       text,
-      cure: "Add the tags to server_tags, or pass --tag with one that the servers have.",
+      hint: "Add the tags to server_tags, or pass --tag with one that the servers have.",
     };
   }
   const holds = ({ [kind]: { most, used, reserved } }: Host): boolean =>
@@ -143,7 +143,7 @@ function place(demand: Demand, hosts: readonly Host[]): Refusal | undefined {
   if (!chosen) {
     const [where, setting] = kind === "file" ? ["on disk", "max_file_store"] : ["in memory", "max_memory_store"];
     const text = `the servers have no room left ${where} for its ${formatBytes(sizeOf(demand))}`;
-    return { code: "site-space", text, cure: `Raise ${setting}, or start more servers.` };
+    return { code: "site-space", text, hint: `Raise ${setting}, or start more servers.` };
   }
   for (const { [kind]: space } of chosen) {
     space.used += demand.bytes;

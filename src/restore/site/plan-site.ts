@@ -160,7 +160,7 @@ function withRoom(run: SiteRun, all: readonly PlannedWithDemand[]): { room: Doma
 const noResolver: Refusal = {
   code: "no-resolver",
   text: "the servers refuse its user, and they have no full resolver that could take its JWT",
-  cure: "Give them a resolver of type full, or put the JWT into resolver_preload. Then run this command again.",
+  hint: "Give them a resolver of type full, or put the JWT into resolver_preload. Then run this command again.",
 };
 
 function withResolverHint({ planned, demand }: PlannedWithDemand): PlannedWithDemand {

@@ -33,7 +33,7 @@ export interface AccountStreams {
 
 export const refusalOf = (error: unknown): Refusal => {
   const { code, message, hint } = asRelightError(error);
-  return { code: code.toLowerCase().replaceAll("_", "-"), text: message, cure: hint };
+  return { code: code.toLowerCase().replaceAll("_", "-"), text: message, hint };
 };
 
 const startsText =
@@ -42,7 +42,7 @@ const startsText =
 const noJetStream: Refusal = {
   code: "account-jetstream",
   text: "the account's JWT gives it no JetStream",
-  cure: "Issue the JWT again with limits for JetStream, and push it.",
+  hint: "Issue the JWT again with limits for JetStream, and push it.",
 };
 
 /** Plans them as the engine will, from the limits in the JWT where the site lacks the account. Throws CANCELLED. */

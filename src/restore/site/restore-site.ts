@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { withCure } from "../../hints/released-field.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
@@ -73,8 +74,8 @@ export async function restoreSite(access: SiteAccess, options: RestoreSiteOption
 
 function errorOf(refusals: readonly Refusal[]): RelightError {
   const code = refusals.some((one) => one.code === "exists") ? "STREAM_EXISTS" : "RESTORE_REFUSED";
-  const [text, hint] = [refusals.map((one) => one.text).join("; "), refusals.map(({ cure }) => cure).join(" ")];
-  return new RelightError(code, text, { context: { refusals }, hint });
+  const [text, hint] = [refusals.map((one) => one.text).join("; "), refusals.map(({ hint }) => hint).join(" ")];
+  return new RelightError(code, text, { context: { refusals: refusals.map(withCure) }, hint });
 }
 
 /** The resolvers are asked again, because somebody may have pushed a newer JWT since the plan was made. */

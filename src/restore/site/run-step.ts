@@ -144,8 +144,8 @@ function restoredOrigins(streams: readonly SiteStream[], { outcomeOf }: StepCont
 function requireSameOrigins({ origins }: SiteStream, { outcomeOf }: StepContext): void {
   const link = origins.find(({ origin, isCertain }) => isCertain && outcomeOf(origin)?.error?.code === "STREAM_EXISTS");
   if (!link) return;
-  const { text, cure } = afterOrigin(link.origin);
-  throw new RelightError("RESTORE_REFUSED", text, { hint: cure });
+  const { text, hint } = afterOrigin(link.origin);
+  throw new RelightError("RESTORE_REFUSED", text, { hint });
 }
 
 /** A live copy has to follow the new sequences of its origin, which only that origin's merge finds. */
@@ -168,7 +168,7 @@ async function withoutSending(
 ): Promise<StreamOutcome> {
   if (refusal) {
     throw new RelightError(refusal.code === "exists" ? "STREAM_EXISTS" : "RESTORE_REFUSED", refusal.text, {
-      hint: refusal.cure,
+      hint: refusal.hint,
     });
   }
   const info = targetStreams(target).byName.get(one.stream);

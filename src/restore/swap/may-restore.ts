@@ -94,13 +94,13 @@ async function askServer(
       return {
         code: "server-limits",
         text: `the server or the account has no room for ${formatBytes(needed)}, which max_bytes and the archive take together`,
-        cure: "Raise the limit, or pass --config with a smaller max_bytes.",
+        hint: "Raise the limit, or pass --config with a smaller max_bytes.",
       };
     }
     // The origins of a copy may be replaced too before it is restored.
     if (errCode === ApiErrorCode.invalidStreamConfig && originNames(config).length === 0) {
       const text = `the server refuses the configuration: ${error.message}`;
-      return { code: "config", text, cure: "Pass --config with a corrected one." };
+      return { code: "config", text, hint: "Pass --config with a corrected one." };
     }
   }
   return undefined;

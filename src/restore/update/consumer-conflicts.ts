@@ -27,7 +27,7 @@ export function consumerConflicts(
   const most = Number(stream.max_consumers ?? -1);
   if (most > 0 && all.length > most && updates.some(({ action }) => action === "create")) {
     const text = `the stream would have ${all.length} consumers, and max_consumers is ${most}`;
-    refusals.push({ code: "max-consumers", text, cure: remove });
+    refusals.push({ code: "max-consumers", text, hint: remove });
   }
   for (const [index, one] of stream.retention === "workqueue" ? updates.entries() : []) {
     const others = all.filter(({ name }) => !updates.slice(0, index + 1).some((seen) => seen.name === name));
@@ -37,7 +37,7 @@ export function consumerConflicts(
     );
     if (clash === undefined) continue;
     const text = `consumers "${one.name}" and "${clash.name}" would get the same messages, which a work queue does not allow`;
-    refusals.push({ code: "work-queue", text, cure: remove });
+    refusals.push({ code: "work-queue", text, hint: remove });
   }
   const limits = Object.entries((stream.consumer_limits ?? {}) as Readonly<Record<string, number>>);
   const before = (live.info.config.consumer_limits ?? {}) as Readonly<Record<string, number>>;
@@ -49,7 +49,7 @@ export function consumerConflicts(
     refusals.push({
       code: "consumer-limits",
       text,
-      cure: `Change it first: ${shellCommand`nats consumer edit ${stream.name} ${name}`}`,
+      hint: `Change it first: ${shellCommand`nats consumer edit ${stream.name} ${name}`}`,
     });
   }
   return refusals;

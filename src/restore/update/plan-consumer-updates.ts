@@ -37,13 +37,13 @@ export function planConsumerUpdates(
     notes.push(...sent.notes);
     if (sent.refusal !== undefined) {
       const hint = "Restore to a newer server, or leave the consumer out of the backup.";
-      refusals.push({ code: "consumer", text: `consumer "${name}": ${sent.refusal}`, cure: hint });
+      refusals.push({ code: "consumer", text: `consumer "${name}": ${sent.refusal}`, hint });
       continue;
     }
     const config = withExistingStart(info?.config, sent.config);
     if (live.missing.includes(name)) {
       const hint = "Bring its server back, then run the command again.";
-      refusals.push({ code: "consumer-offline", text: `consumer "${name}" exists but does not answer`, cure: hint });
+      refusals.push({ code: "consumer-offline", text: `consumer "${name}" exists but does not answer`, hint });
       continue;
     }
     if (!info) {
@@ -98,7 +98,7 @@ function fixedFieldsRefusal(
   return {
     code: "consumer-fixed",
     text: `consumer "${name}": ${fixed.join(", ")} cannot be changed${listens ? " while a client is subscribed to it" : ""}`,
-    cure: listens
+    hint: listens
       ? "Stop that client, then run the command again."
       : `Delete the consumer (${shellCommand`nats consumer rm ${stream} ${name}`}) and run the command again: it creates the consumer, which starts where its deliver policy says.`,
   };

@@ -1,5 +1,6 @@
 import type { StoredConfiguration } from "../../archive/read-configuration.ts";
 import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
+import { withCure } from "../../hints/released-field.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -211,7 +212,7 @@ function plannedConfig(
   if (refusals.length === 0) return { config, changes };
   const reasons = refusals.map(({ text }) => text).join("; ");
   throw new RelightError("RESTORE_REFUSED", `"${backup.name}" is not created: ${reasons}`, {
-    context: { stream: backup.name, refusals },
-    hint: refusals.map(({ cure }) => cure).join(" "),
+    context: { stream: backup.name, refusals: refusals.map(withCure) },
+    hint: refusals.map(({ hint }) => hint).join(" "),
   });
 }

@@ -2,6 +2,7 @@ import { proveArchive } from "../../archive/prove-archive.ts";
 import type { StoredStream } from "../../archive/read-backup.ts";
 import type { StoredConfiguration } from "../../archive/read-configuration.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
+import { withCure } from "../../hints/released-field.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Context } from "../../system/context.ts";
@@ -138,7 +139,7 @@ const said = ({ changes, losses, notes }: UpdatePlan, lost: string, { note }: Up
 ];
 
 const lacksSubjects = ({ error }: UpdateResult): boolean => {
-  const refusals = (error?.context.refusals ?? []) as readonly Refusal[];
+  const refusals = (error?.context.refusals ?? []) as readonly Pick<Refusal, "code">[];
   return refusals.length > 0 && refusals.every(({ code }) => code === "subjects");
 };
 
@@ -147,8 +148,8 @@ function refused({ stream, refusals }: UpdatePlan): RelightError {
     "RESTORE_REFUSED",
     `"${stream}" is not updated: ${refusals.map(({ text }) => text).join("; ")}`,
     {
-      context: { stream, refusals },
-      hint: [...new Set(refusals.map(({ cure }) => cure))].join(" "),
+      context: { stream, refusals: refusals.map(withCure) },
+      hint: [...new Set(refusals.map(({ hint }) => hint))].join(" "),
     },
   );
 }

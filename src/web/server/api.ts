@@ -22,7 +22,9 @@
  *
  * Errors have a status of 400 or more and an ErrorDocument. Status 401, on any of them: somebody has to sign in.
  */
+
 import type { BackupState } from "../../agent/agent-host.ts";
+import type { WithCure } from "../../hints/released-field.ts";
 import type { RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import type { OverviewTotal, StreamOverview } from "../../maintenance/overview/overview.ts";
 import type { DrilledSite } from "../../maintenance/overview/restore-drill-report.ts";
@@ -72,7 +74,7 @@ export interface ShardRow {
 /** "late": something is due, such as a drill, and nothing is lost. "wrong": more may be lost than was promised. */
 export type PageState = "safe" | "late" | "wrong";
 
-export interface AlarmRow extends RaisedAlarm {
+export interface AlarmRow extends WithCure<RaisedAlarm> {
   readonly state: PageState;
 }
 

@@ -29,7 +29,7 @@ describe("the page of a stream", () => {
     await story.backUp();
     const since = await story.moment();
     const ended = [
-      { id: "1", kind: "no-backup", account, stream: null, until: null, text: "", cure: "", since },
+      { id: "1", kind: "no-backup", account, stream: null, until: null, text: "", hint: "", since },
     ] as const;
     await reportOf(repository, "alarms", { lasting: [], ended });
     await writeReport(repository, restoreDrill, {

@@ -9,7 +9,7 @@ const raised = (kind: AlarmKind, second: number, stream: string | null = null): 
   account: "$G",
   stream,
   text: "",
-  cure: "",
+  hint: "",
   until: null,
   since: new Date(second * 1_000).toISOString(),
 });

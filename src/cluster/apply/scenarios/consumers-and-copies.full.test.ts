@@ -93,7 +93,7 @@ for (const version of ["2.10", "2.15"]) {
       const after = await facts();
       assert.notEqual(after.cluster.leader ?? "", "");
       if (after.ack_floor.stream_seq < 30) {
-        const said = outcome.left.map(({ text, cure }) => `${text} ${cure}`).join("\n");
+        const said = outcome.left.map(({ text, hint }) => `${text} ${hint}`).join("\n");
         assert.match(said, /single/);
         assert.match(said, /opt_start_seq 31/);
       } else assertRecovered(outcome);
@@ -130,7 +130,7 @@ for (const version of ["2.10", "2.15"]) {
       );
       await scene.assertRestored("ORIGIN");
       // As advised, restores each copy from its own backup. It is then as before, and receives each later message once.
-      const hint = outcome.left.find(({ step }) => step === "ask:flow:APP/COPY")?.cure ?? "";
+      const hint = outcome.left.find(({ step }) => step === "ask:flow:APP/COPY")?.hint ?? "";
       const anew = /opt_start_seq/.test(hint);
       assert.equal(anew, version === "2.15", hint);
       await restoreFrom(scene, "MIRROR");

@@ -44,12 +44,12 @@ for (const version of ["2.10", "2.15"]) {
       const from = scene.cluster.servers.map(({ name }) => name).filter((name) => name !== removed);
       const running = await scene.recover({}, { from });
       assert.deepEqual(running.steps, []);
-      const [{ step = "", text = "", cure = "" } = {}] = running.left;
+      const [{ step = "", text = "", hint = "" } = {}] = running.left;
       // If it blocks no replacement, 2.15 has already replaced it.
       const replaced = !replaces && running.status === "whole";
       if (!replaced) {
         assert.equal(step, `ask:removed:${removed}`, running.summary);
-        assert.match(`${text} ${cure}`, /has replicas of APP\/FIRST and APP\/SECOND .*Stop it/);
+        assert.match(`${text} ${hint}`, /has replicas of APP\/FIRST and APP\/SECOND .*Stop it/);
       }
       await scene.cluster.node(removed).terminate("SIGTERM");
       const outcome = await scene.recover({}, { from });

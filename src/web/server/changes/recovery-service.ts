@@ -106,7 +106,7 @@ export class RecoveryService {
     );
     const { status, summary, left } = outcome;
     if (status !== "whole" && status !== "recovered") {
-      const hint = left.map(({ text, cure }) => `${text}: ${cure}`).join(" ");
+      const hint = left.map(({ text, hint }) => `${text}: ${hint}`).join(" ");
       throw new RelightError("PARTIAL", summary, { hint: hint || "Look at the cluster again." });
     }
     return summary;

@@ -244,7 +244,7 @@ const ifExistsOf = ({ merge, replace }: Request): "merge" | "replace" | undefine
 
 function refusalsOf(plan: RestorePlan, chosen: ChosenBackups): RestorePlanDocument["refusals"] {
   const limits = limitsWithoutRoom(chosen, plan);
-  if (plan.action !== "skip") return plan.refusals.map(({ text, cure }) => ({ text, hint: cure }));
+  if (plan.action !== "skip") return plan.refusals.map(({ text, hint }) => ({ text, hint }));
   if (limits.length > 0) {
     const hint = `Raise ${nameList(limits)}, or restore the backup under another name.`;
     return [{ text: `The limits of ${plan.stream} leave no room for what it has lost`, hint }];

@@ -12,7 +12,7 @@ type Planned = Pick<RestorePlanDocument, "steps" | "warnings" | "refusals">;
 export function severalPlan(results: readonly StreamRestoreResult[], account: string): Planned {
   const plans = results.flatMap(({ plan }) => plan ?? []);
   const refusals = results.flatMap((result) => {
-    const reasons = result.plan?.refusals.map(({ text, cure }) => ({ text, hint: cure })) ?? [];
+    const reasons = result.plan?.refusals.map(({ text, hint }) => ({ text, hint })) ?? [];
     if (reasons.length === 0 && "error" in result)
       reasons.push({ text: result.error.message, hint: result.error.hint });
     return reasons.map(({ text, hint }) => ({ text: `${result.stream}: ${text}`, hint }));

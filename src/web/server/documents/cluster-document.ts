@@ -38,10 +38,10 @@ export function clusterDocument(
       const told = version !== undefined && isKnown(version) ? version : "";
       return { name: server, state: lights[light], version: told, text: reason };
     }),
-    findings: findings.map(({ severity, title, evidence, cure }) => {
+    findings: findings.map(({ severity, title, evidence, hint }) => {
       const more = evidence.length - shownLines;
       const seen = [...evidence.slice(0, shownLines), ...(more > 0 ? [`and ${more} more`] : [])].join("; ");
-      return { severity: severities[severity], text: title, evidence: seen, cure };
+      return { severity: severities[severity], text: title, evidence: seen, cure: hint };
     }),
     steps: plan.steps.map(stepDocument),
   };
@@ -98,6 +98,6 @@ export function stepText({
 export function stepDocument(step: PlanStep): ClusterStep {
   const { by, state, blockers, why } = step;
   const isLeft = by === "operator" || state === "blocked";
-  const stands = blockers.map(({ text, cure }) => `${text}: ${cure}`).join(" ");
+  const stands = blockers.map(({ text, hint }) => `${text}: ${hint}`).join(" ");
   return { text: stepText(step), state: isLeft ? "blocked" : "planned", note: stands || why };
 }

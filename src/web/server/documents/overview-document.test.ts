@@ -16,7 +16,7 @@ it("shows each alarm once, also one about the cluster", () => {
     since: at,
     until: null,
     text: "n2 does not answer",
-    cure: "Start it again.",
+    hint: "Start it again.",
   };
   const targets: Targets = {
     accounts: [],

@@ -1,4 +1,5 @@
 import type { RelightError } from "../../../errors.ts";
+import { withCure } from "../../../hints/released-field.ts";
 import type { Whereabouts } from "../../../hints/suggested-commands.ts";
 import type { AlarmKind, RaisedAlarm } from "../../../maintenance/overview/alarm.ts";
 import { alarmChanges, alarmsOf } from "../../../maintenance/overview/alarms.ts";
@@ -68,7 +69,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const raised = alarmChanges(told, alarmsOf(facts, overview, source.whereabouts), at).lasting;
   const alarms = [...raised]
     .sort((a, b) => rankOf(a) - rankOf(b))
-    .map((alarm): AlarmRow => ({ ...alarm, state: kinds[alarm.kind].state }));
+    .map((alarm): AlarmRow => ({ ...withCure(alarm), state: kinds[alarm.kind].state }));
   const faults = faultsOf(alarms, facts, overview);
   const unfinished = new Set(alarms.filter(isUnfinished).map(({ account, stream }) => `${account}/${stream}`));
   const times = histories.since === "" ? [] : trendTimes(histories.since, now);
@@ -139,7 +140,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
 
 /** The worst fault of each stream. */
 function faultsOf(
-  alarms: readonly RaisedAlarm[],
+  alarms: readonly Omit<RaisedAlarm, "hint">[],
   facts: RepositoryFacts,
   overview: RepositoryOverview,
 ): ReadonlyMap<string, AlarmKind> {

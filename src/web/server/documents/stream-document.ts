@@ -1,7 +1,7 @@
 import { bucketKind } from "../../../archive/read/bucket-content.ts";
 import type { PastDrillReport } from "../../../drill/restore/sign-report.ts";
 import type { RaisedAlarm } from "../../../maintenance/overview/alarm.ts";
-import type { AgentReports } from "../../../maintenance/overview/facts.ts";
+import type { StoredAlarms } from "../../../maintenance/overview/stored-alarms.ts";
 import { listReports, readIntactReport } from "../../../repository/reports/reports.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import type { RestoreRecord } from "../../../repository/restores/restore-records.ts";
@@ -115,7 +115,7 @@ function removalsIn(points: readonly BackupPoint[], config: StreamRecord["config
 /** Timelines do not show the alarms of older reports. */
 const mostReports = 500;
 
-interface PastAlarm extends RaisedAlarm {
+interface PastAlarm extends Omit<RaisedAlarm, "hint"> {
   /** RFC 3339; undefined: the alarm is still open. */
   readonly endedAt?: string;
 }
@@ -135,7 +135,7 @@ export class PastAlarms {
     const found = new Map<string, readonly PastAlarm[]>();
     await inParallel(reports, 16, async (report) => {
       const read = async (): Promise<readonly PastAlarm[]> => {
-        const content = await readIntactReport<AgentReports["alarms"]>(this.#repository, report);
+        const content = await readIntactReport<StoredAlarms>(this.#repository, report);
         return content?.ended.map((alarm) => ({ ...alarm, endedAt: report.time.toISOString() })) ?? [];
       };
       found.set(report.id, this.#known.get(report.id) ?? (await read()));

@@ -7,13 +7,13 @@ import { inOwnZone } from "../texts.ts";
 export function Findings({ findings }: { readonly findings: readonly ClusterFinding[] }) {
   return (
     <ul class="findings">
-      {findings.map(({ severity, text, evidence, cure }) => (
+      {findings.map(({ severity, text, evidence, cure: hint }) => (
         <li key={text}>
           <Mark state={severity} />
           <div class="problem">
             <strong>{text}</strong>
             {evidence && <p class="soft">{inOwnZone(evidence)}</p>}
-            <Advice hint={cure} />
+            <Advice hint={hint} />
           </div>
         </li>
       ))}

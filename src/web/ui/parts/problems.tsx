@@ -37,7 +37,7 @@ export function Problems({ problems }: { readonly problems: readonly Problem[] }
 
 /** What happened, why, and what to do. Only one detail comes first, so that the advice fits on a phone's screen. */
 export function ProblemDetails({ problem }: { readonly problem: Problem }) {
-  const { kind, details, cause, cure, since, about } = problem;
+  const { kind, details, cause, hint, since, about } = problem;
   const [first, ...more] = details;
   const path = about && ["streams", about.account, about.stream];
   const isOnStream = place.value.path[0] === "streams";
@@ -45,7 +45,7 @@ export function ProblemDetails({ problem }: { readonly problem: Problem }) {
     <div class="problem">
       {first && kind !== "repository" && <p>{sentence(first)}</p>}
       {cause && <p class="cause">Cause: {sentence(cause, { isContinued: true })}</p>}
-      {kind === "history" && path ? <Undo path={path} cure={cure} /> : <Advice hint={cure} />}
+      {kind === "history" && path ? <Undo path={path} hint={hint} /> : <Advice hint={hint} />}
       <More details={kind === "repository" ? details : more} />
       <p class="soft">
         {since && (
@@ -73,8 +73,8 @@ function More({ details }: { readonly details: readonly string[] }) {
   );
 }
 
-function Undo({ path, cure }: { readonly path: readonly string[]; readonly cure: string }) {
-  const [undo, release] = [...cure.matchAll(/`(relight .*?)`(?=[.,]|$)/g)].map(([, command]) => command);
+function Undo({ path, hint }: { readonly path: readonly string[]; readonly hint: string }) {
+  const [undo, release] = [...hint.matchAll(/`(relight .*?)`(?=[.,]|$)/g)].map(([, command]) => command);
   // The plan stands above, with its own button and command.
   if (place.value.query.has("undo")) return null;
   return (

@@ -1,0 +1,30 @@
+import type { WithCure } from "../../hints/released-field.ts";
+import { fromCure, withCure } from "../../hints/released-field.ts";
+import type { RaisedAlarm } from "./alarm.ts";
+
+/** The report of all open alarms. */
+export interface AlarmsReport<One = RaisedAlarm> {
+  readonly lasting: readonly One[];
+  readonly ended: readonly One[];
+  /** See `UnsentAlarms`. */
+  readonly unsent?:
+    | Readonly<Record<string, readonly { readonly began: readonly One[]; readonly ended: readonly One[] }[]>>
+    | undefined;
+}
+
+/** That report as a repository holds it. */
+export type StoredAlarms = AlarmsReport<WithCure<RaisedAlarm>>;
+
+export const storedAlarms = (report: AlarmsReport): StoredAlarms => mapAlarms(report, (alarm) => withCure(alarm));
+
+export const readStoredAlarms = (stored: StoredAlarms): AlarmsReport => mapAlarms(stored, (alarm) => fromCure(alarm));
+
+function mapAlarms<From, To>(
+  { lasting = [], ended = [], unsent }: AlarmsReport<From>,
+  map: (alarm: From) => To,
+): AlarmsReport<To> {
+  const messages = Object.entries(unsent ?? {}).map(([receiver, news]) => {
+    return [receiver, news.map((one) => ({ began: one.began.map(map), ended: one.ended.map(map) }))] as const;
+  });
+  return { lasting: lasting.map(map), ended: ended.map(map), ...(unsent && { unsent: Object.fromEntries(messages) }) };
+}

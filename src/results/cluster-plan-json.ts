@@ -1,0 +1,51 @@
+import type { LeftOver, RecoveryOutcome } from "../cluster/apply/recovery-request.ts";
+import type { ChangeOutcome } from "../cluster/change/change-outcome.ts";
+import type { Blocker, ClusterPlan, PlanStep } from "../cluster/plan/cluster-plan.ts";
+import type { VersionHazard } from "../cluster/state/version-hazards.ts";
+import type { WithCure } from "../hints/released-field.ts";
+import { withCure } from "../hints/released-field.ts";
+
+/**
+ * The steps that recover a cluster, in order. A plan is true only for the moment for which it was made. Before each
+ * step, look and plan again; do the step only if the new plan has it too, as `ready`.
+ */
+export interface ClusterPlanJson extends Omit<ClusterPlan, "hazards" | "steps"> {
+  /** Known faults of the versions seen. */
+  readonly hazards: readonly WithCure<VersionHazard>[];
+  readonly steps: readonly PlanStepJson[];
+}
+
+export interface PlanStepJson extends Omit<PlanStep, "blockers"> {
+  /** Why the step cannot be done. */
+  readonly blockers: readonly WithCure<Blocker>[];
+}
+
+/** The result of a recovery. */
+export interface RecoveryOutcomeJson extends Omit<RecoveryOutcome, "left" | "plan"> {
+  /** What is left and how to solve it. Empty if everything is done. */
+  readonly left: readonly WithCure<LeftOver>[];
+  /** The last plan. Null if none could be made. */
+  readonly plan: ClusterPlanJson | null;
+}
+
+/** The result of one change that an operator asked for. */
+export interface ChangeOutcomeJson extends Omit<ChangeOutcome, "step" | "blockers"> {
+  /** The planned step. Null if none was needed. */
+  readonly step: PlanStepJson | null;
+  /** The reasons against the change, whether the operator forced it or not. */
+  readonly blockers: readonly WithCure<Blocker>[];
+}
+
+const planStepJson = (step: PlanStep): PlanStepJson => ({ ...step, blockers: step.blockers.map(withCure) });
+
+export function clusterPlanJson(plan: ClusterPlan): ClusterPlanJson {
+  return { ...plan, hazards: plan.hazards.map(withCure), steps: plan.steps.map(planStepJson) };
+}
+
+export function recoveryOutcomeJson(outcome: RecoveryOutcome): RecoveryOutcomeJson {
+  return { ...outcome, left: outcome.left.map(withCure), plan: outcome.plan && clusterPlanJson(outcome.plan) };
+}
+
+export function changeOutcomeJson(outcome: ChangeOutcome): ChangeOutcomeJson {
+  return { ...outcome, step: outcome.step && planStepJson(outcome.step), blockers: outcome.blockers.map(withCure) };
+}
