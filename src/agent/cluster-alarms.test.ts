@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { commandsIn } from "../hints/suggested-commands.ts";
+import { commandsIn } from "../hints/read-hint.ts";
 import { ClusterAlarms } from "./cluster-watch.ts";
 
 const dead = { subject: "server", name: "n2", light: "red", reason: "it does not answer" } as const;

@@ -9,7 +9,7 @@ import { pasteIntoShell, runRelight } from "../../test/support/relight-process.t
 import { addStream, awaitMessages, publishTo } from "../../test/support/site/fill-site.ts";
 import { writeSeed } from "../../test/support/site/site-keys.ts";
 import { type SiteChoices, TestSite } from "../../test/support/site/test-site.ts";
-import { commandsIn } from "../hints/suggested-commands.ts";
+import { commandsIn } from "../hints/read-hint.ts";
 import type { StatusJson } from "../results/status-json.ts";
 import { userLine } from "../web/server/access/passwords.ts";
 import type { JobDocument, RestorePlanDocument } from "../web/server/api.ts";

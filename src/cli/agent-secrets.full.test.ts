@@ -13,7 +13,7 @@ import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts"
 import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
 import { freePorts } from "../drill/servers/free-ports.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
-import { commandsIn } from "../hints/suggested-commands.ts";
+import { commandsIn } from "../hints/read-hint.ts";
 import { listReports, readReport } from "../repository/reports/reports.ts";
 import { Repository } from "../repository/repository.ts";
 import { DiskStore } from "../repository/store/disk/disk-store.ts";

@@ -6,7 +6,7 @@ import { pasteIntoShell } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { freePorts } from "../drill/servers/free-ports.ts";
-import { commandsIn } from "../hints/suggested-commands.ts";
+import { commandsIn } from "../hints/read-hint.ts";
 import { setAside } from "../jetstream/aside.ts";
 import { writeMergeNotes } from "../repository/restores/merge-notes.ts";
 import { latestEntries } from "../repository/snapshots/latest-entries.ts";

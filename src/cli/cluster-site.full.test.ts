@@ -1,4 +1,5 @@
 /** Clusters of three in operator mode lose a server, and get it back for all accounts in one run. */
+
 import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -16,7 +17,7 @@ import {
   type StreamPath,
 } from "../../test/support/site/fill-site.ts";
 import { TestSite } from "../../test/support/site/test-site.ts";
-import { commandsIn } from "../hints/suggested-commands.ts";
+import { commandsIn } from "../hints/read-hint.ts";
 
 const anyKey = /A[A-Z2-7]{55}/;
 

@@ -10,7 +10,7 @@ import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createConsumer, createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { testedVersions } from "../../test/support/tested-versions.ts";
 import { freePorts } from "../drill/servers/free-ports.ts";
-import { commandsIn } from "../hints/suggested-commands.ts";
+import { commandsIn } from "../hints/read-hint.ts";
 
 const escapes = "\x1b[31mred\x1b]0;title\x07\x7f\u009b\u202e";
 const shown = String.raw`\x1b[31mred\x1b]0;title\x07\x7f\x9b\u202e`;

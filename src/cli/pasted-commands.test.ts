@@ -5,7 +5,7 @@ import { after, before, describe, it } from "node:test";
 import { pasteIntoShell, runRelight, summaryOf } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
-import { commandsIn } from "../hints/suggested-commands.ts";
+import { commandsIn } from "../hints/read-hint.ts";
 import { setAside } from "../jetstream/aside.ts";
 import { newKeyPair } from "../repository/packs/keys.ts";
 import { writeMergeNotes } from "../repository/restores/merge-notes.ts";

@@ -1,7 +1,8 @@
 import { accountsOfRun } from "../backup/repository/accounts-of-run.ts";
 import type { SiteSource } from "../backup/repository/site-accounts.ts";
 import { ExitCode, RelightError } from "../errors.ts";
-import { shellCommand } from "../hints/shell-command.ts";
+import { hintWith } from "../hints/hint.ts";
+import { suggested } from "../hints/shell-command.ts";
 import type { Session } from "../jetstream/session.ts";
 import type { Repository } from "../repository/repository.ts";
 import { keyOf, latestEntries } from "../repository/snapshots/latest-entries.ts";
@@ -115,7 +116,7 @@ function noRoom(stream: string, limits: readonly string[], to: Date | undefined)
   return new RelightError("RESTORE_REFUSED", `the limits of "${stream}" leave no room for what it has lost`, {
     context: { stream },
     hint: limits.every((limit) => limit === "max_age")
-      ? `Remove its max_age: ${shellCommand`relight undo ${stream} --to ${to?.toISOString()} --lift-max-age`}`
+      ? hintWith`Remove its max_age: ${suggested`relight undo ${stream} --to ${to?.toISOString()} --lift-max-age`}`
       : `Raise ${nameList(limits)} with "nats stream edit", and run this again.`,
   });
 }

@@ -3,7 +3,8 @@ import { globSync } from "node:fs";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { readProjectFile } from "../../test/support/documented-rules.ts";
-import { commandsIn, completed, repositoryWords, withWhereabouts } from "../hints/suggested-commands.ts";
+import { commandsIn } from "../hints/read-hint.ts";
+import { completed, repositoryWords, withWhereabouts } from "../hints/suggested-commands.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
 import { commandPath } from "./command-path.ts";
 

@@ -4,8 +4,6 @@ import { readHint } from "./read-hint.ts";
 import type { SuggestedCommand } from "./shell-command.ts";
 import { suggested } from "./shell-command.ts";
 
-export { commandsIn } from "./read-hint.ts";
-
 /** The flags that lead a command to a repository and to a server, as they are typed. They may hold secrets. */
 export interface Whereabouts {
   readonly repository: readonly string[];

@@ -1,6 +1,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { ignoring, isRelightError, RelightError } from "../errors.ts";
-import { shellCommand } from "../hints/shell-command.ts";
+import { hintWith } from "../hints/hint.ts";
+import { suggested } from "../hints/shell-command.ts";
 import { currentDate } from "../system/context.ts";
 import { KeyRing } from "./keys/key-ring.ts";
 import { LogReader } from "./log/log-reader.ts";
@@ -126,7 +127,7 @@ export class Repository implements Catalogue {
       throw new RelightError("REPOSITORY_DAMAGED", error.message, {
         context: error.context,
         cause: error,
-        hint: `The other snapshots still restore. Delete this one with: ${shellCommand`relight forget ${id}`}`,
+        hint: hintWith`The other snapshots still restore. Delete this one with: ${suggested`relight forget ${id}`}`,
       });
     }
   }

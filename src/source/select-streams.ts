@@ -1,4 +1,6 @@
 import { RelightError } from "../errors.ts";
+import { hintWith } from "../hints/hint.ts";
+import { suggested } from "../hints/shell-command.ts";
 import { streamMatcher } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
 import { withAccountKeys } from "../repository/sites/site-records.ts";
@@ -37,7 +39,7 @@ export async function findStreams(
     const saved = withSafety ? [] : [...(await statesOf(repository, { ...moment, withSafety: true })).values()];
     if (saved.some(({ entry }) => isNamed(entry, name))) {
       throw new RelightError("STREAM_NOT_FOUND", `only a safety snapshot has ${name}, and no backup`, {
-        hint: "Name that snapshot by its id. It is on hold in the list of: relight snapshots",
+        hint: hintWith`Name that snapshot by its id. It is on hold in the list of: ${suggested`relight snapshots`}`,
       });
     }
     const meant = didYouMean(
@@ -47,8 +49,8 @@ export async function findStreams(
     throw new RelightError("STREAM_NOT_FOUND", `the repository has no stream ${name} at that time${meant}`, {
       hint:
         states.length === 0
-          ? "It has no backup of any stream by then. See when its backups begin: relight snapshots"
-          : "List its streams with: relight show latest",
+          ? hintWith`It has no backup of any stream by then. See when its backups begin: ${suggested`relight snapshots`}`
+          : hintWith`List its streams with: ${suggested`relight show latest`}`,
     });
   }
   const isMeant = (entry: StreamEntry, name: string): boolean =>
@@ -71,7 +73,7 @@ export async function selectStreams(
   const found = await findStreams(repository, selection);
   if (found.length === 0) {
     throw new RelightError("NO_STREAMS", "the account had no streams at that time", {
-      hint: "Name an earlier snapshot or time, or the streams that are gone. See them with: relight show latest",
+      hint: hintWith`Name an earlier snapshot or time, or the streams that are gone. See them with: ${suggested`relight show latest`}`,
     });
   }
   const isAll = selection.streams.length === 0;

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { connect } from "@nats-io/transport-node";
 import { LocalCluster } from "../../src/drill/servers/local-cluster.ts";
-import { commandsIn } from "../../src/hints/suggested-commands.ts";
+import { commandsIn } from "../../src/hints/read-hint.ts";
 import { AgentProcess } from "../support/agent-process.ts";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";

@@ -3,7 +3,7 @@ import { copyFileSync, cpSync, globSync, mkdirSync, readFileSync, rmSync } from 
 import { basename, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { commandsIn } from "../../src/hints/suggested-commands.ts";
+import { commandsIn } from "../../src/hints/read-hint.ts";
 import { eventually } from "../support/eventually.ts";
 import { Kubernetes, type Namespace, needsKubernetes } from "../support/kubernetes/kubernetes.ts";
 import { addMirror, addStream, awaitMessages, infoOf, publishTo } from "../support/site/fill-site.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { commandsIn } from "../../src/hints/suggested-commands.ts";
+import { commandsIn } from "../../src/hints/read-hint.ts";
 import type { Unexpected } from "../../src/repository/snapshots/snapshot.ts";
 import { assertSameStream } from "../support/compare-streams.ts";
 import { eventually } from "../support/eventually.ts";

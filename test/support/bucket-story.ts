@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { commandsIn } from "../../src/hints/suggested-commands.ts";
+import { commandsIn } from "../../src/hints/read-hint.ts";
 import { pasteIntoShell, type RelightRun } from "./relight-process.ts";
 import { StoryServer } from "./story-server.ts";
 

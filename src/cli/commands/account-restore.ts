@@ -9,6 +9,7 @@ import { addConnectionOptions } from "../options/connection-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
 import { accountWords, timesPrinter } from "../options/run-words.ts";
+import { dryRunOption } from "../options/shared-options.ts";
 import { accountBackupRenderer, exitCodeOfAccountBackup } from "../output/account-restore-report.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 import { withSession } from "../run-command.ts";
@@ -36,7 +37,7 @@ export function registerAccountRestore(parent: Command): void {
       yes: "with --update-streams or --if-exists merge: do what the plan says without asking (see --dry-run)",
     },
   )
-    .option("--dry-run", "verify everything and say what would happen; change nothing")
+    .addOption(dryRunOption("verify everything and say what would happen; change nothing"))
     .addHelpText(
       "after",
       "\nExamples:\n" +

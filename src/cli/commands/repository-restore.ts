@@ -20,6 +20,7 @@ import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags, restoreOptionsOf } from "../options/restore-options.ts";
 import { accountWords, shardOf, siteWords, timesPrinter } from "../options/run-words.ts";
 import { addRestoreShardOptions, type RestoreShardFlags } from "../options/shard-option.ts";
+import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
 import { usesSite } from "../options/site-options.ts";
 import {
   addSiteRestoreOptions,
@@ -72,7 +73,7 @@ export function registerRepositoryRestore(parent: Command): void {
       ),
     )
     .option("--salvage", salvageHelp)
-    .option("--dry-run", "say what would happen; change nothing")
+    .addOption(dryRunOption("say what would happen; change nothing"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -221,9 +222,9 @@ export function registerExportDirectory(parent: Command): void {
     .option("--at <time>", "use this time instead of the snapshot's", parseMoment)
     .option("-f, --force", "replace existing backups of these streams in the directory")
     .option("--salvage", salvageHelp)
-    .option("--dry-run", "say what would be written; write nothing")
-    .option("--no-progress", "log lines instead of a progress bar")
-    .option("--json", "one JSON document on stdout");
+    .addOption(dryRunOption("say what would be written; write nothing"))
+    .addOption(progressOption())
+    .addOption(jsonOption());
   command.addHelpText(
     "after",
     examples("export-dir latest ./all -r /backups/nats", "export-dir latest ./all ORDERS --at 2026-12-18T03:10:00Z"),

@@ -1,5 +1,7 @@
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { PruneResult } from "../../repository/retention/prune.ts";
 import { findSnapshot } from "../../repository/snapshots/find-snapshot.ts";
@@ -137,7 +139,7 @@ function validatePolicy(
   if (hasRule && named.length > 0) throw new RelightError("USAGE", "name snapshots or give --keep options, not both");
   if (hasRule || named.length > 0) return;
   throw new RelightError("USAGE", "no --keep option is given", {
-    hint: "For example: relight forget --keep-within 48h --keep-daily 14 --keep-monthly 12",
+    hint: hintWith`For example: ${suggested`relight forget --keep-within 48h --keep-daily 14 --keep-monthly 12`}`,
   });
 }
 

@@ -1,5 +1,7 @@
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
 import { type Status, statusJson } from "../../results/status-json.ts";
 import { countText, foldByCause, shortNameList, timeText } from "../../text/text.ts";
@@ -43,7 +45,7 @@ export function registerStatus(parent: Command): void {
       call: async (context): Promise<Status> => {
         if (!flags.repository && !process.env.RELIGHT_REPOSITORY) {
           throw new RelightError("USAGE", "no repository is named", {
-            hint: "Pass -r <place>, or set RELIGHT_REPOSITORY or RELIGHT_CONFIG. For the servers: relight cluster status",
+            hint: hintWith`Pass -r <place>, or set RELIGHT_REPOSITORY or RELIGHT_CONFIG. For the servers: ${suggested`relight cluster status`}`,
           });
         }
         const { RepositoryView } = await import("../../agent/repository-view.ts");

@@ -10,6 +10,7 @@ import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../o
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
 import { accountWords, timesPrinter } from "../options/run-words.ts";
+import { dryRunOption } from "../options/shared-options.ts";
 import { printMessage, printSummary } from "../output/print-text.ts";
 import { restoreEvents } from "../output/restore-events.ts";
 import { printRestoreWarnings } from "../output/restore-report.ts";
@@ -32,7 +33,7 @@ export function registerStreamRestore(parent: Command): void {
     ),
     { one: "the stream", all: "the stream" },
   )
-    .option("--dry-run", "prove the archive and say what would happen; change nothing")
+    .addOption(dryRunOption("prove the archive and say what would happen; change nothing"))
     .addHelpText(
       "after",
       "\nExamples:\n" +

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
-import { shellCommand } from "../../hints/shell-command.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { shellCommand, suggested } from "../../hints/shell-command.ts";
 import { optionWords } from "../../hints/suggested-commands.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { PendingRestoresOptions } from "../../restore/pending/pending-restores.ts";
@@ -79,7 +80,7 @@ export function registerUndo(parent: Command): void {
 function checkFlags(stream: string | undefined, { to, key }: Flags): void {
   if (stream === undefined && to) {
     throw new RelightError("USAGE", "--to needs the name of a stream", {
-      hint: `For all streams: ${shellCommand`relight restore ${to.toISOString()} --if-exists merge`}`,
+      hint: hintWith`For all streams: ${suggested`relight restore ${to.toISOString()} --if-exists merge`}`,
     });
   }
   if (stream === undefined && key) {

@@ -11,8 +11,6 @@ import { fixedTime } from "./moments.ts";
 import { usesSite } from "./site-options.ts";
 import { type TypedOption, typedOptions } from "./typed-options.ts";
 
-export { typedOptions };
-
 /** Options that must not be written down. The new command takes them from the environment again. */
 const secret = new Set(["password", "token", "seed", "jwt", "systemPassword"]);
 const files = new Set([

@@ -21,4 +21,4 @@ export function recordTypedOptions(commands: readonly Command[]): void {
 }
 
 /** The options that were typed, also those before the command's name. */
-export const typedOptions = (_command?: Command): readonly TypedOption[] => typed;
+export const typedOptions = (): readonly TypedOption[] => typed;

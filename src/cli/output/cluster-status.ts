@@ -3,13 +3,14 @@ import { removedHint } from "../../cluster/diagnose/diagnose-server.ts";
 import type { ClusterState, Probe } from "../../cluster/state/cluster-state.ts";
 import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import type { Light } from "../../cluster/state/light.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import { countText, formatBytes, groupDigits, nameList } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { notSeenLines } from "./cluster-findings.ts";
 import type { Column } from "./fit-columns.ts";
 import { paint, terminalWidth } from "./print-text.ts";
 import { readableTimes } from "./step-names.ts";
-import { suggest } from "./suggest.ts";
+import { nextClusterCommand, suggest } from "./suggest.ts";
 import { renderTable } from "./table.ts";
 
 export interface StatusView {
@@ -203,7 +204,9 @@ function notes(status: ClusterStatus, { earlier, later }: ClusterState): string 
     (one) => one.light !== "green" && !("hint" in one) && !("state" in one && one.state === "leftover"),
   );
   if (status.light !== "green" && isPlanned && isKnown(later.sight.system) && !later.sight.standalone) {
-    lines.push("Next: relight cluster plan, with the same flags. It shows the steps and changes nothing.");
+    lines.push(
+      `Next: ${nextClusterCommand(suggested`relight cluster plan`, "flags")}. It shows the steps and changes nothing.`,
+    );
   }
   const probes =
     earlier === null

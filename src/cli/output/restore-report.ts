@@ -1,4 +1,5 @@
-import { shellCommand } from "../../hints/shell-command.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import type { KeysPlan } from "../../restore/plan/keys-plan.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
@@ -81,7 +82,7 @@ export function printRestoreWarnings(results: readonly StreamRestoreResult[]): v
 }
 
 function printRelease(snapshot: string | undefined): void {
-  if (snapshot) printText(suggest(`  When you no longer need it: ${shellCommand`relight release ${snapshot}`}\n`));
+  if (snapshot) printText(suggest(hintWith`  When you no longer need it: ${suggested`relight release ${snapshot}`}\n`));
 }
 
 function printKeysResult(result: StreamRestoreResult, plan: RestorePlan, keys: KeysPlan): void {

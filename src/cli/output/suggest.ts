@@ -15,8 +15,7 @@ export const suggest = (hint: Hint | string, connection = typed.connection): str
   withWhereabouts(hint, { ...typed, connection });
 
 /** For the reports of cluster commands, which spell out the flags only with `--all-accounts`, where there are many. */
-export const suggestForSite = (text: string): string =>
-  typed.cluster ? suggest(text.replace(": relight cluster plan, with the same flags", ": relight cluster plan")) : text;
+export const suggestForSite = (text: string): string => (typed.cluster ? suggest(text) : text);
 
 /** The cluster command that comes next: with the flags of the one that runs, or else with words that ask for them. */
 export const nextClusterCommand = (command: SuggestedCommand, same: "flags" | "credentials"): string =>

@@ -1,6 +1,7 @@
 import type { FailedAccount } from "../../backup/repository/named-accounts.ts";
 import type { ExitCode, RelightError } from "../../errors.ts";
-import { shellCommand } from "../../hints/shell-command.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import type { RestoreEvent } from "../../restore/restore-sources.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import type { Accident } from "../../restore/undo/find-accidents.ts";
@@ -75,7 +76,7 @@ function printListed({ streams }: ListedAccidents): void {
     const { name, accidents } = one;
     const last = accidents[0] as Accident;
     const where = name === last.stream ? "" : `In ${last.account}, `;
-    printText(suggest(`${where}${accidentText(last)}.\n  ${shellCommand`relight undo ${name}`}\n`));
+    printText(suggest(hintWith`${where}${accidentText(last)}.\n  ${suggested`relight undo ${name}`}\n`));
     printEarlier(one);
   }
 }
@@ -85,11 +86,13 @@ function printUndone(undone: UndoneStream): void {
   if (!undone.nextTry) return;
   const { why, to, keys = [] } = undone.nextTry;
   const typed = keys.flatMap((key) => ["--key", key]);
-  printText(suggest(`${why}:\n  ${shellCommand`relight undo ${undone.name} --to ${to} ${{ typed }}`}\n`));
+  printText(suggest(hintWith`${why}:\n  ${suggested`relight undo ${undone.name} --to ${to} ${{ typed }}`}\n`));
 }
 
 function printEarlier({ name, accidents }: StreamAccidents): void {
   for (const one of accidents.slice(1)) {
-    printText(suggest(`Earlier, ${accidentText(one)}.\n  ${shellCommand`relight undo ${name} --to ${one.backup}`}\n`));
+    printText(
+      suggest(hintWith`Earlier, ${accidentText(one)}.\n  ${suggested`relight undo ${name} --to ${one.backup}`}\n`),
+    );
   }
 }

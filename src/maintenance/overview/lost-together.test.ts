@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { commandsIn } from "../../hints/suggested-commands.ts";
+import { commandsIn } from "../../hints/read-hint.ts";
 import { type FoundLoss, hintsOfLostTogether } from "./lost-together.ts";
 
 function loss(key: string, code = "went-back", minute = 0): FoundLoss {

@@ -1,4 +1,6 @@
 import { RelightError } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { lastBackups } from "../../repository/retention/forget.ts";
 import { isReleased, readReleases, writeRelease } from "../../repository/retention/releases.ts";
@@ -45,7 +47,7 @@ export async function planRelease(repository: Repository, wanted: string): Promi
       last.map(({ entry }) => entry),
     );
     throw new RelightError("STREAM_NOT_FOUND", `the repository keeps no stream ${wanted}${meant}`, {
-      hint: "List its streams with: relight show latest",
+      hint: hintWith`List its streams with: ${suggested`relight show latest`}`,
     });
   }
   if (found.length > 1) {

@@ -1,5 +1,7 @@
 import { createHash } from "node:crypto";
 import { isRelightError, RelightError } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import {
   type KeyHolder,
@@ -129,13 +131,15 @@ export class KeyRing {
         `${id} is ${isOnly ? "the only key" : "the key that you opened the repository with"}`,
         {
           hint: isOnly
-            ? "Without it nobody could open the repository. Add another one first: relight key add"
+            ? hintWith`Without it nobody could open the repository. Add another one first: ${suggested`relight key add`}`
             : "To remove it, open the repository with another key.",
         },
       );
     }
     if (!others.includes(id)) {
-      throw new RelightError("USAGE", `there is no key ${id}`, { hint: "List the keys with: relight key list" });
+      throw new RelightError("USAGE", `there is no key ${id}`, {
+        hint: hintWith`List the keys with: ${suggested`relight key list`}`,
+      });
     }
     this.checkReads();
     if (!dryRun) await this.#store.delete(`${prefix}${id}`);

@@ -1,7 +1,8 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import { accountName } from "../../backup/repository/account-name.ts";
 import { RelightError } from "../../errors.ts";
-import { shellCommand } from "../../hints/shell-command.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { newestEntries } from "../../repository/log/latest-followed.ts";
 import { readPriorities } from "../../repository/reports/targets.ts";
@@ -95,7 +96,7 @@ export async function selectBackups(repository: Repository, request: BackupReque
   });
   if (purpose === "undo" && states.length > 1) {
     throw new RelightError("USAGE", `${streams.join(" ")} is more than one stream`, {
-      hint: `For several streams: ${shellCommand`relight restore ${at?.toISOString() ?? "latest"} ${streams} --if-exists merge`}`,
+      hint: hintWith`For several streams: ${suggested`relight restore ${at?.toISOString() ?? "latest"} ${streams} --if-exists merge`}`,
     });
   }
   return { states, gone };

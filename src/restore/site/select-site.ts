@@ -1,4 +1,6 @@
 import { RelightError } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import { accountIdentity, splitIdentity } from "../../jetstream/accounts/site.ts";
 import { coverage, readTargets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -66,7 +68,7 @@ export async function selectSite(repository: Repository, given: SiteSelection): 
   for (const { id, vanishedAt } of known.values()) if (!vanishedAt && (isWhole || isLostAndEmpty(id))) ids.add(id);
   if (ids.size === 0) {
     throw new RelightError("NO_STREAMS", "the site had no accounts and no streams at that time", {
-      hint: "Name an earlier snapshot or time. See them with: relight snapshots",
+      hint: hintWith`Name an earlier snapshot or time. See them with: ${suggested`relight snapshots`}`,
     });
   }
   const chosen = new Set(states.map(({ entry }) => keyOf(entry)));

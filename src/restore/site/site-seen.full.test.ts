@@ -6,7 +6,7 @@ import { jsRequest } from "../../../test/support/js-request.ts";
 import { pasteIntoShell } from "../../../test/support/relight-process.ts";
 import { addStream, awaitMessages } from "../../../test/support/site/fill-site.ts";
 import { SiteStory } from "../../../test/support/site/site-story.ts";
-import { commandsIn } from "../../hints/suggested-commands.ts";
+import { commandsIn } from "../../hints/read-hint.ts";
 
 const paths = ["SHOP/ORDERS", "SHOP/CARTS", "AUDIT/LOG"] as const;
 

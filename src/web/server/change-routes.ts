@@ -1,5 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import { isStreamName } from "../../formats/directory/backup-json.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import { requireMoment } from "../../time/moment.ts";
 import type { Change } from "./access/access-settings.ts";
 import type { AgentDocument, ClusterDocument, JobDocument, RestorePlanDocument, RestoreRequest } from "./api.ts";
@@ -37,7 +39,7 @@ async function backUp(ask: Ask): Promise<AgentDocument> {
   const work = ask.work?.();
   if (!work) {
     throw new RelightError("NOT_ALLOWED", "only the page of the agent that works can make a backup", {
-      hint: "Open that page, or run: relight backup",
+      hint: hintWith`Open that page, or run: ${suggested`relight backup`}`,
     });
   }
   await work.backUpNow();

@@ -1,5 +1,7 @@
 import { randomBytes, type ScryptOptions, scrypt, timingSafeEqual } from "node:crypto";
 import { RelightError } from "../../../errors.ts";
+import { hintWith } from "../../../hints/hint.ts";
+import { suggested } from "../../../hints/shell-command.ts";
 
 /** 32 MiB and a tenth of a second for each guess. */
 const cost = { N: 2 ** 15, r: 8, p: 1, maxmem: 64 * 1024 * 1024 };
@@ -21,13 +23,15 @@ export function readUsers(text: string, path: string): ReadonlyMap<string, strin
     const [, name, hash] = /^([^:]+):(scrypt:[\w-]{22}:[\w-]{43})$/.exec(line.trim()) ?? [];
     if (name === undefined || hash === undefined) {
       throw new RelightError("USAGE", `${path}:${index + 1}: this is not the line of a user`, {
-        hint: "Make one with: relight web user <name>",
+        hint: hintWith`Make one with: ${suggested`relight web user <name>`}`,
       });
     }
     users.set(name, hash);
   }
   if (users.size > 0) return users;
-  throw new RelightError("USAGE", `${path} has no user`, { hint: "Make one with: relight web user <name>" });
+  throw new RelightError("USAGE", `${path} has no user`, {
+    hint: hintWith`Make one with: ${suggested`relight web user <name>`}`,
+  });
 }
 
 /** Takes just as long for an unknown user, so that timing does not reveal names. */
