@@ -156,19 +156,6 @@ interface SessionRequest {
   readonly restores?: (() => Promise<StreamsToRestore>) | undefined;
 }
 
-/** Connects as the command's flags say, then does the work as {@link runCommand}. */
-export async function runWithSession(
-  command: Command,
-  settings: CommandSettings & SessionRequest,
-  work: (context: SessionContext) => Promise<ExitCode>,
-): Promise<void> {
-  // The journal of a restore may give "2h" the meaning that it had in an earlier run.
-  await runCommand(command, { ...settings, printsMoments: settings.pending !== undefined }, async ({ signal }) => {
-    await using opened = new AsyncDisposableStack();
-    return await withSession({ command, signal, use: opened.use.bind(opened) }, settings, work);
-  });
-}
-
 /** Connects as the command's flags say, and does the work. `use` keeps the session open. */
 export async function withSession<Result>(
   { command, signal, use }: Pick<SessionContext, "command" | "signal"> & { readonly use: AsyncDisposableStack["use"] },
