@@ -40,7 +40,6 @@ const notOnTheClock: readonly string[] = [
   "cluster/",
   "drill/",
   "hints/",
-  "jetstream/stream-lock.ts",
   "library/",
   "maintenance/",
   "repository/restores/",

@@ -93,4 +93,4 @@ export function unfinishedText({ name, of, kind, run }: UnfinishedRestore): stri
 
 /** How to finish the restore of a blocked stream. The server does not know its backup. `stream` may name its account. */
 export const finishHint = (stream: string): string =>
-  `Run the killed command again. If it used a repository, this finishes it too: ${shellCommand`relight undo ${stream}`}`;
+  `Run the killed command again. If it was a merge from a repository, this finishes it too: ${shellCommand`relight undo ${stream}`}`;
