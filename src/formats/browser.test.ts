@@ -49,7 +49,7 @@ describe("relight/formats in a browser", () => {
     assert.ok(file);
     bundle = file.text;
     for (const input of Object.keys(metafile.inputs))
-      assert.doesNotMatch(input, /^(?:node:|src\/(?!formats|errors|duration|text))/);
+      assert.doesNotMatch(input, /^(?:node:|src\/(?!formats|errors|hints|time\/duration|text))/);
   });
 
   const open = (bytes: Uint8Array): Context => {

@@ -158,10 +158,11 @@ export async function backupToRepository(
     failedAccounts,
     started: run.started.toISOString(),
   });
-  const blocked = done
-    .flatMap((one) => one.blocked)
-    .filter((one) => one.run === "killed" || (one.run === "unknown" && !restores.isBusy(one)))
-    .map(({ account, stream }) => ({ account, stream }));
+  const { blocked = [], restoring } = Object.groupBy(
+    done.flatMap((one) => one.blocked),
+    (one) => (one.run === "killed" || (one.run === "unknown" && !restores.isBusy(one)) ? "blocked" : "restoring"),
+  );
+  const named = ({ account, stream }: Pick<StreamEntry, "account" | "stream">) => ({ account, stream });
   const server = parseServerVersion(connection?.info?.version ?? "")?.text ?? "";
   return {
     snapshot: await run.commit({
@@ -169,7 +170,8 @@ export async function backupToRepository(
       server,
       site,
       siteRecord,
-      blocked: options.listed ? undefined : blocked,
+      blocked: options.listed ? undefined : blocked.map(named),
+      restoring: restoring?.map(named),
       beforeReplacing: options.beforeReplacing,
       ...content,
     }),
@@ -179,7 +181,7 @@ export async function backupToRepository(
     names: ofRun.names,
     goneAccounts: visited.goneAccounts,
     present,
-    blocked: blocked.filter((one) => isSelected(one, options)),
+    blocked: blocked.map(named).filter((one) => isSelected(one, options)),
     clockWarning: run.clockWarning,
     archiveWarning: archiveWarning(run.archived.size),
     losses: selectedLosses(content.streams, accounts, { ...options, restores: restores.records }),

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { it } from "node:test";
+import { Command } from "commander";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
 import { Repository } from "../../repository/repository.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 import { openRepository } from "./repository-options.ts";
+import { recordTypedOptions } from "./typed-options.ts";
 
 it("a wrong password gets another try, and --password is explained once", (context) =>
   inTemporaryDirectory(async (directory) => {
@@ -18,7 +20,9 @@ it("a wrong password gets another try, and --password is explained once", (conte
       if (text.startsWith("Password")) setImmediate(() => terminal.write(answers.shift() ?? "\n"));
       return true;
     });
-    process.argv.push("--password", "right");
+    const command = new Command().option("--password <text>");
+    recordTypedOptions([command]);
+    command.parse(["--password", "right"], { from: "user" });
     delete process.env.RELIGHT_PASSWORD;
     await openRepository({ repository: directory });
     assert.match(said, /^--password is .* NATS user.*\nPassword.*\n.*does not open.*Try again\.\nPassword.*\n$/);

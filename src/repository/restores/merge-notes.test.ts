@@ -13,7 +13,7 @@ function report(since: string, saved: readonly string[], more: Partial<MergeNote
 
 const savedIn = (notes: ReadonlyMap<string, MergeNote>) => notes.get("A/S")?.saved.map(({ takenAt }) => takenAt);
 
-describe("the notes of a stream", () => {
+describe("MG-30: the notes of a stream", () => {
   it("unite what two runs have saved since its last restore", () => {
     const reports = [report("1", ["1"]), report("4", ["5", "7"]), report("3", ["5", "6"], { complete: "8" })];
     const notes = unfinishedMerges(reports, [{ ...named, at: "2" } as RestoreRecord]);

@@ -32,7 +32,8 @@ export class OpenInBackups {
     for (const until of new Set([undefined, ...alsoUpTo])) {
       const entry = (await this.#lastUpTo(until))?.entries.get(key);
       const run = entry && entry.takenAt > time ? await this.#runOf(entry) : undefined;
-      if (!run || run.started <= time || run.blocked?.some((one) => keyOf(one) === key)) continue;
+      const closed = [...(run?.blocked ?? []), ...(run?.restoring ?? [])];
+      if (!run || run.started <= time || closed.some((one) => keyOf(one) === key)) continue;
       seen.add(`${time} ${key}`);
       return true;
     }

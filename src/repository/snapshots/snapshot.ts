@@ -61,6 +61,8 @@ export interface Snapshot {
   readonly siteRecord?: string | undefined;
   /** Streams whose subjects a merge had set aside. Undefined if the run listed no account. */
   readonly blocked?: readonly Pick<StreamEntry, "account" | "stream">[] | undefined;
+  /** Streams that a running restore had blocked. They raise no alarm, but the run has not seen them open. */
+  readonly restoring?: readonly Pick<StreamEntry, "account" | "stream">[] | undefined;
   /** Set on the safety snapshot of a replacement. It is the only sign of one that bd56c26f reads. */
   readonly beforeReplacing?: true | undefined;
   /** Every stream that the run found, also those that have not changed since the snapshot before. */
