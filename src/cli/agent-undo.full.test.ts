@@ -25,7 +25,7 @@ it("the command in an alarm ends it, and the agent logs the restore and raises n
   const settings = [`server: ${server.server.url}`, "repository: repository", `listen: ${port}`];
   const often = ["lose at most: 10s", "drill: {every: never}"];
   await using agent = new AgentProcess(server.directory, server.path("relight.yaml"), [...settings, ...often]);
-  const hint = async (text: RegExp): Promise<void> => {
+  const followHint = async (text: RegExp): Promise<void> => {
     const seen = agent.lines.findLastIndex(({ type }) => type === "alarm-ended") + 1;
     const { hint = "" } = await agent.says("alarm", text, seen);
     const ended = await pasteIntoShell(server.directory, `${commandsIn(hint)[0]} --yes`, {});
@@ -35,10 +35,10 @@ it("the command in an alarm ends it, and the agent logs the restore and raises n
   };
   const isBackedUp = (messages: number): Promise<void> =>
     eventually(async () => assert.equal((await latestEntries(repository)).get("$G/ORDERS")?.messages, messages));
-  await hint(/created again/);
+  await followHint(/created again/);
   await isBackedUp(2_030);
   await purgeStream(server.nc, "ORDERS");
-  await hint(/lost 2,030/);
+  await followHint(/lost 2,030/);
   await isBackedUp(2_030);
 
   // What a merge leaves if it is killed after it has blocked the publishers.
@@ -54,7 +54,7 @@ it("the command in an alarm ends it, and the agent logs the restore and raises n
     saved: [],
   };
   await writeMergeNotes(repository, [note]);
-  await hint(/a merge that began at .* has not ended/);
+  await followHint(/a merge that began at .* has not ended/);
   await story.publish("ORDERS", 1);
   await isBackedUp(2_031);
   assert.equal(agent.lines.filter(({ type }) => type === "alarm").length, 3, JSON.stringify(agent.lines));

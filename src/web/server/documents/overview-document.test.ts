@@ -36,7 +36,8 @@ it("shows each alarm once, also one about the cluster", () => {
     trouble: undefined,
     histories: { since: "", pointsOf: () => [], bytesOf: () => null },
   });
-  assert.deepEqual(alarms, [{ ...alarm, state: "wrong" }]);
+  const { hint: cure, ...rest } = alarm;
+  assert.deepEqual(alarms, [{ ...rest, cure, state: "wrong" }]);
   assert.equal(state, "wrong");
 });
 
