@@ -7,6 +7,7 @@ import { RecoveryCluster } from "../../../test/support/recovery-cluster.ts";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
 import { isLong } from "../../../test/support/tested-versions.ts";
 import { isRelightError } from "../../errors.ts";
+import { changeOutcomeJson } from "../../results/cluster-plan-json.ts";
 import { FileLock } from "../../system/files/file-lock.ts";
 import { recoveryPlaces } from "../ledger/find-ledger-path.ts";
 import { clusterRules } from "../state/version-hazards.ts";
@@ -51,7 +52,7 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
         gapMs: 1_500,
         ...request,
       });
-      schemas.check("cluster-change", outcome);
+      schemas.check("cluster-change", changeOutcomeJson(outcome));
       return outcome;
     }
     const leaderOf = async (stream: string): Promise<string> =>

@@ -7,6 +7,7 @@ import { waitTimeoutMs } from "../../../test/support/eventually.ts";
 import { RecoveryCluster } from "../../../test/support/recovery-cluster.ts";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
 import { isRelightError } from "../../errors.ts";
+import { changeOutcomeJson } from "../../results/cluster-plan-json.ts";
 import type { RecoveryOptions } from "../apply/recovery-request.ts";
 import { recoveryPlaces } from "../ledger/find-ledger-path.ts";
 import type { ChangeOutcome } from "./change-outcome.ts";
@@ -47,7 +48,7 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
         ...request,
       };
       const outcome = await removeServer(wanted, options);
-      schemas.check("cluster-change", outcome);
+      schemas.check("cluster-change", changeOutcomeJson(outcome));
       return outcome;
     }
     /** If the stopped server led a group, that group must elect a leader first. */

@@ -4,8 +4,11 @@ import fc from "fast-check";
 import { randomRequest } from "../../../test/support/random-situation.ts";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
 import { isLong, testSeed } from "../../../test/support/tested-versions.ts";
-import type { ObservedMeta, ObservedStream, Probe } from "../state/cluster-state.ts";
+import { clusterPlanJson } from "../../results/cluster-plan-json.ts";
+import type { Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
+import type { ObservedMeta } from "../state/observed-server.ts";
+import type { ObservedStream } from "../state/observed-stream.ts";
 import type { ClusterPlan, PlanStep } from "./cluster-plan.ts";
 import { planCluster } from "./plan-cluster.ts";
 import type { PlanRequest } from "./plan-request.ts";
@@ -233,7 +236,7 @@ describe("for every cluster state, no plan", () => {
 
   it("CP-85: has a step twice or before one that it waits for, or breaks its schema", () => {
     always((request, plan) => {
-      schemas.check("cluster-plan", JSON.parse(JSON.stringify(plan)));
+      schemas.check("cluster-plan", JSON.parse(JSON.stringify(clusterPlanJson(plan))));
       const seen = new Set<string>();
       for (const { id, after, state, blockers, safe } of plan.steps) {
         assert.ok(!seen.has(id), `${id} is there twice`);

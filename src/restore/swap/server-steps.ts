@@ -124,7 +124,8 @@ export class ServerSteps implements SwapSteps {
     const done = await executeRestore(session, prepared, {
       ...sending,
       ...(keeps && state !== "missing" ? uncancelled(this.#context) : this.#cancellable),
-      ...(isPutBack && content.originals && { restored: content.originals }),
+      // The progress that people see is that of the backup, and not of the way back.
+      ...(isPutBack && { onEvent: undefined, restored: content.originals ?? sending?.restored }),
       beforeRequest: isStreamed ? free : undefined,
       scalesUp: keeps && this.#mayScaleUp,
     });
