@@ -4,6 +4,7 @@ import { runUntil } from "../../test/support/accidents/run-until.ts";
 import { startRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
+import { withoutAside } from "../jetstream/aside.ts";
 
 it("RN-2: a killed restore keeps the moment that its words meant", { skip: process.platform === "win32" }, async () => {
   // By its name the server is the same one behind the proxy.
@@ -33,6 +34,8 @@ it("RN-2: a killed restore keeps the moment that its words meant", { skip: proce
       (port) => `nats://127.0.0.1:${port}`,
     );
     assert.equal(first.killedAt, `$JS.API.STREAM.DELETE.${name}`);
+    // The killed replacement has left the stream blocked.
+    await session.api.updateStream(withoutAside((await session.api.streamInfo(name)).config));
     await story.publish(name, 3);
     await story.backUp();
 
