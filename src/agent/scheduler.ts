@@ -97,7 +97,7 @@ export class Scheduler implements AgentWork {
     });
   }
 
-  /** Lets a shard also work for the whole repository, until the signal of `context` is aborted. That has its own lease. */
+  /** Lets a shard also do the work for the whole repository, which has its own lease. It ends with `context`. */
   async lead(context: JobContext): Promise<void> {
     const whole = new RepositoryWork(context, this.#jobs);
     await whole.start();

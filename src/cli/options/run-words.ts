@@ -25,7 +25,7 @@ function movingTimes(snapshot: string | undefined): Times {
   return Object.fromEntries(meant.filter(([, time]) => time !== undefined));
 }
 
-/** Gives the words of the command line the meanings that a run has settled, and prints those. `by`: who has settled them. */
+/** Fixes words such as "2h" to the times that a run has chosen, and prints those. `by`: who has chosen them. */
 export const timesPrinter =
   (snapshot?: string) =>
   (times: Times, by?: "another shard"): void => {
