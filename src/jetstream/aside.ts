@@ -12,6 +12,7 @@ const prefixes: Readonly<Record<AsideStage, string>> = { blocked: "_RELIGHT.BLOC
 export const anyAsideSubject = "_RELIGHT.>";
 const stages = Object.keys(prefixes) as readonly AsideStage[];
 const sourceSuffix = "_relight_blocked";
+const markPrefix = "_RELIGHT.CREATING.";
 
 /** A restored stream keeps its sources: they still have what it copies. `config` must not be set aside. Pure. */
 export function setAside(config: StreamConfig, stage: AsideStage): StreamConfig {
@@ -33,12 +34,23 @@ export function asideStage({ subjects, sources }: StreamConfig): AsideStage | un
 export function withoutAside(config: StreamConfig): StreamConfig {
   const stage = asideStage(config);
   if (stage === undefined) return config;
+  const subjects = config.subjects?.filter((subject) => !subject.startsWith(markPrefix));
   return renamed(
-    config,
+    subjects ? { ...config, subjects } : config,
     (subject) => (subject.startsWith(prefixes[stage]) ? subject.slice(prefixes[stage].length) : subject),
     (source) => (source.endsWith(sourceSuffix) ? source.slice(0, -sourceSuffix.length) : source),
   );
 }
+
+/** A further subject tells a closed stream that has taken no other stream's place. `config` must be set aside. Pure. */
+export const withCreationMark = (config: StreamConfig, mark: string): StreamConfig => ({
+  ...config,
+  subjects: [...(config.subjects ?? []), markPrefix + mark],
+});
+
+/** Set if a restore is creating the stream, or was killed at that. It has nothing but what its backup has. Pure. */
+export const creationMark = ({ subjects }: StreamConfig): string | undefined =>
+  subjects?.find((subject) => subject.startsWith(markPrefix))?.slice(markPrefix.length);
 
 function renamed(
   config: StreamConfig,

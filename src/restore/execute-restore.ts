@@ -21,6 +21,8 @@ import { wakeConsumers } from "./send/wake-consumers.ts";
 export interface ExecuteOptions extends SendBackupOptions, Context {
   /** Restores on one server first, and then adds the replicas. The stream must not take messages yet. */
   readonly scalesUp?: boolean;
+  /** A killed restore has sent the backup, so only the rest is done. It must be verified. */
+  readonly isSent?: boolean;
 }
 
 export interface ExecutedRestore {
@@ -101,7 +103,7 @@ async function transfer(
   };
   let late: ReadBack | undefined;
   try {
-    await sendBackup(session, given, sent, { ...options, onVerified });
+    if (!options.isSent) await sendBackup(session, given, sent, { ...options, onVerified });
   } catch (error) {
     if (prepared.content.basis === "verified") late = await proveAfterLostAnswer(session, prepared, error);
     if (!late) throw error;
@@ -109,7 +111,8 @@ async function transfer(
   const { plan } = prepared;
   const answered = clockOf(options).now();
   if (sent !== config) await scaleUp(session, prepared, config);
-  if (plan.settleConfig) await onceKnown(session, () => settleConfig(session, config));
+  // The update that opens a closed stream does the same.
+  if (plan.settleConfig && !prepared.closing) await onceKnown(session, () => settleConfig(session, config));
   await recreateConsumers(session.api, config, { ...prepared.facts, consumers: lateConsumers(prepared) });
   const isReplicatedQueue = config.retention === "workqueue" && (config.num_replicas ?? 1) > 1;
   // A proof from before the scale-up says nothing about the new replicas.

@@ -14,7 +14,7 @@ import { restoreName } from "./plan/plan-config.ts";
 import { type PreparedRestore, prepareRestore } from "./plan/prepare-restore.ts";
 import { type VerifyOptions, verifyRestore } from "./plan/read-content.ts";
 import type { RestoreOptions, RestorePlan, RestoreTarget } from "./plan/restore-plan.ts";
-import { targetStreams } from "./plan/target-streams.ts";
+import { leftoverOf, targetStreams } from "./plan/target-streams.ts";
 
 export interface PlanJobOptions extends RestoreOptions, Pick<VerifyOptions, "signal" | "onEvent"> {
   readonly pending: PendingRestores;
@@ -97,7 +97,8 @@ export async function planJob(
       if (plan.action !== "create" && plan.action !== "replace") continue;
       // One stream must not take the room of another that is deleted already.
       const bytes = facts.bytes ?? facts.decodedBytes;
-      target = { ...target, account: withStream(target.account, plan.config, bytes, byName.get(plan.stream)) };
+      const replaced = byName.get(plan.stream) ?? leftoverOf(target, plan.config);
+      target = { ...target, account: withStream(target.account, plan.config, bytes, replaced) };
     } catch (error) {
       onFailure(source.stream || backup.config.name, error);
     }

@@ -1,7 +1,7 @@
 import { RelightError } from "../errors.ts";
 import { withoutAside } from "../jetstream/aside.ts";
 import type { BackupSource } from "../source/backup-source.ts";
-import { createStream } from "./create-stream.ts";
+import { createStream } from "./create/creation.ts";
 import type { ExecutedRestore } from "./execute-restore.ts";
 import { inOrder, streamTask } from "./job/schedule.ts";
 import { HostJournal } from "./journal/host-journal.ts";
@@ -209,8 +209,8 @@ class Restores implements Work {
   }
 
   #create(prepared: PreparedRestore): Promise<ExecutedRestore> {
-    const { session, sending, wait } = this.#shared;
-    return createStream(session, prepared, { ...this.#job.context, ...sending, wait, pending: this.#ground.pending });
+    const { context, openedAt: lockedAt } = this.#job;
+    return createStream(context, { ...this.#shared, lockedAt, pending: this.#ground.pending }, prepared);
   }
 
   async #replace(prepared: PreparedRestore): Promise<ExecutedRestore> {

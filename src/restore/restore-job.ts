@@ -1,7 +1,7 @@
 import type { Session } from "../jetstream/session.ts";
 import { StreamLock } from "../jetstream/stream-lock.ts";
 import type { BackupSource } from "../source/backup-source.ts";
-import type { EventContext } from "../system/context.ts";
+import { clockOf, type EventContext } from "../system/context.ts";
 import { GarbageNudge } from "../system/files/garbage-nudge.ts";
 import { inOrder, runTasks, type Task } from "./job/schedule.ts";
 import { JobMeter } from "./job-meter.ts";
@@ -48,6 +48,8 @@ export class RestoreJob implements AsyncDisposable {
   /** Where safety backups go that are directories. */
   readonly place: SafetyPlace;
   readonly results: StreamRestoreResult[] = [];
+  /** By the monotonic clock. */
+  readonly openedAt: number;
   readonly #opened = new AsyncDisposableStack();
   /** Counts streams. V8 would let the heap of thousands grow to several times what it holds. */
   readonly #garbage = new GarbageNudge({ everyBytes: 100 });
@@ -60,6 +62,7 @@ export class RestoreJob implements AsyncDisposable {
       this.#meter?.see(event);
     };
     this.session = session;
+    this.openedAt = clockOf(options).monotonic();
     this.options = options;
     this.context = { signal, clock, onEvent };
     this.lock = dryRun ? undefined : this.#opened.use(new StreamLock(this.context, session.api));

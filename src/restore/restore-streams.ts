@@ -2,6 +2,7 @@ import { RelightError } from "../errors.ts";
 import type { Session } from "../jetstream/session.ts";
 import type { BackupSource } from "../source/backup-source.ts";
 import { attachLeftSources } from "./copies/continue-copies.ts";
+import { findLeftovers } from "./create/find-leftovers.ts";
 import { planMerges } from "./merge/plan-merges.ts";
 import { PendingRestores } from "./pending/pending-restores.ts";
 import { observeTarget } from "./plan/observe-target.ts";
@@ -29,13 +30,17 @@ export async function restoreStreams(session: Session, options: RestoreStreamsOp
   opened.defer(async () => void (await Promise.all(sources.map((source) => source.close()))));
   const job = opened.use(new RestoreJob(session, options));
   // Before the notes are read: those of a restore that still runs are no sign of a kill.
-  await job.lock?.take(namesOnServer(options));
+  const names = namesOnServer(options);
+  await job.lock?.take(names);
   const pending = options.pending ?? (await PendingRestores.open(session.api));
-  if (!dryRun) await journal?.cleanUp(session, pending);
+  if (!dryRun) await journal?.settle(session);
   const seen = options.target ?? (await observeTarget(session));
   const ground = { sources, pending, target: dryRun ? seen : await attachLeftSources(session.api, seen) };
 
-  const works = options.ifExists === "merge" ? await planMerges(job, ground) : [await planRestores(job, ground)];
+  const works =
+    options.ifExists === "merge"
+      ? await planMerges(job, ground)
+      : [await planRestores(job, { ...ground, target: await findLeftovers(job, ground, names) })];
   const asked = works.flatMap((work) => work.asked);
   if (asked.length > 0 && agree && !(await agree(asked))) throw new RelightError("CANCELLED", "nothing was changed");
   for (const work of works) await job.run(work);

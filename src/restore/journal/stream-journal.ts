@@ -1,4 +1,6 @@
+import { ignoring } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { creationMark } from "../../jetstream/aside.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -7,7 +9,7 @@ import { askedOn, expectEnds, judgeStream } from "../../source/judge-stream.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { pause } from "../../system/until.ts";
-import type { PendingRestores } from "../pending/pending-restores.ts";
+import { isAtomic } from "../create/creation-mark.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { settleConfig } from "../send/read-back.ts";
 import { isStub } from "../send/remove-half-made.ts";
@@ -39,6 +41,8 @@ interface Noted {
  */
 export class StreamJournal {
   readonly finished = new Map<string, string>();
+  /** Known after {@link settle}. */
+  readonly leftovers = new Map<string, StreamInfo | undefined>();
   readonly #context: Context;
   readonly #writer: JournalWriter | undefined;
   readonly #openedAt: number;
@@ -67,9 +71,10 @@ export class StreamJournal {
     return journal;
   }
 
-  async cleanUp(session: Session, pending: PendingRestores): Promise<void> {
+  /** Waits until the transfers of earlier runs have ended, and finds out what became of them. */
+  async settle(session: Session): Promise<void> {
     const { api } = session;
-    const begun = this.#earlier.filter(({ line }) => line.state !== "finished");
+    const begun = this.#earlier.filter(({ line }) => line.state !== "finished" && !this.leftovers.has(line.as));
     const open = begun.filter(({ line }) => !this.finished.has(line.stream));
     if (open.length > 0) {
       // A transfer that was complete when its process was killed may still become a stream.
@@ -77,20 +82,21 @@ export class StreamJournal {
       await pause(this.#context, Math.max(0, timings.cutOffRestoreUnseen.withinMs - passedMs));
       await this.#findFinished(api, open);
     }
-    this.#earlier = this.#earlier.flatMap(({ line, since }) =>
-      this.finished.has(line.stream) ? { line: { ...line, state: "finished" }, since } : [],
-    );
-    for (const { line, since } of begun) {
+    await inParallel(begun, 16, async ({ line, since }) => {
       const isFinished = this.finished.has(line.stream);
-      if (isFinished && !line.settleConfig) continue;
-      const info = await api.findStream(line.as);
+      if (isFinished && !line.settleConfig) return;
+      // Replicas without a leader may be silent. Their marks tell what they are.
+      const info = await api.findStream(line.as).catch(ignoring("TIMEOUT", "STREAM_OFFLINE"));
       if (isFinished) {
         if (info && !info.config.sealed) await settleConfig(session, info.config);
-      } else if (info ? isHalfMade(info, line, since) : await isStub(session, line.as)) {
-        await api.deleteStream(line.as);
-        if (line.state === "creating") await pending.settle(line.as);
+      } else if (info ? isHalfMade(info, line, since) : await isStub(session, line.as).catch(ignoring("TIMEOUT"))) {
+        this.leftovers.set(line.as, info);
       }
-    }
+    });
+    this.#earlier = this.#earlier.flatMap(({ line, since }) => {
+      if (this.finished.has(line.stream)) return { line: { ...line, state: "finished" }, since };
+      return this.leftovers.has(line.as) ? { line, since } : [];
+    });
   }
 
   async begin(ordered: readonly PreparedRestore[]): Promise<void> {
@@ -118,6 +124,8 @@ export class StreamJournal {
 
   /** Never throws. */
   async finishes(prepared: PreparedRestore, { state, config }: StreamInfo): Promise<void> {
+    this.leftovers.delete(prepared.plan.stream);
+    this.#earlier = this.#earlier.filter(({ line }) => line.state === "finished" || line.as !== prepared.plan.stream);
     const last = { lastSequence: state.last_seq, streamLastSequence: state.last_seq, lastTime: state.last_ts };
     const line: StreamLine = { ...startLine(prepared), state: "finished", ...last };
     // Only the messages of the backup can stand in for this line. They do not if they have new times or are consumed,
@@ -136,8 +144,8 @@ export class StreamJournal {
   }
 }
 
-function startLine({ source, plan, facts, target }: PreparedRestore): StreamLine {
-  const { route, format } = plan;
+function startLine(prepared: PreparedRestore): StreamLine {
+  const { source, plan, facts } = prepared;
   const durable = facts.consumers.filter(
     ({ name, config }) => config.durable_name && plan.expected.consumers.includes(name),
   );
@@ -147,7 +155,7 @@ function startLine({ source, plan, facts, target }: PreparedRestore): StreamLine
     state: plan.action === "replace" ? "replacing" : "creating",
     consumers: durable.length,
     settleConfig: plan.settleConfig,
-    isAtomic: !target.clustered && (route === "as-v1" || (route === "as-is" && format === "v1")),
+    isAtomic: isAtomic(prepared),
     lastSequence: facts.lastSequence,
     streamLastSequence: facts.streamLastSequence,
     lastTime: null,
@@ -157,8 +165,8 @@ function startLine({ source, plan, facts, target }: PreparedRestore): StreamLine
 async function isComplete(api: JetStreamApi, info: StreamInfo, line: StreamLine, since: string): Promise<boolean> {
   const { state } = info;
   const { inherited } = line;
-  if (line.state === "replacing" || restoreLeftover(info.config) || state.last_seq < line.streamLastSequence)
-    return false;
+  const isMarked = restoreLeftover(info.config) ?? creationMark(info.config);
+  if (line.state === "replacing" || isMarked || state.last_seq < line.streamLastSequence) return false;
   const expected = expectEnds({
     lastSequence: line.streamLastSequence,
     last: { sequence: line.lastSequence, time: line.lastTime },

@@ -19,7 +19,7 @@ import type { Elsewhere } from "../plan/elsewhere.ts";
 import type { LiveCopy } from "../plan/live-copies.ts";
 import { type PreparedRestore, prepareRestore } from "../plan/prepare-restore.ts";
 import type { MergePlan, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
-import { lastAccepted } from "../swap/block-publishers.ts";
+import { isDeaf } from "../swap/block-publishers.ts";
 import { findLed, reportedConsumers } from "../swap/find-led.ts";
 import { type LiveHistory, liveHistory, noHistory } from "./live-history.ts";
 import { MergeSteps } from "./merge-steps.ts";
@@ -155,13 +155,8 @@ async function planOnce(
   const prepared = prepareRestore(merged.source, description, target, { ...options, cut: undefined });
   // Its messages name sequences of its origin that change. A stream with sources that has lived on is only a copy.
   const follows = newer !== live && (Boolean(own.mirror) || found.alignment.relation !== "continued");
-  // A 2.15 cluster may never listen for a stream whose restore lost its client, whatever its subjects are set to.
-  const isDeaf =
-    target.clustered &&
-    live &&
-    asideStage(live.info.config) &&
-    (await lastAccepted(session, live.info.config)) === undefined;
-  const hasWork = !live || follows || isDeaf || merge.returning.count + merge.comingBack.size > 0;
+  const isUnusable = live && asideStage(live.info.config) && (await isDeaf(session, live.info));
+  const hasWork = !live || follows || isUnusable || merge.returning.count + merge.comingBack.size > 0;
   const work = hasWork ? "swap" : asideStage(live.info.config) ? "open" : "none";
   const fromCopies = countTaken(steps.taken, merge.returning);
   const summary = summaryOf(

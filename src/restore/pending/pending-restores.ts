@@ -96,7 +96,7 @@ export class PendingRestores {
     merge?: PendingRestore["merge"],
   ): Promise<OpenNote> {
     const { command = plainCommand, registry } = this.#options;
-    const { server, account } = await this.#connectedAs();
+    const { server, account } = await this.connectedAs();
     // If the stream is a leftover of a killed restore, the note of that restore names the original stream.
     const stood =
       before &&
@@ -170,7 +170,7 @@ export class PendingRestores {
   }
 
   async #judge(noted: readonly StoredNote[]): Promise<FoundNote[]> {
-    const as = await this.#connectedAs();
+    const as = await this.connectedAs();
     const found: FoundNote[] = [];
     for (const { restore, files } of noted) {
       this.#known.add(restore.id);
@@ -187,7 +187,8 @@ export class PendingRestores {
     return found;
   }
 
-  #connectedAs(): Promise<ConnectedAs> {
+  /** The server is asked once. */
+  connectedAs(): Promise<ConnectedAs> {
     this.#as ??= connectedAs(this.#api);
     return this.#as;
   }

@@ -1,5 +1,5 @@
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
-import type { AccountInfo, AccountLimits, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { AccountInfo, AccountLimits, StreamConfig } from "../../jetstream/api-types.ts";
 import type { Refusal } from "./restore-plan.ts";
 
 interface Usage {
@@ -10,6 +10,12 @@ interface Usage {
   readonly streams: number;
   readonly consumers: number;
   readonly limits: AccountLimits;
+}
+
+/** A stream, as far as it counts for the limits. */
+export interface Occupant {
+  readonly config: StreamConfig;
+  readonly state: { readonly bytes: number };
 }
 
 /** An account without any limits. */
@@ -31,7 +37,7 @@ export const limitsFor = (account: AccountInfo, { num_replicas = 1 }: StreamConf
   (account.tiers?.[`R${num_replicas}`] as Usage | undefined)?.limits ?? account.limits;
 
 /** How many copies of the replaced stream free space for the new one: none in another storage or another tier. */
-function copiesFreed(config: StreamConfig, tiers: boolean, replaced: StreamInfo | undefined): number {
+function copiesFreed(config: StreamConfig, tiers: boolean, replaced: Occupant | undefined): number {
   if (!replaced || (replaced.config.storage === "memory") !== (config.storage === "memory")) return 0;
   const copies = replaced.config.num_replicas ?? 1;
   if (tiers) return copies === (config.num_replicas ?? 1) ? 1 : 0;
@@ -39,7 +45,7 @@ function copiesFreed(config: StreamConfig, tiers: boolean, replaced: StreamInfo 
 }
 
 /** Whether the replaced stream counts for the same `max_streams` as the new one. */
-const freesPlace = (config: StreamConfig, tiers: boolean, replaced: StreamInfo | undefined): boolean =>
+const freesPlace = (config: StreamConfig, tiers: boolean, replaced: Occupant | undefined): boolean =>
   replaced !== undefined && (!tiers || (replaced.config.num_replicas ?? 1) === (config.num_replicas ?? 1));
 
 /**
@@ -50,7 +56,7 @@ export function withStream(
   account: AccountInfo,
   config: StreamConfig,
   bytes: number,
-  replaced: StreamInfo | undefined,
+  replaced: Occupant | undefined,
 ): AccountInfo {
   const replicas = config.num_replicas ?? 1;
   const tier = account.tiers?.[`R${replicas}`] as Usage | undefined;
@@ -81,7 +87,7 @@ export function limitRefusals(
   config: StreamConfig,
   facts: Pick<ArchiveFacts, "decodedBytes" | "consumers">,
   account: AccountInfo,
-  replaced: StreamInfo | undefined,
+  replaced: Occupant | undefined,
   unpacked = 0,
 ): Refusal[] {
   const replicas = config.num_replicas ?? 1;

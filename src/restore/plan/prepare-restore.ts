@@ -9,6 +9,7 @@ import { SubjectMap } from "../../formats/subjects/subject-map.ts";
 import { withCure } from "../../hints/released-field.ts";
 import { withFields } from "../../jetstream/adapt-consumer.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { setAside, withCreationMark } from "../../jetstream/aside.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
 import { clockOf } from "../../system/context.ts";
 import { limitsFor } from "./account-limits.ts";
@@ -40,6 +41,13 @@ interface RestoreBasis {
   /** Set if the stream gets other messages, subjects or consumer positions than the backup has. */
   readonly edit: EditPlan | undefined;
   readonly live: LiveSurroundings;
+  /** Set if the stream is restored without its subjects, and opened afterwards. See {@link closed}. */
+  readonly closing?: Closing | undefined;
+}
+
+interface Closing {
+  /** See `creationMark`. */
+  readonly mark?: string;
 }
 
 /** What is known of the stream that is to be restored, after the edit. */
@@ -120,8 +128,23 @@ export function withContent(basis: RestoreBasis, content: Content): PreparedRest
   const plan = withSurroundings(told, basis, content);
   const isMaxBytesLast = plan.action === "replace" && setsMaxBytesLast(plan, facts, target);
   const sent = endingAt(asSent(content, plan), facts.streamLastSequence);
-  return { source, backup, target, options, edit, live, content, facts: sent, plan, isMaxBytesLast };
+  const prepared = { source, backup, target, options, edit, live, content, facts: sent, plan, isMaxBytesLast };
+  return basis.closing ? closed(prepared, basis.closing) : prepared;
 }
+
+/** The same restore of a stream that no publisher reaches. That holds also if it is planned again. Pure. */
+export function closed(prepared: PreparedRestore, closing: Closing): PreparedRestore {
+  const { plan } = prepared;
+  // 2.10 restores a missing max_consumers as 0, which no update can change.
+  const max_consumers = Number(plan.config.max_consumers ?? 0) || -1;
+  const aside = { ...setAside(plan.config, "restored"), max_consumers };
+  const config = closing.mark === undefined ? aside : withCreationMark(aside, closing.mark);
+  return { ...prepared, closing, plan: { ...plan, config } };
+}
+
+/** Undoes {@link closed}. */
+export const reopened = (prepared: PreparedRestore): PreparedRestore =>
+  withContent({ ...prepared, closing: undefined }, prepared.content);
 
 /** New messages must come after this sequence. A mirror fetches the messages that had its sequences again. Pure. */
 export function continuesAfter({ live, backup, edit, options }: RestoreBasis): number {

@@ -9,7 +9,7 @@ import { ConsumerFit } from "./consumer-fit.ts";
 import { gapBytes, messageRefusals, messageWarnings } from "./plan-by-message.ts";
 import { checkAges, checkCopying, checkTtl, type Findings, type PlanChecks } from "./plan-checks.ts";
 import type { Refusal, RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
-import { targetStreams } from "./target-streams.ts";
+import { leftoverOf, targetStreams } from "./target-streams.ts";
 
 /** What the checks of a restore look at. */
 export interface RestoreCase {
@@ -119,7 +119,7 @@ const checkLimits: RefusalCheck = (one) => {
   const { facts } = source;
   const way = oneByOne(one);
   const size = { ...facts, decodedBytes: facts.decodedBytes + (way ? gapBytes(way, facts) : 0) };
-  const replaced = outcome === "replace" || outcome === "merge" ? existing : undefined;
+  const replaced = outcome === "replace" || outcome === "merge" ? existing : leftoverOf(target, config);
   return limitRefusals(config, size, target.account, replaced, unpackedBytes(route, facts, target.version));
 };
 

@@ -9,7 +9,6 @@ import type { MergedConsumer } from "../../source/merge/merge-consumers.ts";
 import type { RemovedAgain } from "../../source/merge/within-limits.ts";
 import type { Cut } from "../../source/read-edited.ts";
 import type { Context } from "../../system/context.ts";
-
 import type { KeysPlan } from "./keys-plan.ts";
 
 export type IfExists = "fail" | "skip" | "replace" | "merge" | "side-by-side";
@@ -49,8 +48,13 @@ export interface RestoreTarget {
   readonly coming?: ReadonlyMap<string, StreamConfig>;
   /** Streams that killed restores left half-made, as notes say; their configurations do not show it. */
   readonly halfMade?: readonly RestoreLeftover[];
+  /** These are in neither `streams` nor `missing`, but they still take room. */
+  readonly leftovers?: Leftovers;
   readonly maxPayload: number;
 }
+
+/** By name, what killed restores have left and no publisher has used. Undefined: no server answers for it. */
+export type Leftovers = ReadonlyMap<string, StreamInfo | undefined>;
 
 export interface RestoreSource {
   readonly config: StreamConfig;

@@ -1,4 +1,5 @@
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { Occupant } from "./account-limits.ts";
 import { originsOf } from "./copying-rules.ts";
 import type { RestoreTarget } from "./restore-plan.ts";
 
@@ -16,6 +17,10 @@ export function targetStreams({ streams }: RestoreTarget): StreamIndex {
   indexes.set(streams, index);
   return index;
 }
+
+/** What a killed restore has left under the stream's name, and takes room until it is deleted. Pure. */
+export const leftoverOf = ({ leftovers }: RestoreTarget, config: StreamConfig): Occupant | undefined =>
+  leftovers?.has(config.name) ? (leftovers.get(config.name) ?? { config, state: { bytes: 0 } }) : undefined;
 
 /** The configuration that another stream will have when the planned one is restored. Pure. */
 export const futureConfig = (target: RestoreTarget, name: string): StreamConfig | undefined =>

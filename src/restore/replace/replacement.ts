@@ -6,13 +6,13 @@ import { setCopyStarts, wakeCopies } from "../copies/continue-copies.ts";
 import { type ExecutedRestore, replicaNotes } from "../execute-restore.ts";
 import { restoredInstead } from "../pending/restored-instead.ts";
 import { withContentNow, withCopiesNow } from "../plan/observe-live.ts";
-import { type PreparedRestore, refusal } from "../plan/prepare-restore.ts";
+import { closed, type PreparedRestore, refusal } from "../plan/prepare-restore.ts";
 import type { WaitBudget } from "../plan/replicas-behind.ts";
 import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { overtakenNotes } from "../publish/recreate-consumers.ts";
 import { placeFields, placeText, type SavedStream } from "../safety/saved-stream.ts";
 import type { RestoredOrigins } from "../send/restored-origins.ts";
-import { closedConfig, mayBeClosed } from "../swap/closed-config.ts";
+import { mayBeClosed } from "../swap/closed-config.ts";
 import { requireRestorable, requireWayBack } from "../swap/may-restore.ts";
 import { Swap, type Swapped } from "../swap/swap.ts";
 import { planOutdated } from "../swap/swap-errors.ts";
@@ -125,9 +125,7 @@ export class Replacement implements SwapContent {
     if (plan.refusals.length > 0) throw refusal(prepared);
     this.#prepared = prepared;
     this.#copyNotes = await setCopyStarts(api, plan.copies ?? [], live.copies);
-    // 2.10 restores a missing max_consumers as 0, which no update can change.
-    const config = { ...closedConfig(plan.config), max_consumers: Number(plan.config.max_consumers ?? 0) || -1 };
-    return this.#isClosed ? { ...prepared, plan: { ...plan, config } } : prepared;
+    return this.#isClosed ? closed(prepared, {}) : prepared;
   }
 
   openConfig({ config }: StreamInfo): StreamConfig {

@@ -2,7 +2,7 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { asideStage } from "../../jetstream/aside.ts";
+import { asideStage, creationMark } from "../../jetstream/aside.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { isUnusedName } from "../../jetstream/unused-name.ts";
@@ -37,7 +37,7 @@ export async function removeHalfMade(
     try {
       const found = await session.api.findStream(plan.stream);
       looked = true;
-      if (found && (isHeldBack || !isOurs(found, prepared, startedMs, clockOf(context).now()))) return "other";
+      if (found && !isOurs(found, prepared, startedMs, clockOf(context).now())) return "other";
       if (found || (await isStub(session, plan.stream))) await session.api.deleteStream(plan.stream);
       else if (!isUnknown) return "none";
     } catch (cleanUpError) {
@@ -78,11 +78,14 @@ export async function isStub({ api }: Session, stream: string): Promise<boolean>
  */
 function isOurs(
   found: StreamInfo,
-  { plan, facts, backup }: PreparedRestore,
+  { plan, facts, backup, content }: PreparedRestore,
   startedMs: number,
   nowMs: number,
 ): boolean {
-  if (asideStage(plan.config)) return asideStage(found.config) === "restored";
+  if (asideStage(plan.config)) {
+    return asideStage(found.config) === "restored" && creationMark(found.config) === creationMark(plan.config);
+  }
+  if (content.basis !== "verified") return false;
   if (Date.parse(found.created) === Date.parse(backup.created ?? "")) return true;
   const skewMs = found.ts ? Date.parse(found.ts) - nowMs : 0;
   const since = Date.parse(found.created) >= startedMs + skewMs - 2_000;

@@ -1,4 +1,5 @@
 import { isRelightError, RelightError } from "../../errors.ts";
+import { creationMark } from "../../jetstream/aside.ts";
 import { leftoversOf, leftoverText, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
@@ -15,7 +16,7 @@ export const mayPass = (error: unknown): boolean =>
 
 export interface Decision {
   readonly action: PlannedStream["action"];
-  /** The streams that an interrupted run has left, and that are deleted first. */
+  /** The streams that an interrupted run has left, and that are in the way. */
   readonly leftovers?: readonly string[];
   readonly refusal?: Refusal;
   readonly warning?: string;
@@ -63,6 +64,7 @@ export async function decideStream(
     if (continues !== undefined) return anew;
     return ifExists === "merge" ? { action, leftovers } : { action: "refuse", refusal: bareName };
   }
+  if (creationMark(info.config)) return ifExists === "merge" ? { action, leftovers } : anew;
   const halfMade = restoreLeftover(info.config);
   if (halfMade) {
     // With subjects of its own it may have taken messages, which must stay.

@@ -116,7 +116,8 @@ async function planStream(
   const source = run.sourceOf(one.states[0] as StreamState);
   const backup = await source.describe(run.options.signal);
   const bytes = backup.facts.bytes ?? backup.facts.decodedBytes;
-  const changes = leftovers.map((name) => `"${name}", which an interrupted restore has left, is deleted first`);
+  const fate = (name: string): string => (name === one.stream ? "completed or restored again" : "deleted first");
+  const changes = leftovers.map((name) => `"${name}", which an interrupted restore has left, is ${fate(name)}`);
   const planned = {
     ...unplanned(one),
     action,

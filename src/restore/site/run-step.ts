@@ -1,9 +1,11 @@
 import { RelightError } from "../../errors.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { pause } from "../../system/until.ts";
+import { withLeftovers } from "../create/find-leftovers.ts";
 import { setInterestRetention } from "../plan/interest-last.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
 import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
@@ -80,6 +82,7 @@ async function restoreOnce(
   const account = streams[0]?.account ?? "";
   const target = await run.observeSettled(session, account, streams);
   const work = { create: [] as SiteStream[], merge: [] as SiteStream[] };
+  const left = new Map<string, StreamInfo | undefined>();
   let isChanged = false;
   for (const one of streams) {
     try {
@@ -87,8 +90,14 @@ async function restoreOnce(
       const { action, leftovers = [] } = decision;
       if (action === "merge") requireOrigins(run, one, target, context);
       if (action === "create") requireSameOrigins(one, context);
-      for (const name of leftovers) await session.api.deleteStream(name);
-      isChanged ||= leftovers.length > 0;
+      for (const name of leftovers) {
+        // A creation deletes its leftover at the last moment, unless it can complete that.
+        if (action === "create" && name === one.stream) left.set(name, targetStreams(target).byName.get(name));
+        else {
+          await session.api.deleteStream(name);
+          isChanged = true;
+        }
+      }
       if (action === "create" || action === "merge") work[action].push(one);
       else context.settle(one, await withoutSending(run, session, target, one, decision));
     } catch (error) {
@@ -111,7 +120,7 @@ async function restoreOnce(
 
       repository: isMerge || isRecorded ? repository : undefined,
       sources: own.flatMap(({ states }) => states.map((state) => run.sourceOf(state))),
-      target: isChanged ? await run.observe(session, account) : target,
+      target: withLeftovers(isChanged ? await run.observe(session, account) : target, isMerge ? new Map() : left),
       restored: restoredOrigins(own, context),
       onEvent: (event) => {
         const one = byName.get(event.kind === "planned" ? event.plan.stream : event.stream);

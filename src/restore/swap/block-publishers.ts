@@ -56,11 +56,15 @@ async function update({ api }: Session, config: StreamConfig): Promise<StreamInf
   }
 }
 
+/** A 2.15 cluster may never listen for a stream whose restore lost its client. `info` must be set aside. */
+export const isDeaf = async (session: Session, { config }: StreamInfo): Promise<boolean> =>
+  session.api.connection.info?.cluster !== undefined && (await lastAccepted(session, config)) === undefined;
+
 /**
  * The last sequence that the stream has accepted, which it may not have stored yet. A message that expects an impossible
  * sequence waits behind all others, and its refusal names the real one. Undefined if that cannot be asked.
  */
-export async function lastAccepted({ api }: Session, { subjects, no_ack }: StreamConfig): Promise<number | undefined> {
+async function lastAccepted({ api }: Session, { subjects, no_ack }: StreamConfig): Promise<number | undefined> {
   const [subject] = subjects ?? [];
   if (subject === undefined || no_ack === true) return undefined;
   const expecting = headers();

@@ -28,7 +28,8 @@ export async function findFresh(
   const { name } = planOf(facts).order.entry.config;
   const clock = clockOf(context);
   const isGone = hasDeleted(facts) || !planOf(facts).live;
-  const isContested = isGone && allOf(facts, "setback").length > 0 && api.connection.info?.cluster !== undefined;
+  const hasFailed = allOf(facts, "setback").length > 0 || planOf(facts).work === "create";
+  const isContested = isGone && hasFailed && api.connection.info?.cluster !== undefined;
   // On a slow link every answer is late, so one counts that is about as quick as the one before.
   for (let allowedMs = freshMs; ; ) {
     const began = clock.now();
@@ -39,14 +40,27 @@ export async function findFresh(
   }
 }
 
+/**
+ * What a creation knows without a look, which would slow down the restore of thousands of streams. At first it need not
+ * know more, because a server refuses a name that is taken. And a stream that was restored open needs nothing more. Pure.
+ */
+export function knownWithoutLook(facts: readonly ServerFact[]): { readonly info: StreamInfo | undefined } | undefined {
+  const { work, isContinued } = planOf(facts);
+  const last = facts.at(-1);
+  if (work !== "create") return undefined;
+  if (last?.kind === "planned" && !isContinued) return { info: undefined };
+  return last?.kind === "restored" && !asideStage(last.done.info.config) ? last.done : undefined;
+}
+
 /** Says what the swap needs to know of a stream. */
 export async function liveStream(
   { api }: Session,
   facts: readonly ServerFact[],
   info: StreamInfo,
 ): Promise<LiveStream> {
-  const stage = asideStage(info.config) === "blocked" ? "blocked" : isUnopened(info.config) ? "closed" : "open";
   const { order } = planOf(facts);
+  const shown = asideStage(info.config) === "blocked" ? "blocked" : isUnopened(info.config) ? "closed" : "open";
+  const stage = (await order.content?.stageOf?.(info)) ?? shown;
   const planned = order.keeps && savedStreams(facts).length === 0 ? order.live : undefined;
   return { ...markOf(info), stage, differsFromPlan: planned !== undefined && (await differs(api, planned, info)) };
 }

@@ -25,7 +25,8 @@ async function toItsEnd(runner: ModelRunner): Promise<void> {
   }
 }
 
-async function play({ accident, newer, moves, ...setting }: Story): Promise<void> {
+/** Plays the moves, and lets the runs that still live come to their ends. */
+async function disturb({ accident, newer, moves, ...setting }: Story) {
   const world = new ModelWorld(accident, newer);
   const all: ModelRunner[] = [];
   const start = (): ModelRunner =>
@@ -46,7 +47,39 @@ async function play({ accident, newer, moves, ...setting }: Story): Promise<void
     check(new Set(world.times).size === world.times.length, "a message is there twice");
   }
   for (const runner of living) await toItsEnd(runner);
+  return { world, all, start, check };
+}
 
+function count(all: readonly ModelRunner[]): void {
+  for (const { states, end } of all) {
+    for (const state of states) seen.states.add(state);
+    seen.ends.add(end);
+  }
+}
+
+/** A stream that a controller has created or opened is not the creation's any more, so it may lack the backup. */
+async function playCreation(moves: readonly Move[], keepsCreated: boolean): Promise<void> {
+  const setting = { creates: true, keeps: false, notesBeginning: false, keepsCreated };
+  const { world, all, start, check } = await disturb({ ...setting, accident: "deleted", newer: 0, moves });
+  await toItsEnd(start());
+  check(all.at(-1)?.end === "done" && world.stream?.stage === "open", "an undisturbed run leaves the stream closed");
+  const backedUp = world.backup.map(({ time }) => time);
+  const published = [...world.acknowledged].filter((time) => !backedUp.includes(time));
+  check(
+    published.every((time) => world.times.includes(time)),
+    "an acknowledged message is lost",
+  );
+  const isWhole = backedUp.every((time) => world.times.includes(time));
+  check(
+    isWhole || moves.includes("controller") || moves.includes("second-runner"),
+    "a message of the backup is missing",
+  );
+  count(all);
+}
+
+async function play(story: Story): Promise<void> {
+  const { accident, keeps } = story;
+  const { world, all, start, check } = await disturb(story);
   const isSettled = all.every(({ end }) => end === "done");
   if (isSettled) check(world.stream?.stage === "open", "all runs are done, but the stream is not open");
   const [only, other] = all;
@@ -61,21 +94,23 @@ async function play({ accident, newer, moves, ...setting }: Story): Promise<void
   check(isSettled || all.at(-1)?.end === "done", "an undisturbed run does not succeed");
   check(world.stream?.stage === "open", "the stream is not open");
   check(new Set(world.times).size === world.times.length, "a message is there twice");
-  const isKept = (time: number): boolean => world.times.includes(time) || (!setting.keeps && world.everSaved.has(time));
+  const isKept = (time: number): boolean => world.times.includes(time) || (!keeps && world.everSaved.has(time));
   check([...world.acknowledged].every(isKept), "an acknowledged message is lost");
   check(
     world.backup.every(({ time }) => world.times.includes(time)),
     "a message of the backup is missing",
   );
-  for (const { states, end } of all) {
-    for (const state of states) seen.states.add(state);
-    seen.ends.add(end);
-  }
+  count(all);
 }
 
 const accidents: readonly ModelAccident[] = ["purged", "deleted", "created-anew"];
 /** An undisturbed swap makes fewer requests than this. */
 const mostRequests = 20;
+
+const move = fc.oneof(
+  { arbitrary: fc.constantFrom<Move>("first", "last"), weight: 8 },
+  { arbitrary: fc.constantFrom<Move>(...disturbances, "publisher", "last-to-its-end"), weight: 2 },
+);
 
 describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () => {
   it("SW-01, SW-02, SW-03, SW-04: survives each disturbance before each of its requests", async () => {
@@ -101,11 +136,16 @@ describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () =>
     }
   });
 
+  it("SW-02, SW-04, SW-05: creates a stream, and takes nobody else's", async () => {
+    for (let requests = 0; requests < mostRequests; requests++) {
+      for (const one of disturbances)
+        await playCreation([...new Array<Move>(requests).fill("first"), one, "publisher"], true);
+    }
+    const stories = fc.asyncProperty(fc.array(move, { maxLength: 40, size: "max" }), fc.boolean(), playCreation);
+    await fc.assert(stories, { seed: testSeed, numRuns: isLong ? 100_000 : 3_000 });
+  });
+
   it("SW-01, SW-02, SW-03, SW-04: survives many at once, and reaches every state and every end", async () => {
-    const move = fc.oneof(
-      { arbitrary: fc.constantFrom<Move>("first", "last"), weight: 8 },
-      { arbitrary: fc.constantFrom<Move>(...disturbances, "publisher", "last-to-its-end"), weight: 2 },
-    );
     const stories = fc.record<Story>({
       accident: fc.constantFrom(...accidents),
       newer: fc.nat(5),
@@ -123,6 +163,7 @@ describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () =>
       "restored",
       "saved",
       "serving",
+      "transferred",
     ]);
     assert.deepEqual([...seen.ends].sort(), ["done", "given-up", "stopped", undefined]);
   });

@@ -13,8 +13,11 @@ import {
 
 /** The stream that has the name now. */
 export interface LiveStream extends StreamMark {
-  /** `closed`: a restore has made it, and no publisher has reached it. */
-  readonly stage: "open" | "blocked" | "closed";
+  /**
+   * `closed`: a restore has made it, and no publisher has reached it. `transferred`: the same, and it has got all that
+   * this plan would send.
+   */
+  readonly stage: "open" | "blocked" | "closed" | "transferred";
   /** Its settings, or the message at the planned last sequence, are not those that the plan has seen. */
   readonly differsFromPlan: boolean;
 }
@@ -30,6 +33,8 @@ export type SwapState =
   | "missing"
   /** A restore has left it, and has not proven it. */
   | "half-made"
+  /** A killed run has sent all of it, and has not proven it. Its consumers may have begun, so it should stay. */
+  | "transferred"
   /** It is complete, and only has to be opened. */
   | "restored"
   /** The server or the journal has something that the plan does not know. */
@@ -39,7 +44,18 @@ export type SwapState =
  * `restore` first deletes a stream that is saved or half-made, at the last moment. `leave` ends a swap that has given up
  * before it deleted anything. `stop` leaves all as it is, for the next run.
  */
-export type SwapStep = "block" | "save" | "delete" | "restore" | "open" | "plan" | "leave" | "end" | "give-up" | "stop";
+export type SwapStep =
+  | "block"
+  | "save"
+  | "delete"
+  | "restore"
+  | "prove"
+  | "open"
+  | "plan"
+  | "leave"
+  | "end"
+  | "give-up"
+  | "stop";
 
 /** `take-away` ends once the stream is deleted. */
 export type SwapAim = "swap" | "take-away";
@@ -68,6 +84,8 @@ export function stateOf(facts: readonly SwapFact[], live: LiveStream | undefined
   if (isPlannedThere && (!isKnown || wasFilled || live.differsFromPlan)) return "overtaken";
   if (isPlannedThere && plan.work === "open") return "restored";
   if (!isPlannedThere && live.stage === "closed") return "half-made";
+  if (live.stage === "transferred") return allOf(facts, "setback").length > 0 ? "half-made" : "transferred";
+  if (plan.work === "create") return "overtaken";
   // A controller creates an empty stream. One with old messages is somebody else's restore.
   const isRestore = hasMessageUpTo(live, plan.newestMs) || saved.some(({ stream }) => stream.created === live.created);
   if (!isKnown && isRestore) return "overtaken";
@@ -100,10 +118,12 @@ export function nextStep(facts: readonly SwapFact[], live: LiveStream | undefine
     case "missing":
     case "half-made":
       return aim === "take-away" && !isGoingBack ? "end" : "restore";
+    case "transferred":
+      return "prove";
     case "restored":
       return "open";
     case "overtaken":
-      return isGoingBack ? "stop" : unlessEndless("plan");
+      return isGoingBack || planOf(facts).work === "create" ? "stop" : unlessEndless("plan");
   }
 }
 
@@ -127,11 +147,16 @@ function isEndless(facts: readonly SwapFact[], step: SwapStep): boolean {
 
 /** What follows the setback that is the last fact: another try after so many ms, or the way back, or nothing. Pure. */
 export function afterSetback(facts: readonly SwapFact[]): { readonly pauseMs: number } | "give-up" | "stop" {
-  const { keeps, isContinued } = planOf(facts);
+  const { work, keeps, isContinued } = planOf(facts);
   const isGoingBack = hasGivenUp(facts);
   const setbacks = allOf(since(facts, "gave-up"), "setback");
   const cause = setbacks.at(-1)?.cause;
   const isRestored = since(facts, "planned", "gave-up", "deleting").some(({ kind }) => kind === "restored");
+  if (work === "create") {
+    // It has nothing to put back. A cluster needs a while to clear a killed restore away.
+    const mayPass = isRestored ? cause === "timeout" : isContinued && cause !== "failure" && cause !== "cancelled";
+    return mayPass && setbacks.length < mostFailures ? { pauseMs: 1_000 } : "stop";
+  }
   // The old stream must not take the place of a merged one that is proven.
   const end = isGoingBack || (keeps && isRestored) ? "stop" : "give-up";
   if (cause === "dangerous") return "stop";
@@ -153,5 +178,5 @@ const isFailure = (cause: SetbackCause): boolean =>
 export function mayRestoreAgain(facts: readonly SwapFact[]): boolean {
   const setbacks = allOf(since(facts, "gave-up"), "setback");
   const again = setbacks.filter(({ cause }) => cause === "consumers").length;
-  return again < mostFailures && setbacks.length + 1 < mostAttempts - mostFailures;
+  return planOf(facts).work !== "create" && again < mostFailures && setbacks.length + 1 < mostAttempts - mostFailures;
 }

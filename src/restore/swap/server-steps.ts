@@ -13,7 +13,7 @@ import { blockPublishers, openStream } from "./block-publishers.ts";
 import { isUnopened, mayBeClosed } from "./closed-config.ts";
 import { freeIfSilent } from "./contested-name.ts";
 import { reportedConsumers } from "./find-led.ts";
-import { findFresh, liveStream } from "./look-at-stream.ts";
+import { findFresh, knownWithoutLook, liveStream } from "./look-at-stream.ts";
 import { NameKeeper } from "./name-keeper.ts";
 import { type LiveStream, mayRestoreAgain, type SwapState, stateOf } from "./next-step.ts";
 import { preparePutBack } from "./put-back.ts";
@@ -138,6 +138,21 @@ export class ServerSteps implements SwapSteps {
     this.facts.push({ kind: "restored", stream: markOf(done.info), done });
   }
 
+  async prove(): Promise<void> {
+    const { session, sending } = this.#job;
+    const request: Sending = { taken: [], mayClose: true, isSent: true, findLatecomer: async () => undefined };
+    const prepared = await (this.order.content as SwapContent).prepare(request);
+    if (prepared.plan.action === "refuse") throw refusal(prepared);
+    try {
+      const done = await executeRestore(session, prepared, { ...sending, ...this.#cancellable, isSent: true });
+      this.facts.push({ kind: "restored", stream: markOf(done.info), done });
+    } catch (error) {
+      if (!isRelightError(error, "RESTORE_MISMATCH")) throw error;
+      // It is half-made after all.
+      this.facts.push({ kind: "setback", cause: "failure", error });
+    }
+  }
+
   async open(): Promise<void> {
     const { session, journal } = this.#job;
     const { entry, keeps, work } = this.order;
@@ -166,7 +181,7 @@ export class ServerSteps implements SwapSteps {
       // The update reaches whichever stream has the name. Only a leader's answer shows which one that was.
       if (isLed(this.info) && !isSameRestore(markOf(restored), markOf(this.info))) throw stillChanging(this.#stream);
     }
-    if (!first) this.#context.onEvent?.({ kind: "opened", stream: this.#stream });
+    if (!first && work !== "create") this.#context.onEvent?.({ kind: "opened", stream: this.#stream });
   }
 
   async leave(): Promise<void> {
@@ -178,7 +193,7 @@ export class ServerSteps implements SwapSteps {
   }
 
   async setback(thrown: unknown): Promise<void> {
-    const collision = this.#keeper.collision(thrown);
+    const collision = this.order.work === "create" ? undefined : this.#keeper.collision(thrown);
     const cause = collision ? "dangerous" : (await this.#isOnDeadServer(thrown)) ? "no-scale" : causeOf(thrown);
     this.facts.push({ kind: "setback", cause, error: collision ?? thrown });
   }
@@ -221,7 +236,8 @@ export class ServerSteps implements SwapSteps {
   async #lookAtOnce(): Promise<LiveStream | undefined> {
     const { session, journal, lock } = this.#job;
     if (await journal.hasNews(this.#stream)) this.facts.push({ kind: "news" });
-    this.info = await findFresh(this.#cancellable, session, this.facts);
+    const known = knownWithoutLook(this.facts);
+    this.info = known ? known.info : await findFresh(this.#cancellable, session, this.facts);
     // The server's answer came after the claims that others made while this process slept.
     if (lock?.wasContested(this.#stream)) this.facts.push({ kind: "news" });
     this.#live = this.info && (await liveStream(session, this.facts, this.info));

@@ -36,6 +36,9 @@ export const planOutdated = (stream: string): RelightError =>
     hint: "Run the command again for a new plan.",
   });
 
+export const nameTaken = (stream: string): RelightError =>
+  new RelightError("STREAM_EXISTS", `Stream "${stream}" already exists`, { context: { stream } });
+
 export const stillChanging = (stream: string, isBlocked = true): RelightError =>
   isBlocked
     ? new RelightError("SOURCE_CHANGED", `"${stream}" changed although its publishers were blocked`, {

@@ -19,8 +19,8 @@ export type SwapFact =
 /** A plan takes the place of all facts before it, because the journal has what those have saved. */
 export interface Planned {
   readonly kind: "planned";
-  /** `open`: the live stream is complete, but takes no messages. */
-  readonly work: "swap" | "open" | "none";
+  /** `create`: it takes nobody's stream. `open`: the live stream is complete, but takes no messages. */
+  readonly work: "swap" | "create" | "open" | "none";
   /** The stream that the plan has seen. */
   readonly live: StreamMark | undefined;
   /** That stream was closed. If it has grown since, a transfer was still filling it. */
@@ -29,7 +29,7 @@ export interface Planned {
   readonly newestMs: number;
   /** False for a replacement: the new stream gets nothing of the old one. */
   readonly keeps: boolean;
-  /** The journal has a swap of this stream that has not ended. */
+  /** An earlier run has begun with this stream, and has not ended. */
   readonly isContinued: boolean;
 }
 

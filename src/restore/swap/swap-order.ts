@@ -3,9 +3,10 @@ import type { BegunSwap } from "../journal/swap-journal.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import type { SavedStream } from "../safety/saved-stream.ts";
+import type { LiveStream } from "./next-step.ts";
 import type { Planned } from "./swap-facts.ts";
 
-/** What to swap for what. A merge and a replacement differ only in this. */
+/** What to swap for what. A merge, a replacement and a creation differ only in this. */
 export interface SwapOrder extends Pick<Planned, "work" | "keeps" | "isContinued"> {
   /** What the journal gets. */
   readonly entry: BegunSwap;
@@ -44,6 +45,8 @@ export interface Sending {
   readonly taken: readonly TakenStream[];
   /** Whether the stream may be restored without its subjects, and opened afterwards. */
   readonly mayClose: boolean;
+  /** A killed run has sent it, so that it only has to be proven. */
+  readonly isSent?: boolean;
   readonly findLatecomer: () => Promise<Latecomer | undefined>;
 }
 
@@ -55,6 +58,8 @@ export interface SwapContent {
   readonly lastTime: string | null;
   /** The origins that a stream may go on copying from if it is put back. Default: those that the job restores. */
   readonly originals?: ReadonlyMap<string, number> | undefined;
+  /** Says how far a stream is that has the name. Default: its configuration says so. */
+  stageOf?(info: StreamInfo): Promise<LiveStream["stage"]>;
   /** Plans the restore. It is verified, unless that can happen while it is sent. */
   prepare(sending: Sending): Promise<PreparedRestore>;
   /** Called once the name is free, when no copy can move. `isPutBack`: the old stream is what comes. */

@@ -18,3 +18,23 @@ export async function safetyInRepository(session: Session, repository: Repositor
     safety: new SafetyBackups([inRepository(session, { repository, tool })]),
   };
 }
+
+const nothing = async (): Promise<undefined> => {};
+
+/** For a creation: it deletes only what a backup has, so it saves nothing and has nothing to note. */
+export const noSafety: SwapSafety = {
+  safety: new SafetyBackups([]),
+  journal: {
+    unfinished: nothing,
+    hasNews: async () => false,
+    lastRestore: () => undefined,
+    begin: nothing,
+    noteSaved: nothing,
+    noteComplete: nothing,
+    savedTimes: () => [],
+    wayBack: () => undefined,
+    withdraw: nothing,
+    end: nothing,
+    close: nothing,
+  },
+};

@@ -8,7 +8,7 @@ import { placeFields } from "../safety/saved-stream.ts";
 import type { SwapAim } from "./next-step.ts";
 import { runSwap } from "./run-swap.ts";
 import { ServerSteps } from "./server-steps.ts";
-import { againHint, planOutdated, withOutcome } from "./swap-errors.ts";
+import { againHint, nameTaken, planOutdated, withOutcome } from "./swap-errors.ts";
 import { allOf, hasDeleted, hasGivenUp, since } from "./swap-facts.ts";
 import { type SwapJob, takenStreams } from "./swap-job.ts";
 import type { SwapOrder, TakenStream } from "./swap-order.ts";
@@ -29,7 +29,7 @@ export interface Swapped {
 
 /**
  * Puts another stream in the place of a live one: it blocks, saves and deletes that, restores the new one without its
- * subjects, proves it, and opens it. If it fails, it puts the old stream back.
+ * subjects, proves it, and opens it. If it fails, it puts the old stream back. A creation begins where the name is free.
  *
  * Methods throw PLAN_OUTDATED, and what a backup and a restore throw. The message says what has become of the stream.
  * After a success, the caller ends the journal's entry.
@@ -91,12 +91,15 @@ export class Swap {
     });
   }
 
-  #stopped(): RelightError {
+  #stopped(): unknown {
     const { facts, order } = this.#steps;
     const { name } = order.entry.config;
     const [gaveUp, last] = [allOf(facts, "gave-up")[0], facts.at(-1)];
     const options = { context: this.#places, hint: this.#journal.wayBack(name) ?? againHint };
-    const error = last?.kind === "setback" ? last.error : planOutdated(name);
+    const isCreation = order.work === "create";
+    const error = last?.kind === "setback" ? last.error : isCreation ? nameTaken(name) : planOutdated(name);
+    // A creation has changed nothing that its restore has not cleared away or told.
+    if (isCreation && !facts.some(({ kind }) => kind === "restored")) return error;
     if (isRelightError(error) && error.context.isCollision) return error;
     if (!gaveUp) return withOutcome(error, `"${name}" is complete, but takes no messages yet`, options);
     const why = asRelightError(error).message;

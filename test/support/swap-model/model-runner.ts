@@ -10,6 +10,8 @@ type Messages = readonly ModelMessage[];
 export interface RunnerSetting {
   /** False for a replacement. */
   readonly keeps: boolean;
+  /** A plain restore, which takes nobody's stream. */
+  readonly creates?: boolean;
   /** A single server keeps the creation time of a restored stream, and a cluster does not. */
   readonly keepsCreated: boolean;
   /** The journal on a host gets its first note only when a stream is saved. */
@@ -119,6 +121,13 @@ export class ModelRunner implements SwapSteps {
     this.facts.push({ kind: "restored", stream: markOfModel(stream) });
   }
 
+  async prove(): Promise<void> {
+    const seen = this.#live as LiveStream;
+    const stream = await this.#request("prove", () => markOfModel(this.#stream()));
+    if (!isSameRestore(seen, stream)) throw new Error("contested");
+    this.facts.push({ kind: "restored", stream });
+  }
+
   async open(): Promise<void> {
     const opened = await this.#request("open", () => markOfModel(Object.assign(this.#stream(), { stage: "open" })));
     if (!isSameRestore(this.#live as LiveStream, opened)) throw new Error("contested");
@@ -161,6 +170,12 @@ export class ModelRunner implements SwapSteps {
     const older = notes.flatMap(({ saved }) => saved).reduce(joined, backup);
     this.#returning = keeps ? without(older, live?.messages ?? []) : backup;
     this.#plannedLast = live?.messages.at(-1);
+    if (this.#setting.creates) {
+      const work = stream?.stage === "open" ? "none" : "create";
+      const fresh = { live: undefined, newestMs: 0, keeps, wasClosed: false };
+      this.facts.push({ kind: "planned", work, isContinued: stream !== undefined, ...fresh });
+      return;
+    }
     const isComplete = keeps && live !== undefined && this.#returning.length === 0;
     this.facts.push({
       kind: "planned",
@@ -193,7 +208,11 @@ export class ModelRunner implements SwapSteps {
 
   #readJournal(): void {
     const { writers, notes } = this.#world;
-    if (this.facts.length > 0 && writers.slice(this.#read).some((writer) => writer !== this)) {
+    if (
+      this.facts.length > 0 &&
+      !this.#setting.creates &&
+      writers.slice(this.#read).some((writer) => writer !== this)
+    ) {
       this.facts.push({ kind: "news" });
     }
     this.#read = writers.length;
@@ -204,7 +223,12 @@ export class ModelRunner implements SwapSteps {
     const { stream } = this.#world;
     const last = this.#plannedLast;
     const differsFromPlan = stream?.messages.some(({ seq, time }) => seq === last?.seq && time < last.time) ?? false;
-    this.#live = stream && { ...markOfModel(stream), stage: stream.stage, differsFromPlan };
+    const isTransferred = this.#setting.creates && stream?.stage === "closed" && stream.last > 0;
+    this.#live = stream && {
+      ...markOfModel(stream),
+      stage: isTransferred ? "transferred" : stream.stage,
+      differsFromPlan,
+    };
     this.states.add(stateOf(this.facts, this.#live));
   }
 

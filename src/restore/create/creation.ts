@@ -1,0 +1,143 @@
+import { isRelightError } from "../../errors.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { creationMark, withoutAside } from "../../jetstream/aside.ts";
+import { isAmong } from "../../jetstream/server-times.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { timings } from "../../jetstream/timings.ts";
+import { type Context, clockOf, type EventContext } from "../../system/context.ts";
+import { pause } from "../../system/until.ts";
+import { setCopyStarts, wakeCopies } from "../copies/continue-copies.ts";
+import { type ExecutedRestore, replicaNotes } from "../execute-restore.ts";
+import type { PendingRestores } from "../pending/pending-restores.ts";
+import { restoredInstead } from "../pending/restored-instead.ts";
+import type { LiveCopy } from "../plan/live-copies.ts";
+import { withCopiesNow } from "../plan/observe-live.ts";
+import { closed, type PreparedRestore, reopened } from "../plan/prepare-restore.ts";
+import { verifyRestore } from "../plan/read-content.ts";
+import type { WaitBudget } from "../plan/replicas-behind.ts";
+import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
+import { PlanChanged } from "../send/send-backup.ts";
+import { isDeaf } from "../swap/block-publishers.ts";
+import type { LiveStream } from "../swap/next-step.ts";
+import { Swap } from "../swap/swap.ts";
+import { planOutdated } from "../swap/swap-errors.ts";
+import type { SwapJob } from "../swap/swap-job.ts";
+import type { Sending, SwapContent, SwapOrder } from "../swap/swap-order.ts";
+import { noSafety } from "../swap/swap-safety.ts";
+import { isAtomic, isMarkOf, markFor } from "./creation-mark.ts";
+
+/** What the creations of one job share. */
+export interface CreateJob extends Pick<SwapJob, "session" | "sending"> {
+  /** Gets a note if a kill could leave the stream half-made. */
+  readonly pending: PendingRestores;
+  /** How long to wait for replicas, for all streams together. */
+  readonly wait: WaitBudget;
+  /** When the job took its lock, by the monotonic clock. A restore that was killed has sent nothing since. */
+  readonly lockedAt: number;
+}
+
+/**
+ * Restores a stream whose name is free, or has only what a killed restore has left. It is a swap that takes nobody's
+ * stream. Afterwards it makes the stream's copies go on.
+ *
+ * Throws RESTORE_REFUSED, STREAM_EXISTS, and what {@link executeRestore} throws.
+ */
+export async function createStream(
+  context: EventContext<StreamRestoreEvent>,
+  job: CreateJob,
+  given: PreparedRestore,
+): Promise<ExecutedRestore> {
+  const { session, pending, wait } = job;
+  const { stream } = given.plan;
+  const isContinued = given.target.leftovers?.has(stream) ?? false;
+  // A cluster that gives the killed transfer up would delete the next stream of that name.
+  const passedMs = clockOf(context).monotonic() - job.lockedAt;
+  if (isContinued) await pause(context, Math.max(0, timings.cutOffRestoreUnseen.withinMs - passedMs));
+  const content = new Creation(context, session, given, await markFor(session, given, pending));
+  const note = isAtomic(given) ? undefined : await pending.note(stream, null, restoredInstead(given));
+  const order: SwapOrder = {
+    work: "create",
+    keeps: false,
+    isContinued,
+    entry: { config: given.plan.config, backups: [given.source] },
+    live: undefined,
+    content,
+    planAgain: () => Promise.reject(planOutdated(stream)),
+  };
+  try {
+    const swapped = await new Swap(context, { session, sending: job.sending, ...noSafety }, order).run();
+    const [done, info] = [swapped.sent as ExecutedRestore, swapped.info as StreamInfo];
+    await note?.remove();
+    await pending.settle(stream);
+    const notes = [
+      ...done.outcome.notes,
+      ...content.copyNotes,
+      ...(await replicaNotes(session, info, { ...context, wait })),
+      ...(await wakeCopies(session.api, done.plan.copies ?? [], content.copies)),
+    ];
+    return { ...done, info, plan: { ...done.plan, config: given.plan.config }, outcome: { ...done.outcome, notes } };
+  } catch (error) {
+    if (isRelightError(error) && error.context.left !== undefined) note?.told();
+    else await note?.remove();
+    throw error instanceof PlanChanged ? new PlanChanged(reopened(error.verified)) : error;
+  }
+}
+
+class Creation implements SwapContent {
+  copyNotes: readonly string[] = [];
+  readonly #context: Context;
+  readonly #session: Session;
+  #prepared: PreparedRestore;
+  /** Undefined: the stream is restored open. */
+  #mark: string | undefined;
+
+  constructor(context: Context, session: Session, prepared: PreparedRestore, mark: string | undefined) {
+    this.#context = context;
+    this.#session = session;
+    this.#prepared = prepared;
+    this.#mark = mark;
+  }
+
+  get target(): RestoreTarget {
+    return this.#prepared.target;
+  }
+
+  get lastTime(): string | null {
+    return this.#prepared.facts.lastTime;
+  }
+
+  get copies(): readonly LiveCopy[] {
+    return this.#prepared.live.copies;
+  }
+
+  async stageOf(info: StreamInfo): Promise<LiveStream["stage"]> {
+    const { plan, target } = this.#prepared;
+    const mark = creationMark(info.config);
+    if (mark === undefined) {
+      const seen = target.leftovers?.get(plan.stream);
+      const isUnchanged = seen && isAmong(info.created, [seen.created]) && info.state.last_seq <= seen.state.last_seq;
+      return isUnchanged ? "closed" : "open";
+    }
+    const isWhole =
+      isMarkOf(mark, this.#prepared) && info.state.last_seq >= Math.max(1, plan.expected.streamLastSequence);
+    const mayAdopt = isWhole && this.#mark !== undefined && mark !== this.#mark;
+    if (!mayAdopt || (await isDeaf(this.#session, info))) return "closed";
+    this.#mark = mark;
+    return "transferred";
+  }
+
+  async prepare({ isSent }: Sending): Promise<PreparedRestore> {
+    const known = isSent ? await verifyRestore(this.#prepared, this.#context) : this.#prepared;
+    this.#prepared = await withCopiesNow(this.#session.api, known, undefined, this.#context.signal);
+    return this.#mark === undefined ? this.#prepared : closed(this.#prepared, { mark: this.#mark });
+  }
+
+  async whileMissing(prepared: PreparedRestore): Promise<PreparedRestore> {
+    this.copyNotes = await setCopyStarts(this.#session.api, prepared.plan.copies ?? [], this.copies);
+    return prepared;
+  }
+
+  openConfig({ config }: StreamInfo): StreamConfig {
+    return withoutAside(config);
+  }
+}
