@@ -25,7 +25,7 @@ const order: Readonly<Record<string, string>> = {
   repository: "verify retention runs restores sites reports log leases keys snapshots packs store",
   "repository/store": "azure gcs s3 disk remote",
   restore:
-    "repository site shards choose undo update merge extract replace swap journal safety copies pending keys publish send compare job plan",
+    "repository site shards choose undo update merge extract create replace swap journal safety copies pending keys publish send compare job plan",
   source: "merge",
   system: "workers files",
   web: "ui server",
@@ -33,29 +33,12 @@ const order: Readonly<Record<string, string>> = {
   "web/ui": "overview backups stream cluster drills parts",
 };
 
-/** The source that the rule about real time does not cover yet, as beginnings of paths. */
-const notOnTheClock: readonly string[] = [
-  "backup/repository/",
-  "cli/",
-  "cluster/",
-  "drill/",
-  "hints/",
-  "library/",
-  "maintenance/",
-  "repository/restores/",
-  "restore/",
-  "results/",
-  "source/",
-  "text/",
-  "time/",
-  "web/server/changes/",
-];
-
 /** What may use the real clock and real timers all the same, and why. */
 const realTime: Readonly<Record<string, string>> = {
   "system/clock.ts": "it is the clock",
   "formats/": "it lies below system/, and runs in browsers",
   "web/ui/": "it runs in the browser",
+  "time/moment.ts": "it lies below system/, and its callers can pass the time",
   "jetstream/wire/wire-connection.ts": "it stands in for the NATS client, and measures round trips",
 };
 
@@ -237,7 +220,7 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
   });
 
   it("takes its time from the clock, so that tests can move it", () => {
-    const exempt = [...Object.keys(realTime), ...notOnTheClock];
+    const exempt = Object.keys(realTime);
     const faults = linesWith(usesRealTime).filter((line) => !exempt.some((path) => line.startsWith(path)));
     assert.deepEqual(faults, []);
   });

@@ -37,7 +37,7 @@ export async function trySettings(
   let targets = withIdentities(settings.targets, seen);
   let isCovered = coverage(targets);
   let opened: OpenAccounts | undefined;
-  const checks = await Array.fromAsync(
+  const all = await Array.fromAsync(
     checkSetup(context, {
       address: settings.repository.repository,
       openRepository: async () => (source = await open(settings.repository)),
@@ -58,6 +58,9 @@ export async function trySettings(
       isCovered: (stream) => isCovered(stream),
     }),
   );
+  // These say nothing against the file, and an agent that waits for this check should start all the same.
+  const warnings = all.filter(({ name, error }) => error && (name === "clocks" || error.code === "STREAM_OFFLINE"));
+  const checks = all.map((one) => (warnings.includes(one) ? { ...one, error: undefined } : one));
   const listed = site?.allAccounts
     ? (seen?.identities ?? []).map(({ identity: account, streams }) => ({ account, streams }))
     : checks.flatMap(({ name, listed }) => (name === "server" && listed) || []);
@@ -73,10 +76,7 @@ export async function trySettings(
   const ofAccounts = site?.allAccounts
     ? triedSite(checks, opened?.site, isCovered)
     : accounts.flatMap(({ label }) => triedUser(label, checks, isCovered));
-  const ofClocks = checks.flatMap(({ name, text, error }) =>
-    name === "clocks" && error ? { what: name, text, error } : [],
-  );
-
+  const warned = warnings.map(({ text }) => ({ what: "warning", text, error: undefined }));
   // Names count as the file has them: "SHOP/ORDERS" is right if one of the domains has that stream.
   const { streams, exceptions, exclude } = settings.targets;
   const patterns = [...(streams ?? []), ...exceptions.map(({ match }) => match)];
@@ -98,7 +98,7 @@ export async function trySettings(
     ["listen", () => tryPort(listen)],
     ["page", async () => (await preparing).address(listen.port)],
   );
-  const tried = [...repositories, ...ofAccounts, ...ofClocks, ...(await tryAll(context, attempts))];
+  const tried = [...repositories, ...ofAccounts, ...warned, ...(await tryAll(context, attempts))];
   return tried.map((one) => ({ ...one, text: seen?.names.inText(one.text) ?? one.text }));
 }
 

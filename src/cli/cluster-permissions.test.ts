@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
 import { documentedPermissions, inbox, restricted } from "../../test/support/documented-permissions.ts";
 import { openTestSession } from "../../test/support/open-test-session.ts";
@@ -48,7 +49,7 @@ describe("docs/permissions.md: two users with only the permissions of a row abou
   assert.ok(rows.length > 3, `${rows.length} rows were read`);
   for (const { name, row, missing } of users) {
     const { command, subjects } = rows[row] ?? { command: "", subjects: [] };
-    it(`${command}: ${missing === undefined ? "sees all" : `does not without ${missing}`}`, async () => {
+    it(`${command}: ${missing === undefined ? "sees all" : `asks for ${missing}`}`, async () => {
       const system = ["--system-user", `sys-${name}`, "--system-password", "x"];
       const server = ["--inbox-prefix", inbox, "--server", login(name)];
       const run = await runRelight(cluster.servers[0]?.directory ?? "", [
@@ -59,7 +60,10 @@ describe("docs/permissions.md: two users with only the permissions of a row abou
       ]);
       const looks = (subjects[1]?.length ?? 0) > 0;
       const whole = run.code === 0 && !(looks && /"forbidden"/.test(run.stdout));
-      assert.equal(whole, missing === undefined, run.stdout + run.stderr);
+      // What one user may not ask, the other one can often tell.
+      const logs = cluster.servers.map(({ logPath }) => readFileSync(logPath, "utf8")).join("");
+      const wasRefused = new RegExp(`${name}".*Violation|Violation.*${name}"`).test(logs);
+      assert.ok(missing === undefined ? whole : wasRefused, run.stdout + run.stderr);
     });
   }
 });

@@ -101,7 +101,7 @@ export async function runCommand(
     lastCommand.exitCode = reportError(error);
   } finally {
     for (const [signal, action] of actions) process.off(signal, action);
-    if (storesAtStop && controller.signal.aborted) setTimeout(leave, 500).unref();
+    if (storesAtStop && controller.signal.aborted) systemClock.after(500, leave, { inBackground: true });
   }
 }
 

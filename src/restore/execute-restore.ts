@@ -1,14 +1,14 @@
 import { RelightError } from "../errors.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
 import type { Session } from "../jetstream/session.ts";
-import { type Context, clockOf, type EventContext } from "../system/context.ts";
+import { type Context, clockOf, type EventContext, uncancelled } from "../system/context.ts";
 import { configToSend, lateConsumers, setInterestRetention } from "./plan/interest-last.ts";
 import type { KeysOutcome } from "./plan/keys-plan.ts";
 import { deletionNotes } from "./plan/plan-lifetimes.ts";
 import type { PreparedRestore } from "./plan/prepare-restore.ts";
 import { replicasBehind, type WaitBudget } from "./plan/replicas-behind.ts";
 import type { RestorePlan, StreamRestoreEvent } from "./plan/restore-plan.ts";
-import { proveWorkQueue } from "./prove-work-queue.ts";
+import { proveWorkQueue } from "./publish/prove-work-queue.ts";
 import { publishRestore } from "./publish/publish-restore.ts";
 import { recreateConsumers } from "./publish/recreate-consumers.ts";
 import { onceKnown, proveAfterLostAnswer, proveRestored, type ReadBack, settleConfig } from "./send/read-back.ts";
@@ -105,32 +105,32 @@ async function transfer(
   try {
     if (!options.isSent) await sendBackup(session, given, sent, { ...options, onVerified });
   } catch (error) {
-    if (prepared.content.basis === "verified") late = await proveAfterLostAnswer(session, prepared, error);
+    if (prepared.content.basis === "verified") late = await proveAfterLostAnswer(session, prepared, error, options);
     if (!late) throw error;
   }
   const { plan } = prepared;
   const answered = clockOf(options).now();
-  if (sent !== config) await scaleUp(session, prepared, config);
+  if (sent !== config) await scaleUp(session, prepared, config, uncancelled(options));
   // The update that opens a closed stream does the same.
-  if (plan.settleConfig && !prepared.closing) await onceKnown(session, () => settleConfig(session, config));
+  if (plan.settleConfig && !prepared.closing) await onceKnown(session, () => settleConfig(session, config), options);
   await recreateConsumers(session.api, config, { ...prepared.facts, consumers: lateConsumers(prepared) });
   const isReplicatedQueue = config.retention === "workqueue" && (config.num_replicas ?? 1) > 1;
   // A proof from before the scale-up says nothing about the new replicas.
   if (sent !== config) late = undefined;
   const proven =
     plan.action === "merge" && isReplicatedQueue
-      ? await proveWorkQueue(session, prepared)
-      : (late ?? (await proveRestored(session, prepared)));
+      ? await proveWorkQueue(options, session, prepared)
+      : (late ?? (await proveRestored(session, prepared, options)));
   if (config === given.plan.config) return withDeletions(proven, prepared, answered);
-  await onceKnown(session, () => setInterestRetention(session, prepared, options));
-  return withDeletions(await proveRestored(session, prepared), prepared, answered);
+  await onceKnown(session, () => setInterestRetention(session, prepared, options), options);
+  return withDeletions(await proveRestored(session, prepared, options), prepared, answered);
 }
 
 /** Restores by publishing the messages, or through a mirror. */
 async function publish(session: Session, prepared: PreparedRestore, options: ExecuteOptions): Promise<ReadBack> {
   const notes = await publishRestore(session, prepared, options);
   const answered = clockOf(options).now();
-  const found = withDeletions(await proveRestored(session, prepared), prepared, answered);
+  const found = withDeletions(await proveRestored(session, prepared, options), prepared, answered);
   return { ...found, outcome: { ...found.outcome, notes: [...notes, ...found.outcome.notes] } };
 }
 
@@ -147,15 +147,16 @@ function withDeletions(found: ReadBack, { facts }: PreparedRestore, since: numbe
 export async function replicaNotes(
   { api }: Session,
   { config: { name: stream, num_replicas = 1 } }: StreamInfo,
-  { wait, signal, onEvent }: EventContext<StreamRestoreEvent> & { readonly wait: WaitBudget },
+  { wait, signal, clock, onEvent }: EventContext<StreamRestoreEvent> & { readonly wait: WaitBudget },
 ): Promise<string[]> {
   if (num_replicas <= 1) return [];
   try {
     const behind = await replicasBehind(api, stream, wait, {
       signal,
+      clock,
       onWait: () => onEvent?.({ kind: "replicating", stream }),
     });
-    return [...(behind === undefined ? [] : [behind]), ...(await wakeConsumers(api, stream, signal))];
+    return [...(behind === undefined ? [] : [behind]), ...(await wakeConsumers(api, stream, signal, clock))];
   } catch (error) {
     return [
       `cannot check whether all replicas have caught up: ${error instanceof Error ? error.message : String(error)}`,

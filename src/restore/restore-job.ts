@@ -3,8 +3,8 @@ import { StreamLock } from "../jetstream/stream-lock.ts";
 import type { BackupSource } from "../source/backup-source.ts";
 import { clockOf, type EventContext } from "../system/context.ts";
 import { GarbageNudge } from "../system/files/garbage-nudge.ts";
+import { JobMeter } from "./job/job-meter.ts";
 import { inOrder, runTasks, type Task } from "./job/schedule.ts";
-import { JobMeter } from "./job-meter.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";
 import type { PreparedRestore } from "./plan/prepare-restore.ts";
 import type { RestorePlan, RestoreTarget, StreamRestoreEvent } from "./plan/restore-plan.ts";
@@ -59,7 +59,7 @@ export class RestoreJob implements AsyncDisposable {
     const { signal, clock, dryRun } = options;
     const onEvent = (event: StreamRestoreEvent): void => {
       options.onEvent?.(event);
-      this.#meter?.see(event);
+      if (event.kind !== "planned") this.#meter?.see(event.stream, event);
     };
     this.session = session;
     this.openedAt = clockOf(options).monotonic();
@@ -87,10 +87,10 @@ export class RestoreJob implements AsyncDisposable {
     try {
       const tasks = await work.begin();
       const before = this.results.length;
-      this.#meter = new JobMeter(
-        tasks.flatMap(({ prepared }) => prepared ?? []),
-        onProgress,
+      const sizes = tasks.flatMap(({ prepared, plan: { stream, action } }) =>
+        prepared && action !== "skip" && action !== "refuse" ? [[stream, prepared.backup.storedBytes] as const] : [],
       );
+      this.#meter = new JobMeter(sizes, onProgress);
       await runTasks(tasks, { capacity: dryRun ? 1 : parallel, work: (task) => this.#runTask(task) });
       const places = new Map(inOrder(tasks).map(({ plan }, at) => [plan.stream, at]));
       const placeOf = ({ stream }: StreamRestoreResult): number => places.get(stream) ?? 0;

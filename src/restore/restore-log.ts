@@ -1,12 +1,13 @@
-import { accountName } from "../backup/repository/account-name.ts";
 import { asRelightError } from "../errors.ts";
+import { accountName } from "../jetstream/accounts/account-name.ts";
 import type { Session } from "../jetstream/session.ts";
 import { siteOf } from "../jetstream/site-of.ts";
 import type { Repository } from "../repository/repository.ts";
 import { type RestoredStream, recordRestore } from "../repository/restores/restore-records.ts";
 import { announceRestore } from "../repository/restores/restores-under-way.ts";
+import { type Context, clockOf } from "../system/context.ts";
 
-export interface LogOptions {
+export interface LogOptions extends Pick<Context, "clock"> {
   /** Where restores are recorded. Undefined: nowhere. */
   readonly repository?: Repository | undefined;
   /** The same, for a restore that must keep nothing else there. */
@@ -32,7 +33,7 @@ export class RestoreLog implements AsyncDisposable {
   readonly #notices = new AsyncDisposableStack();
   #account: Promise<string> | undefined;
   #waiting: LoggedStream[] = [];
-  #timer: NodeJS.Timeout | undefined;
+  #stopTimer: (() => void) | undefined;
   #writing: Promise<void> = Promise.resolve();
   #hasWarned = false;
 
@@ -45,7 +46,7 @@ export class RestoreLog implements AsyncDisposable {
   async announce(streams: readonly string[]): Promise<void> {
     if (streams.length === 0) return;
     await this.#write(async (repository, place) => {
-      this.#notices.use(await announceRestore(repository, { ...place, streams }));
+      this.#notices.use(await announceRestore(repository, { ...place, streams }, this.#options));
     });
   }
 
@@ -53,7 +54,7 @@ export class RestoreLog implements AsyncDisposable {
   add(restored: LoggedStream): void {
     if (!this.#options.repository) return;
     this.#waiting.push(restored);
-    this.#timer ??= setTimeout(() => this.#flush(), gatherMs);
+    this.#stopTimer ??= clockOf(this.#options).after(gatherMs, () => this.#flush());
   }
 
   /** Waits until all that was added is recorded. */
@@ -68,8 +69,8 @@ export class RestoreLog implements AsyncDisposable {
   }
 
   #flush(): void {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
+    this.#stopTimer?.();
+    this.#stopTimer = undefined;
     this.#writing = this.#writing.then(async () => {
       const streams = this.#waiting.splice(0);
       if (streams.length === 0) return;

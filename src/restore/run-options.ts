@@ -1,7 +1,7 @@
 import type { Repository } from "../repository/repository.ts";
 import type { BackupSource } from "../source/backup-source.ts";
 import type { Context } from "../system/context.ts";
-import type { JobProgress } from "./job-meter.ts";
+import type { JobProgress } from "./job/job-meter.ts";
 import type { StreamJournal } from "./journal/stream-journal.ts";
 import type { KeysOptions } from "./keys/prepare-keys.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";

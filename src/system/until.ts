@@ -14,6 +14,14 @@ export async function pause(context: Context, ms: number): Promise<void> {
   throwIfCancelled(context);
 }
 
+/** A signal that is aborted after `ms`, for calls that take no time-out. It does not keep the process alive. */
+export function timeoutSignal(context: Context, ms: number): AbortSignal {
+  const late = new AbortController();
+  const abort = (): void => late.abort(new DOMException("The operation was aborted due to timeout", "TimeoutError"));
+  clockOf(context).after(ms, abort, { inBackground: true });
+  return late.signal;
+}
+
 /**
  * Asks until an answer is the awaited one or the time is over, and returns the last answer. It asks at least once.
  * Throws what `ask` throws, and CANCELLED.

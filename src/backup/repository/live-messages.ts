@@ -1,13 +1,11 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
-import { isLed } from "../../jetstream/is-led.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
 import { timings } from "../../jetstream/timings.ts";
+import { untilLed } from "../../jetstream/until-led.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { Context } from "../../system/context.ts";
-import { until } from "../../system/until.ts";
 import { type MessageSink, readFromSequence } from "./read-messages.ts";
 
 /** The maximum number of passes if messages vanish before they are read. Each pass is shorter than the last. */
@@ -103,9 +101,7 @@ export async function seeStream(
     const takenAt = now();
     return { info: await api.streamInfo(name), takenAt };
   };
-  const seen = await until(context, timings.twoElections, see, ({ info }) => isLed(info));
-  if (!isLed(seen.info)) throw silentStream(name, "it has no leader");
-  return seen;
+  return await untilLed(context, { stream: name, patience: timings.twoElections }, see);
 }
 
 /** The messages up to a sequence that the leader still has, and that did not arrive. Undefined if it cannot tell. */

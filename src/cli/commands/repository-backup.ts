@@ -15,15 +15,19 @@ import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { dryRunOption, jsonLinesOption, progressOption } from "../options/shared-options.ts";
 import { addSiteOptions, checkSiteFlags, type SiteFlags, usesSite } from "../options/site-options.ts";
 import { durationOption, streamNames, streamToBackUp } from "../options/values.ts";
-import type { FollowedSnapshot } from "../output/follow-report.ts";
-import { followRenderer } from "../output/follow-report.ts";
+import { type FollowedSnapshot, followRenderer } from "../output/follow-report.ts";
 import type { ConnectionOf } from "../output/losses.ts";
 import { printMessage } from "../output/print-text.ts";
-import type { NamedResult, ShownAccounts, ShownBackup, ShownPlan } from "../output/repository-backup-report.ts";
-import { backupPlanRenderer, backupRenderer } from "../output/repository-backup-report.ts";
+import {
+  backupPlanRenderer,
+  backupRenderer,
+  type NamedResult,
+  type ShownAccounts,
+  type ShownBackup,
+  type ShownPlan,
+} from "../output/repository-backup-report.ts";
 import { shownNames } from "../output/shown-names.ts";
-import type { CommandContext, CommandDefinition } from "../perform-command.ts";
-import { performCommand } from "../perform-command.ts";
+import { type CommandContext, type CommandDefinition, performCommand } from "../perform-command.ts";
 import type { DryRunFlags, ProgressFlags } from "../run-command.ts";
 import { tool } from "../version.ts";
 
@@ -214,7 +218,7 @@ async function warnOfSlips(
 
 /** The flags of each further account, by its name. */
 async function connectionsOf(accounts: AccountSessions | undefined): Promise<ConnectionOf> {
-  const { accountName } = await import("../../backup/repository/account-name.ts");
+  const { accountName } = await import("../../jetstream/accounts/account-name.ts");
   const words = new Map<string, readonly string[]>();
   for (const [{ api }, flags] of accounts?.further ?? []) words.set(await accountName(api).catch(() => "*"), flags);
   return (account) => words.get(account);

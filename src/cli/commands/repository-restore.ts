@@ -144,7 +144,7 @@ function restoreOne(
   const restores = async () => ({ repository: await open(), snapshot, at, streams });
   return withSession(context, { pending, restores }, async ({ session, ...opened }) => {
     const { restoreAccount } = await import("../../restore/repository/restore-account.ts");
-    const { accountNameOf } = await import("../../backup/repository/account-name.ts");
+    const { accountNameOf } = await import("../../jetstream/accounts/account-name.ts");
     const { connectedAs } = await import("../../jetstream/connected-as.ts");
     const { api } = session;
     const [repository, connected] = await Promise.all([open(), connectedAs(api, { timeoutMs: api.timeoutMs })]);

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { timeoutSignal } from "../../system/until.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import { connectionFlags } from "../options/connection-options.ts";
 import { candidatesFor } from "./candidates.ts";
@@ -20,7 +21,7 @@ export async function complete(program: Command, words: readonly string[]): Prom
 }
 
 async function askInTime(command: Command, what: "streams" | "servers"): Promise<readonly string[]> {
-  const signal = AbortSignal.timeout(timeoutMs);
+  const signal = timeoutSignal({}, timeoutMs);
   const timeout = new Promise<readonly string[]>((resolve) => signal.addEventListener("abort", () => resolve([])));
   return await Promise.race([timeout, askServer(command, what, signal)]);
 }

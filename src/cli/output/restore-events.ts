@@ -1,5 +1,5 @@
 import { shardText } from "../../repository/snapshots/shard.ts";
-import type { JobProgress } from "../../restore/job-meter.ts";
+import type { JobProgress } from "../../restore/job/job-meter.ts";
 import type { Times } from "../../restore/journal/run-place.ts";
 import type { StreamRestoreEvent } from "../../restore/plan/restore-plan.ts";
 import type { JoinEvent, RunEvent } from "../../restore/repository/join-run.ts";

@@ -4,6 +4,7 @@ import type { Attachment } from "../../repository/reports/attachments.ts";
 import { listReports, readReport } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isWithheld } from "../../repository/store/store.ts";
+import { currentDate } from "../../system/context.ts";
 import type { Ledger, LedgerStream, SharedMark } from "../state/ledger.ts";
 import { withSharedWork } from "../state/pending-work.ts";
 import { recoveryPlaces } from "./find-ledger-path.ts";
@@ -88,7 +89,7 @@ function onThisHost(stream: LedgerStream, { backups }: RecoveryReport, ledger: s
   const here = (path: string): string =>
     Object.hasOwn(backups, basename(path)) ? join(recoveryPlaces(ledger).newBackups, basename(path)) : path;
   const { owed, restoringAt } = stream;
-  const now = new Date().toISOString();
+  const now = currentDate().toISOString();
   return {
     ...stream,
     // A time in the future would be waited for.

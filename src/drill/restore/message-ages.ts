@@ -2,6 +2,7 @@ import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { checkAges } from "../../restore/plan/plan-checks.ts";
 import { expiredBefore } from "../../restore/plan/prepare-restore.ts";
+import { systemClock } from "../../system/clock.ts";
 import { countText } from "../../text/text.ts";
 
 /** The oldest messages of a stream in steady use expire between any backup and its drill. */
@@ -21,7 +22,7 @@ export class MessageAges {
   constructor(config: StreamConfig) {
     this.#config = config;
     this.#soon = expiredBefore({ backup: { config }, options: { ifExists: "fail" } }) ?? 0n;
-    this.#now = BigInt(Date.now()) * 1_000_000n - BigInt(config.max_age ?? 0);
+    this.#now = BigInt(systemClock.now()) * 1_000_000n - BigInt(config.max_age ?? 0);
   }
 
   messages({ rows, count }: EntryBatch): void {

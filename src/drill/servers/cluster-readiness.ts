@@ -1,3 +1,4 @@
+import { timeoutSignal } from "../../system/until.ts";
 import type { LocalServer } from "./local-server.ts";
 
 interface MetaGroup {
@@ -65,6 +66,6 @@ function findMetaProblem(metas: ReadonlyMap<string, MetaGroup>, missing: number)
 
 /** Reads a monitoring page as JSON, whatever its HTTP status. */
 async function readMonitor<Answer>(node: LocalServer, what: string): Promise<Answer> {
-  const response = await fetch(`${node.monitorUrl}/${what}`, { signal: AbortSignal.timeout(10_000) });
+  const response = await fetch(`${node.monitorUrl}/${what}`, { signal: timeoutSignal({}, 10_000) });
   return (await response.json()) as Answer;
 }

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { timeoutSignal } from "../../system/until.ts";
 import { inScratch, runProgram, type ServerSource } from "./run-program.ts";
 import { zipMember } from "./zip-member.ts";
 
@@ -57,7 +58,7 @@ export async function unpackRelease(archive: Buffer, file: string, env: NodeJS.P
 
 async function download(url: string, timeoutMs: number): Promise<Buffer> {
   try {
-    const response = await fetch(url, { signal: AbortSignal.timeout(timeoutMs) });
+    const response = await fetch(url, { signal: timeoutSignal({}, timeoutMs) });
     if (response.ok) return Buffer.from(await response.arrayBuffer());
     throw new Error(`HTTP ${response.status}`);
   } catch (error) {

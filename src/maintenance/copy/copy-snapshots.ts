@@ -1,8 +1,8 @@
 import { RelightError } from "../../errors.ts";
-import { keepLatest, publishEarlier } from "../../repository/keep-latest.ts";
 import { defaultMomentsMs, planExpiry } from "../../repository/log/expire-log.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { earlierClock, type ForgetPolicy, planForget } from "../../repository/retention/forget.ts";
+import { keepLatest, publishEarlier } from "../../repository/retention/keep-latest.ts";
 import { Run } from "../../repository/runs/run.ts";
 import { isArchived } from "../../repository/runs/usable-packs.ts";
 import { copySiteRecords } from "../../repository/sites/site-upkeep.ts";

@@ -5,6 +5,7 @@ import { splitPacks } from "../../repository/retention/prune.ts";
 import { keyOf, latestEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { withSegments } from "../../repository/snapshots/record-index.ts";
 import { decodeRecord, type Segment } from "../../repository/snapshots/stream-record.ts";
+import { currentDate } from "../../system/context.ts";
 import { dayMs } from "../../time/duration.ts";
 
 export interface StreamStats {
@@ -72,7 +73,7 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
       [...segments.values()].reduce((total, segment) => total + segment[size], 0);
     return { stream, messages: latest.get(stream)?.messages ?? 0, bytes: sum("bytes"), storedBytes: sum("length") };
   });
-  const { needed, spare } = await splitPacks(repository, new Date());
+  const { needed, spare } = await splitPacks(repository, currentDate());
   const spareBytes = total(spare);
   const log = await logExtent(repository.store);
   return {

@@ -1,7 +1,7 @@
-import { accountName } from "../../backup/repository/account-name.ts";
 import type { AccountWork, NamedSession } from "../../backup/repository/named-accounts.ts";
 import { SiteAccounts, type SiteSource } from "../../backup/repository/site-accounts.ts";
 import { asRelightError } from "../../errors.ts";
+import { accountName } from "../../jetstream/accounts/account-name.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { reportSuspects } from "../../repository/reports/differences.ts";

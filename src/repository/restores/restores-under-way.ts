@@ -1,3 +1,4 @@
+import { type Context, clockOf } from "../../system/context.ts";
 import { type ReportName, readReport, writeReport } from "../reports/reports.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { isUnreadable } from "../snapshots/latest-entries.ts";
@@ -19,7 +20,11 @@ export const noticeValidMs = 3 * 60_000;
 const renewMs = 60_000;
 
 /** Keeps a notice in the repository until the result is disposed. Throws the store's errors, but only at first. */
-export async function announceRestore(repository: Reports, restore: RestoreUnderWay): Promise<AsyncDisposable> {
+export async function announceRestore(
+  repository: Reports,
+  restore: RestoreUnderWay,
+  context: Context = {},
+): Promise<AsyncDisposable> {
   const withdraw = ({ name }: ReportName): Promise<void> => repository.store.delete(name).catch(() => {});
   let notice = Promise.resolve(await writeReport(repository, kind, restore));
   const renew = async (last: ReportName): Promise<ReportName> => {
@@ -27,12 +32,12 @@ export async function announceRestore(repository: Reports, restore: RestoreUnder
     if (next !== last) await withdraw(last);
     return next;
   };
-  const timer = setInterval(() => {
+  const stop = clockOf(context).every(renewMs, () => {
     notice = notice.then(renew);
-  }, renewMs).unref();
+  });
   return {
     [Symbol.asyncDispose]: async () => {
-      clearInterval(timer);
+      stop();
       await withdraw(await notice);
     },
   };

@@ -1,8 +1,8 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
-import { accountName } from "../../backup/repository/account-name.ts";
 import { RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
+import { accountName } from "../../jetstream/accounts/account-name.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { newestEntries } from "../../repository/log/latest-followed.ts";
 import { readPriorities } from "../../repository/reports/targets.ts";

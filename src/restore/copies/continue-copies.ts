@@ -1,15 +1,15 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { StreamInfo, StreamSource } from "../../jetstream/api-types.ts";
 import { isDetached, reconnectSources, withAllSources } from "../../jetstream/copies/detach-sources.ts";
 import { sourceKey } from "../../jetstream/copies/source-positions.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { timings } from "../../jetstream/timings.ts";
+import { type Context, uncancelled } from "../../system/context.ts";
+import { type Patience, until } from "../../system/until.ts";
 import { copiesNow, copyName, type LiveCopy, unlessCancelled } from "../plan/live-copies.ts";
 import type { PlannedCopy, RestoreTarget } from "../plan/restore-plan.ts";
 
-/** How long to wait for a mirror's new leader. */
-const electionMs = 5_000;
 /** How long to wait for a source's first message from the restored origin. */
-const firstMessageMs = 1_000;
+const firstMessage: Patience = { withinMs: 1_000, everyMs: 100 };
 
 /**
  * Sets `opt_start_seq` where the plan has one. Call it while the origin does not exist: no copy moves then. It changes
@@ -33,6 +33,7 @@ export function setCopyStarts(
  * gone for long. Nothing hurries a mirror with one replica. `before`: the copies as they were planned. Returns notes.
  */
 export async function wakeCopies(
+  context: Context,
   api: JetStreamApi,
   copies: readonly PlannedCopy[],
   before: readonly LiveCopy[],
@@ -41,10 +42,10 @@ export async function wakeCopies(
     `"${stream}" may take 2 minutes to continue, because it could not be reconnected: ${why}`;
   const waking = copies.filter(({ kind, reconnects }) => kind === "mirror" || reconnects);
   const notes = await eachStream({ api, before }, waking, failed, async (home, info, own) => {
-    if (info.config.mirror) return await electAgain(home, info);
+    if (info.config.mirror) return await electAgain(uncancelled(context), home, info);
     await reconnectSources(home, info.config, (source) => own.some((copy) => copy.source === sourceKey(source)));
   });
-  return [...notes, ...(await takeStartsBack(api, copies, before))];
+  return [...notes, ...(await takeStartsBack(uncancelled(context), api, copies, before))];
 }
 
 /**
@@ -52,6 +53,7 @@ export async function wakeCopies(
  * otherwise. Afterwards it does harm if the origin is ever created again, so it is taken back where one comes soon.
  */
 async function takeStartsBack(
+  context: Context,
   api: JetStreamApi,
   copies: readonly PlannedCopy[],
   before: readonly LiveCopy[],
@@ -69,9 +71,10 @@ async function takeStartsBack(
   const known = new Map<PlannedCopy, LiveCopy>();
   const all = copies.filter(({ startSequence }) => startSequence !== undefined);
   const waiting = new Set(all);
-  for (const until = Date.now() + firstMessageMs; waiting.size > 0 && Date.now() < until; await sleep(100)) {
+  await until(context, firstMessage, async () => {
     for (const copy of waiting) if (await hasCopied(copy)) waiting.delete(copy);
-  }
+    return waiting.size === 0;
+  });
   const stays = ({ stream, startSequence }: PlannedCopy): string =>
     `a source of "${stream}" keeps opt_start_seq ${startSequence}: remove that once it has copied a new message`;
   const done = all.filter((copy) => !waiting.has(copy));
@@ -96,15 +99,15 @@ async function setStarts(
 }
 
 /** A new leader connects to the origin at once. */
-async function electAgain(api: JetStreamApi, { config, cluster }: StreamInfo): Promise<void> {
+async function electAgain(context: Context, api: JetStreamApi, { config, cluster }: StreamInfo): Promise<void> {
   const followers = cluster?.replicas ?? [];
   if (followers.length === 0 || !followers.every(({ current }) => current)) return;
   await api.request(`STREAM.LEADER.STEPDOWN.${config.name}`);
-  for (const until = Date.now() + electionMs; Date.now() < until; await sleep(100)) {
+  await until(context, timings.stepDown, async () => {
     const asked = api.request<StreamInfo>(`STREAM.INFO.${config.name}`, undefined, { timeoutMs: 500 });
     const leader = (await asked.catch(unlessCancelled))?.cluster?.leader;
-    if (leader && leader !== cluster?.leader) return;
-  }
+    return Boolean(leader) && leader !== cluster?.leader;
+  });
 }
 
 /** Attaches the sources that a killed restore left detached, and returns the account as it is then. */

@@ -5,13 +5,9 @@ import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { isAtLeast } from "../../jetstream/server-version.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { PendingRestores } from "../pending/pending-restores.ts";
-import type { PreparedRestore } from "../plan/prepare-restore.ts";
+import { isAtomic, type PreparedRestore } from "../plan/prepare-restore.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { mayBeClosed } from "../swap/closed-config.ts";
-
-/** Whether the server creates the stream with all its messages, or not at all. Pure. */
-export const isAtomic = ({ plan: { route, format }, target }: PreparedRestore): boolean =>
-  !target.clustered && (route === "as-v1" || (route === "as-is" && format === "v1"));
 
 /** Without the permission, a server behind a leaf connection says nothing. */
 const answerMs = 2_000;

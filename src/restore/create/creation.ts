@@ -12,7 +12,7 @@ import type { PendingRestores } from "../pending/pending-restores.ts";
 import { restoredInstead } from "../pending/restored-instead.ts";
 import type { LiveCopy } from "../plan/live-copies.ts";
 import { withCopiesNow } from "../plan/observe-live.ts";
-import { closed, type PreparedRestore, reopened } from "../plan/prepare-restore.ts";
+import { closed, isAtomic, type PreparedRestore, reopened } from "../plan/prepare-restore.ts";
 import { verifyRestore } from "../plan/read-content.ts";
 import type { WaitBudget } from "../plan/replicas-behind.ts";
 import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
@@ -24,7 +24,7 @@ import { planOutdated } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import type { Sending, SwapContent, SwapOrder } from "../swap/swap-order.ts";
 import { noSafety } from "../swap/swap-safety.ts";
-import { isAtomic, isMarkOf, markFor } from "./creation-mark.ts";
+import { isMarkOf, markFor } from "./creation-mark.ts";
 
 /** What the creations of one job share. */
 export interface CreateJob extends Pick<SwapJob, "session" | "sending"> {
@@ -73,7 +73,7 @@ export async function createStream(
       ...done.outcome.notes,
       ...content.copyNotes,
       ...(await replicaNotes(session, info, { ...context, wait })),
-      ...(await wakeCopies(session.api, done.plan.copies ?? [], content.copies)),
+      ...(await wakeCopies(context, session.api, done.plan.copies ?? [], content.copies)),
     ];
     return { ...done, info, plan: { ...done.plan, config: given.plan.config }, outcome: { ...done.outcome, notes } };
   } catch (error) {

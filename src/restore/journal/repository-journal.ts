@@ -1,4 +1,4 @@
-import { accountName } from "../../backup/repository/account-name.ts";
+import { accountName } from "../../jetstream/accounts/account-name.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { listReports, type ReportName, reportPrefix } from "../../repository/reports/reports.ts";

@@ -6,6 +6,7 @@ import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { maxPayloadOf } from "../../jetstream/link-limit.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
+import { currentDate } from "../../system/context.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 import { chunkPrefix, entryPrefix } from "./bucket-entry.ts";
@@ -62,7 +63,7 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
 }
 
 /** Nanoseconds since 1970. Servers before 2.10 do not tell their time. */
-export const serverNow = ({ ts }: StreamInfo): bigint => parseRfc3339(ts ?? "") ?? nanosecondsOf(new Date());
+export const serverNow = ({ ts }: StreamInfo): bigint => parseRfc3339(ts ?? "") ?? nanosecondsOf(currentDate());
 
 /**
  * The subjects of some keys or objects in the backups of a bucket, for a restore of only those. Throws USAGE,

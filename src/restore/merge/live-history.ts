@@ -13,6 +13,7 @@ import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { type History, openHistory } from "../../source/merge/history.ts";
+import { currentDate } from "../../system/context.ts";
 import { reportedConsumers } from "../swap/find-led.ts";
 
 export interface LiveHistory extends History {
@@ -31,7 +32,7 @@ export async function liveHistory(session: Session, seen: StreamInfo, signal?: A
   const { name } = seen.config;
   // Consumers first: one that moves on meanwhile must not seem to be ahead of the stream.
   const reported = await reportedConsumers(session, seen);
-  const now = (): string => new Date().toISOString();
+  const now = (): string => currentDate().toISOString();
   const listed = await listedState(session, await seeStream(session, name, now), now);
   const info = listed?.info ?? (await session.api.streamInfo(name));
   const { state, config, created } = info;

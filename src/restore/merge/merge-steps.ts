@@ -11,6 +11,7 @@ import { renumberedMirror, renumberedSources } from "../../source/merge/follow-r
 import { firstFrom, type History, openHistory } from "../../source/merge/history.ts";
 import { applyMerge, findMerge, type Merge, type MergeOptions } from "../../source/merge/merge-histories.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
+import { systemClock } from "../../system/clock.ts";
 import { countText } from "../../text/text.ts";
 import { unlessCancelled } from "../plan/live-copies.ts";
 import { highestSeen } from "../plan/plan-copies.ts";
@@ -151,7 +152,7 @@ async function renumberingOf({ alignment }: Merge, newer: History): Promise<Renu
   const isWhole = alignment.relation === "created-anew" || firstMoved === 0;
   const first = isWhole ? 1 : firstMoved;
   const created = isWhole ? parseRfc3339(newer.description.created ?? "") : undefined;
-  const since = created ?? (await firstFrom(newer, first))?.time ?? BigInt(Date.now()) * 1_000_000n;
+  const since = created ?? (await firstFrom(newer, first))?.time ?? BigInt(systemClock.now()) * 1_000_000n;
   return { first, last: by + first - 1, by, since };
 }
 

@@ -8,7 +8,7 @@ import { placeFields } from "../safety/saved-stream.ts";
 import { Swap } from "../swap/swap.ts";
 import { planOutdated } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
-import type { SwapOrder } from "../swap/swap-order.ts";
+import type { Change, SwapOrder } from "../swap/swap-order.ts";
 import { MergedContent } from "./merged-content.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
 import { swapSummary } from "./swap-summary.ts";
@@ -25,34 +25,38 @@ export interface MergeRequest {
   readonly planned: PlannedMerge;
   /** When the stream was blocked, if it is already; ms since 1970. */
   readonly blockedAt?: number | undefined;
-  /** Plans from the journal and the server as they are then. */
-  readonly planAgain: () => Promise<PlannedMerge>;
+  /** Whether other streams name its sequences, so that it matters how many of them move. */
+  readonly hasCopies: boolean;
+  /** Plans from the server as it is then. Unless it has only grown, the journal is read again too. */
+  readonly planAgain: (change: Change) => Promise<PlannedMerge>;
 }
 
 /** Swaps a live stream for the merged one. Throws what {@link Swap} throws. */
 export async function mergeStream(
   context: EventContext<StreamRestoreEvent>,
   job: SwapJob,
-  { planned: first, blockedAt, planAgain }: MergeRequest,
+  { planned: first, blockedAt, hasCopies, planAgain }: MergeRequest,
 ): Promise<MergedOne> {
   const { session } = job;
   const clock = clockOf(context);
   const started = clock.now();
   let [planned, content] = [first, new MergedContent(session, first)];
-  const orderOf = (): SwapOrder => ({
+  const orderOf = (isBlocked = false): SwapOrder => ({
     work: planned.work,
     keeps: true,
     isContinued: planned.unfinished !== undefined,
+    holdsUpTo: isBlocked ? undefined : roomOf(planned, hasCopies),
     entry: planned,
     live: planned.live?.info,
     content,
-    planAgain: async (_found, isOwnChange) => {
-      if (planned.live && !isOwnChange) throw planOutdated(planned.config.name);
-      const again = await planAgain();
+    planAgain: async (_found, change) => {
+      if (planned.live && change === "foreign") throw planOutdated(planned.config.name);
+      const again = await planAgain(change);
       if (again.prepared.plan.action === "refuse") throw refusal(again.prepared);
-      if (again.work === "swap" && again.live) await verifyMerge(again.merge, {});
+      // Growth adds nothing to what the backups give.
+      if (again.work === "swap" && again.live && change !== "growth") await verifyMerge(again.merge, {});
       [planned, content] = [again, new MergedContent(session, again)];
-      return orderOf();
+      return orderOf(change === "growth");
     },
   });
   const swapped = await new Swap(context, job, orderOf()).run();
@@ -71,7 +75,7 @@ export async function mergeStream(
     ...sent,
     outcome: {
       ...sent.outcome,
-      notes: [...notes, ...replicas, ...(await content.copies.wake()), ...sent.outcome.notes],
+      notes: [...notes, ...replicas, ...(await content.copies.wake(context)), ...sent.outcome.notes],
     },
     info,
     seconds: (clock.now() - started) / 1000,
@@ -80,4 +84,10 @@ export async function mergeStream(
     ...(place && placeFields(place)),
   };
   return { planned, done };
+}
+
+/** The last sequence that the plan has room for. Only a blocked stream gets no more messages. Pure. */
+function roomOf({ live, isSettled, renumbering }: PlannedMerge, hasCopies: boolean): number | undefined {
+  if (!isSettled) return live?.lastSequence;
+  return hasCopies ? renumbering?.last : undefined;
 }

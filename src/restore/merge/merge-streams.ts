@@ -192,10 +192,8 @@ export class StreamMerges implements Work {
     const { journal, safety } = this.#shared;
     const { stream } = shown.prepared.plan;
     const { away, ...ready } = await this.#related.prepare(stream, (name) => this.#ready.has(name));
-    const { planned, done: made } = await mergeStream(away ? uncancelled(context) : context, this.#shared, {
-      ...ready,
-      planAgain: () => this.#related.planAgain(stream),
-    }).finally(() => safety.forget(stream));
+    const merging = mergeStream(away ? uncancelled(context) : context, this.#shared, ready);
+    const { planned, done: made } = await merging.finally(() => safety.forget(stream));
     if (!made) {
       await this.#endWithoutWork(planned);
       return { stream, status: "skipped", plan: planned.prepared.plan };

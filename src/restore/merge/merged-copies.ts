@@ -1,6 +1,7 @@
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { History } from "../../source/merge/history.ts";
+import type { Context } from "../../system/context.ts";
 import { nameList } from "../../text/text.ts";
 import { setCopyStarts, wakeCopies } from "../copies/continue-copies.ts";
 import { copiesNow, copyName, type LiveCopy } from "../plan/live-copies.ts";
@@ -62,8 +63,8 @@ export class MergedCopies {
   }
 
   /** Call it once the stream is open. Returns notes. */
-  async wake(): Promise<string[]> {
-    return [...this.#notes, ...(await wakeCopies(this.#api, this.#copies, this.#planned.copies))];
+  async wake(context: Context): Promise<string[]> {
+    return [...this.#notes, ...(await wakeCopies(context, this.#api, this.#copies, this.#planned.copies))];
   }
 }
 

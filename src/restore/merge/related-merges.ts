@@ -5,7 +5,6 @@ import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
 import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import { clockOf, uncancelled } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { UnfinishedMerge } from "../journal/swap-journal.ts";
 import { originsOf } from "../plan/copying-rules.ts";
@@ -15,10 +14,10 @@ import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { originNames, restoreOrder } from "../plan/schedule.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import type { SavedPlace } from "../safety/saved-stream.ts";
-import { blockPublishers, openStream } from "../swap/block-publishers.ts";
 import type { Swapped } from "../swap/swap.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import { takeCopyAway } from "../swap/take-away.ts";
+import type { MergeRequest } from "./merge-stream.ts";
 import { MergedCopies } from "./merged-copies.ts";
 import { type PlanMergeOptions, type PlannedMerge, planMerge } from "./plan-merge.ts";
 import type { MergedOrigin, Relatives } from "./relatives.ts";
@@ -38,12 +37,9 @@ interface Member {
   ended?: { readonly endNote: () => Promise<void>; isNoted: boolean };
 }
 
-export interface ReadyMerge {
-  readonly planned: PlannedMerge;
+export interface ReadyMerge extends MergeRequest {
   /** Where it was saved, if it was deleted ahead of its origin's swap. */
   readonly away?: SavedPlace | undefined;
-  /** Since when its publishers are blocked, if they are already; ms since 1970. */
-  readonly blockedAt?: number | undefined;
 }
 
 /**
@@ -111,7 +107,7 @@ export class RelatedMerges {
       ({ planned, ended }) => planned?.prepared.plan.action !== "refuse" && planned?.work === "swap" && !ended,
     );
     if (failed && (goesFirst || member.unfinished)) throw originFailed(member, failed);
-    if (given.work !== "swap") return { planned: given };
+    if (given.work !== "swap") return this.#request(member, given, []);
     const away = goesFirst ? await this.#takeAway(member, isReady) : undefined;
     const copies = [
       ...namesOf(await this.#takeCopiesAway(member, isReady)),
@@ -120,30 +116,21 @@ export class RelatedMerges {
     // The plan may read from streams that have been deleted since.
     const isOutdated =
       away !== undefined || copies.length > 0 || member.origins.some(({ planned }) => planned?.work === "swap");
-    let planned = isOutdated ? await this.#plan(member) : given;
-    let blockedAt = away?.blockedAt;
-    const { live, renumbering, isSettled } = planned;
-    // The plan has room only for so many messages, and only a blocked stream gets no more.
-    if (live && (!isSettled || (renumbering && planned.copies.length + member.copies.length > 0))) {
-      blockedAt = clockOf(this.#options).now();
-      try {
-        const { state } = await blockPublishers(uncancelled(this.#options), this.#session, live.info);
-        const last = isSettled ? (renumbering?.last ?? 0) : live.lastSequence;
-        if (state.last_seq > last) planned = await this.#plan(member);
-      } catch (error) {
-        await openStream(this.#session, withoutAside(live.info.config)).catch(() => {});
-        throw error;
-      }
-    }
-    return { planned: withoutCopies(planned, copies), away: away?.deleted[0]?.taken.saved.place, blockedAt };
+    const request = this.#request(member, isOutdated ? await this.#plan(member) : given, copies);
+    return { ...request, away: away?.deleted[0]?.taken.saved.place, blockedAt: away?.blockedAt };
   }
 
-  /** Plans a stream from the journal and the server as they are now. Throws what planning throws. */
-  async planAgain(stream: string): Promise<PlannedMerge> {
-    const member = this.#members.get(stream) as Member;
-    member.unfinished = await this.#options.journal.unfinished(stream);
-    const away = namesOf(member.copies.filter((copy) => copy.away));
-    return withoutCopies(await this.#plan(member), away);
+  /** `gone`: the copies that were taken away for its swap. */
+  #request(member: Member, planned: PlannedMerge, gone: readonly string[]): MergeRequest {
+    return {
+      planned: withoutCopies(planned, gone),
+      hasCopies: planned.copies.length + member.copies.length > 0,
+      planAgain: async (change) => {
+        if (change !== "growth") member.unfinished = await this.#options.journal.unfinished(member.config.name);
+        const away = namesOf(member.copies.filter((copy) => copy.away));
+        return withoutCopies(await this.#plan(member), [...gone, ...away]);
+      },
+    };
   }
 
   /** A stream is complete. Calls `endNote` as soon as no copy needs its note, and throws what that throws. */

@@ -2,10 +2,11 @@ import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { accountNameOf } from "../../backup/repository/account-name.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import { accountNameOf } from "../../jetstream/accounts/account-name.ts";
 import { type ConnectedAs, connectedAs, isSameServer } from "../../jetstream/connected-as.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { type Context, clockOf, currentDate } from "../../system/context.ts";
 import { hostMark, isAlive } from "../../system/files/dead-leftovers.ts";
 import { fileNameOf } from "../../system/files/file-name-of.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
@@ -22,7 +23,7 @@ import {
 } from "./pending-restore.ts";
 import { type StreamProgress, streamProgress } from "./stream-progress.ts";
 
-export interface PendingRestoresOptions {
+export interface PendingRestoresOptions extends Pick<Context, "clock"> {
   /** A second place for the notes, for runs that do not see the backup's directory. Undefined: none. */
   readonly registry?: string | undefined;
   /** Paths that this run reads or writes. Notes in them or next to them are read too. */
@@ -107,7 +108,7 @@ export class PendingRestores {
       stream,
       server,
       account: account ?? null,
-      since: new Date().toISOString(),
+      since: currentDate(this.#options).toISOString(),
       before: stood,
       after,
       merge,
@@ -176,7 +177,7 @@ export class PendingRestores {
       this.#known.add(restore.id);
       const account = restore.account === null || as.account === undefined || restore.account === as.account;
       if (!account || !isSameServer(restore.server, as.server)) continue;
-      const running = await mayRun(restore);
+      const running = await mayRun(restore, this.#options);
       if (!running) this.noted.add(restore.stream);
       // Another run restored the stream, or a person removed the note because the stream should stay deleted.
       const settled = restore.note !== null && !existsSync(restore.note) && existsSync(restore.before?.backup ?? "");
@@ -195,12 +196,12 @@ export class PendingRestores {
 }
 
 /** Whether the restore that wrote a note may still be running. */
-export async function mayRun({
-  process: { host, pid },
-  since,
-}: Pick<PendingRestore, "process" | "since">): Promise<boolean> {
+export async function mayRun(
+  { process: { host, pid }, since }: Pick<PendingRestore, "process" | "since">,
+  context: Context = {},
+): Promise<boolean> {
   if (pid === process.pid) return false;
-  return host === (await hostMark()) ? isAlive(pid) : Date.now() - Date.parse(since) < longestMs;
+  return host === (await hostMark()) ? isAlive(pid) : clockOf(context).now() - Date.parse(since) < longestMs;
 }
 
 async function removeAll(files: readonly string[]): Promise<void> {

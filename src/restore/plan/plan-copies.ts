@@ -4,6 +4,7 @@ import { serverHash } from "../../jetstream/server-hash.ts";
 import { isAtLeast, type ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { isMoved, type Renumbering } from "../../source/merge/renumbering.ts";
+import { systemClock } from "../../system/clock.ts";
 import { copyName, type LiveCopy } from "./live-copies.ts";
 import type { PlannedCopy, RestorePlan, RestoreTarget } from "./restore-plan.ts";
 
@@ -67,7 +68,7 @@ function reportedPosition({ info, source, seen }: LiveCopy, stream: CopiedStream
   const { existing, renumbering, version } = stream;
   // An older server may be waiting for a stream that was created again to reach its position.
   if (!existing || (renumbering && !versionRules(version).remembersOrigins)) return undefined;
-  const ageMs = (Date.parse(info.ts ?? "") || Date.now()) - Date.parse(existing.created);
+  const ageMs = (Date.parse(info.ts ?? "") || systemClock.now()) - Date.parse(existing.created);
   const all = (info.sources ?? []) as readonly { name: string; lag?: number; active?: number }[];
   const own = all.filter(({ name, active = -1 }) => name === source.name && active >= 0 && active / 1e6 < ageMs);
   if (own.length === 0) return undefined;

@@ -132,6 +132,10 @@ export function withContent(basis: RestoreBasis, content: Content): PreparedRest
   return basis.closing ? closed(prepared, basis.closing) : prepared;
 }
 
+/** Whether the server creates the stream with all its messages, or not at all. Pure. */
+export const isAtomic = ({ plan: { route, format }, target }: PreparedRestore): boolean =>
+  !target.clustered && (route === "as-v1" || (route === "as-is" && format === "v1"));
+
 /** The same restore of a stream that no publisher reaches. That holds also if it is planned again. Pure. */
 export function closed(prepared: PreparedRestore, closing: Closing): PreparedRestore {
   const { plan } = prepared;

@@ -90,7 +90,7 @@ export class Replacement implements SwapContent {
       ...rivals.map(rivalNote),
       ...overtakenNotes(overtaken),
       ...(await replicaNotes(session, info, { ...this.#context, wait })),
-      ...(await wakeCopies(session.api, plan.copies ?? [], live.copies)),
+      ...(await wakeCopies(this.#context, session.api, plan.copies ?? [], live.copies)),
     ];
     const outcome = { ...done.outcome, notes: [...done.outcome.notes, ...notes] };
     return { ...done, plan, info, seconds, outcome, ...(first && placeFields(first.place)) };
@@ -142,9 +142,9 @@ export class Replacement implements SwapContent {
       live,
       content: this,
       mayGoUnblocked: true,
-      planAgain: async (found, isOwnChange) => {
+      planAgain: async (found, change) => {
         // An open stream is somebody else's work, and may have new messages.
-        if (!isOwnChange || (found && asideStage(found.config) === undefined)) throw planOutdated(plan.stream);
+        if (change === "foreign" || (found && asideStage(found.config) === undefined)) throw planOutdated(plan.stream);
         return this.#order(found, true);
       },
     };

@@ -1,5 +1,5 @@
-import { accountNameOf } from "../../backup/repository/account-name.ts";
 import { isRelightError, type RelightError } from "../../errors.ts";
+import { accountNameOf } from "../../jetstream/accounts/account-name.ts";
 import type { ConnectedAs } from "../../jetstream/connected-as.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { siteOf } from "../../jetstream/site-of.ts";

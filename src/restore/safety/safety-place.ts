@@ -5,12 +5,13 @@ import type { StoredStream } from "../../archive/read-backup.ts";
 import { isSafetyName, safetyName } from "../../archive/safety-name.ts";
 import { RelightError } from "../../errors.ts";
 import { backupJsonName } from "../../formats/directory/backup-json.ts";
+import { type Context, currentDate } from "../../system/context.ts";
 import { fileSystemError } from "../../system/files/file-system-error.ts";
 import { isDirectory, makeDirectory } from "../../system/files/make-directory.ts";
 import { acceptedName } from "../../system/files/names-on-volume.ts";
 import { syncDirectory } from "../../system/files/staged-directory.ts";
 
-export interface SafetyPlaceOptions {
+export interface SafetyPlaceOptions extends Pick<Context, "clock"> {
   /** The path that the user passed. Default: the path of each backup. */
   readonly from?: string | undefined;
   /** Put all safety backups into this directory. */
@@ -24,11 +25,12 @@ export interface SafetyPlaceOptions {
  */
 export class SafetyPlace {
   readonly #options: SafetyPlaceOptions;
-  readonly #time = new Date();
+  readonly #time: Date;
   readonly #runs = new Map<string, Promise<string>>();
 
   constructor(options: SafetyPlaceOptions) {
     this.#options = options;
+    this.#time = currentDate(options);
   }
 
   /** Creates an empty directory for one stream, so that no other run can use it. Throws FILE_SYSTEM. */

@@ -6,6 +6,7 @@ import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { changedMeanwhile, type EncodeOptions, encodeArchive } from "../../source/encode-archive.ts";
+import { clockOf, currentDate } from "../../system/context.ts";
 import { readInTurns } from "../../system/files/read-in-turns.ts";
 import { lateConsumers } from "../plan/interest-last.ts";
 import { continuesAfter, type PreparedRestore, withContent } from "../plan/prepare-restore.ts";
@@ -70,10 +71,11 @@ export async function sendBackup(
   const proof =
     archive && !isVerified ? verifyRestore(prepared, { signal: options.signal, onStart }).then(accept) : undefined;
   proof?.catch(() => {});
-  let reported = 0;
+  const clock = clockOf(options);
+  let reported = Number.NEGATIVE_INFINITY;
   const report = (bytes: number): void => {
-    if (Date.now() - reported < 100 && bytes < totalBytes) return;
-    reported = Date.now();
+    if (clock.monotonic() - reported < 100 && bytes < totalBytes) return;
+    reported = clock.monotonic();
     options.onEvent?.({ kind: "sending", stream, bytes, totalBytes });
   };
   const unchanged = (path: string, { inUse }: Link): AsyncIterable<Uint8Array> => {
@@ -153,7 +155,7 @@ function encodingOf(
   return {
     format: plan.route === "as-v1" ? "v1" : plan.format,
     config: plan.config,
-    created: backup.created ?? new Date().toISOString(),
+    created: backup.created ?? currentDate(prepared.options).toISOString(),
     cut: edit?.spec,
     known: content.edited,
     continuesAfter: continuesAfter(prepared),

@@ -18,7 +18,7 @@ import { RepositorySource } from "../../source/repository-source.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { retry, until } from "../../system/until.ts";
-import type { JobProgress } from "../job-meter.ts";
+import type { JobProgress } from "../job/job-meter.ts";
 import { observeTarget } from "../plan/observe-target.ts";
 import type { IfExists, RestoreOptions, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../restore-result.ts";

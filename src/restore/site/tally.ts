@@ -1,3 +1,4 @@
+import { JobMeter } from "../job/job-meter.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import type { Compared } from "./compare-site.ts";
 import type { StepContext, StreamOutcome } from "./run-step.ts";
@@ -12,16 +13,13 @@ export class Tally implements StepContext {
   readonly compared: Compared[] = [];
   readonly #options: RestoreSiteOptions;
   readonly #planned: ReadonlyMap<string, PlannedStream>;
-  /** The bytes that were sent of each stream that is under way. */
-  readonly #sent = new Map<string, number>();
-  readonly #progress;
+  readonly #meter: JobMeter;
 
   constructor(plan: SitePlan, options: RestoreSiteOptions) {
-    const sent = plan.streams.filter(isSent);
+    const sizes = plan.streams.filter(isSent).map(({ key, bytes }) => [key, bytes] as const);
     this.#options = options;
     this.#planned = new Map(plan.streams.map((one) => [one.key, one]));
-    const totalBytes = sent.reduce((sum, { bytes }) => sum + bytes, 0);
-    this.#progress = { streams: 0, totalStreams: sent.length, bytes: 0, totalBytes };
+    this.#meter = new JobMeter(sizes, options.onProgress);
   }
 
   readonly outcomeOf = ({ key }: SiteStream): StreamOutcome | undefined => this.results.get(key);
@@ -43,25 +41,11 @@ export class Tally implements StepContext {
       });
     }
     this.#options.onResult?.({ key, account, stream, name, ...outcome });
-    const planned = this.#planned.get(key) as PlannedStream;
-    if (!isSent(planned)) return;
-    this.#progress.streams++;
-    this.#advance(planned, 1);
-    this.#sent.delete(key);
+    this.#meter.finish(key);
   };
 
   readonly onEvent = ({ key }: SiteStream, event: StreamRestoreEvent): void => {
-    const planned = this.#planned.get(key) as PlannedStream;
-    this.#options.onEvent?.(event, planned);
-    if (event.kind === "sending" && isSent(planned))
-      this.#advance(planned, event.bytes / Math.max(1, event.totalBytes));
+    this.#options.onEvent?.(event, this.#planned.get(key) as PlannedStream);
+    this.#meter.see(key, event);
   };
-
-  #advance({ key, bytes }: PlannedStream, part: number): void {
-    const before = this.#sent.get(key) ?? 0;
-    const now = Math.max(before, Math.round(bytes * Math.min(1, part)));
-    this.#sent.set(key, now);
-    this.#progress.bytes += now - before;
-    this.#options.onProgress?.({ ...this.#progress });
-  }
 }

@@ -2,12 +2,12 @@ import { isRelightError } from "../../errors.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
-import { isLed } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
+import { untilLed } from "../../jetstream/until-led.ts";
 import type { Context } from "../../system/context.ts";
-import { retry, until } from "../../system/until.ts";
+import { until } from "../../system/until.ts";
 import { nameList } from "../../text/text.ts";
 
 /** The stream as its leader has it, or undefined if there is none. Throws STREAM_OFFLINE, and what the API throws. */
@@ -18,11 +18,8 @@ export async function findLed(
 ): Promise<StreamInfo | undefined> {
   // Replicas that have just lost their leader do not answer.
   const isPassing = (error: unknown): boolean => isRelightError(error, "TIMEOUT") && api.topology !== "standalone";
-  const ask = (): Promise<StreamInfo | undefined> =>
-    retry(context, timings.election, () => api.findStream(stream), isPassing);
-  const info = await until(context, timings.election, ask, (one) => !one || isLed(one));
-  if (info && !isLed(info)) throw silentStream(stream, "it has no leader");
-  return info;
+  const ask = async (): Promise<{ info: StreamInfo | undefined }> => ({ info: await api.findStream(stream) });
+  return (await untilLed(context, { stream, patience: timings.election }, ask, isPassing)).info;
 }
 
 /** The consumers of applications. Throws STREAM_OFFLINE if one does not answer: its position would be lost. */

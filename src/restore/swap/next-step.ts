@@ -30,6 +30,8 @@ export type SwapState =
   | "blocked"
   /** It takes none, and all that it has is in a safety backup. */
   | "saved"
+  /** It takes none, and has more messages than the plan has room for. */
+  | "outgrown"
   | "missing"
   /** A restore has left it, and has not proven it. */
   | "half-made"
@@ -92,6 +94,8 @@ export function stateOf(facts: readonly SwapFact[], live: LiveStream | undefined
 
   const blocked = allOf(recent, "blocked").at(-1);
   if (blocked?.stream.created !== live.created || (blocked.isTight && live.stage !== "blocked")) return "serving";
+  const isOutgrown = isPlannedThere && live.lastSequence > (plan.holdsUpTo ?? Number.POSITIVE_INFINITY);
+  if (isOutgrown) return "outgrown";
   const holds = allOf(since(recent, "blocked"), "saved").findLast(isOfItsStream)?.holds;
   // What a mirror gets meanwhile stays in its origin.
   const holdsAll =
@@ -113,6 +117,8 @@ export function nextStep(facts: readonly SwapFact[], live: LiveStream | undefine
       return unlessEndless("block");
     case "blocked":
       return unlessEndless("save");
+    case "outgrown":
+      return unlessEndless("plan");
     case "saved":
       return aim === "take-away" && !isGoingBack ? "delete" : "restore";
     case "missing":

@@ -57,7 +57,8 @@ export class ServerSteps implements SwapSteps {
   async plan(): Promise<void> {
     const isOwnChange =
       this.order.isContinued || since(this.facts, "planned").some(({ kind }) => kind === "news" || kind === "saved");
-    const order = await this.order.planAgain(this.info, isOwnChange);
+    const isOutgrown = stateOf(this.facts, this.#live) === "outgrown";
+    const order = await this.order.planAgain(this.info, isOutgrown ? "growth" : isOwnChange ? "restore" : "foreign");
     this.facts.push(plannedFact(order));
   }
 
@@ -86,7 +87,7 @@ export class ServerSteps implements SwapSteps {
     }
     const saved = await safety.save(this.#cancellable, info, entry.backups.at(-1)?.location);
     await journal.noteSaved(entry, saved);
-    const consumers = keeps ? await reportedConsumers(session, info) : [];
+    const consumers = keeps ? await reportedConsumers(session, info, uncancelled(this.#context)) : [];
     const holds = { messages: saved.messages, lastSequence: saved.streamLastSequence };
     this.facts.push({ kind: "saved", stream, holds, taken: { info, saved, consumers } });
   }
@@ -172,7 +173,7 @@ export class ServerSteps implements SwapSteps {
     }
     // Publishers should not wait longer because one of these fails.
     await Promise.allSettled([
-      hasToOpen && num_replicas > 1 && awaitQuorum(session.api, this.#stream, replicaWait()),
+      hasToOpen && num_replicas > 1 && awaitQuorum(session.api, this.#stream, replicaWait(), this.#context),
       !first && retention !== "limits" && journal.noteComplete(entry, restored),
     ]);
     await this.#keeper.release();
@@ -252,7 +253,8 @@ export class ServerSteps implements SwapSteps {
     if (this.order.content && (state === "saved" || this.order.isContinued)) {
       await this.#holdName(state === "saved" && (saved.length > 1 || !this.order.live));
     }
-    const consumers = taken && this.order.keeps ? await reportedConsumers(session, taken.info) : [];
+    const consumers =
+      taken && this.order.keeps ? await reportedConsumers(session, taken.info, uncancelled(this.#context)) : [];
     const live = await this.#lookAtOnce();
     if (stateOf(this.facts, live) !== state) throw stillChanging(this.#stream);
     throwIfCancelled(this.#cancellable);

@@ -25,6 +25,8 @@ export interface Planned {
   readonly live: StreamMark | undefined;
   /** That stream was closed. If it has grown since, a transfer was still filling it. */
   readonly wasClosed: boolean;
+  /** The plan has room only for the messages up to this sequence. Undefined: for any number. */
+  readonly holdsUpTo?: number | undefined;
   /** The time of the newest message in the backups; ms since 1970. */
   readonly newestMs: number;
   /** False for a replacement: the new stream gets nothing of the old one. */

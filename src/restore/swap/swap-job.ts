@@ -34,12 +34,22 @@ export type ServerFact =
   | OfKind<SwapFact, "news">;
 
 export function plannedFact(order: SwapOrder): ServerFact {
-  const { work, keeps, isContinued, live, content } = order;
+  const { work, keeps, isContinued, holdsUpTo, live, content } = order;
   const newestMs = Date.parse(content?.lastTime ?? "") || 0;
   // A closed stream goes on copying from its sources.
   const wasClosed =
     keeps && live !== undefined && asideStage(live.config) === "restored" && !live.config.sources?.length;
-  return { kind: "planned", order, wasClosed, work, keeps, isContinued, newestMs, live: live && markOf(live) };
+  return {
+    kind: "planned",
+    order,
+    wasClosed,
+    work,
+    keeps,
+    isContinued,
+    holdsUpTo,
+    newestMs,
+    live: live && markOf(live),
+  };
 }
 
 /** The streams that have had the name since the plan, oldest first. */

@@ -7,7 +7,7 @@ import type { LiveStream } from "./next-step.ts";
 import type { Planned } from "./swap-facts.ts";
 
 /** What to swap for what. A merge, a replacement and a creation differ only in this. */
-export interface SwapOrder extends Pick<Planned, "work" | "keeps" | "isContinued"> {
+export interface SwapOrder extends Pick<Planned, "work" | "keeps" | "isContinued" | "holdsUpTo"> {
   /** What the journal gets. */
   readonly entry: BegunSwap;
   /** The stream that the plan has seen. */
@@ -18,12 +18,12 @@ export interface SwapOrder extends Pick<Planned, "work" | "keeps" | "isContinued
   readonly mayGoUnblocked?: boolean | undefined;
   /** Default: every stream is saved. */
   readonly isWorthSaving?: ((blocked: StreamInfo) => boolean) | undefined;
-  /**
-   * Plans again, as the next run would. `isOwnChange`: this run or another one has worked on the stream. Throws
-   * PLAN_OUTDATED if a person should see the new plan first.
-   */
-  planAgain(found: StreamInfo | undefined, isOwnChange: boolean): Promise<SwapOrder>;
+  /** Plans again, as the next run would. Throws PLAN_OUTDATED if a person should see the new plan first. */
+  planAgain(found: StreamInfo | undefined, change: Change): Promise<SwapOrder>;
 }
+
+/** Why a plan no longer holds. `growth`: it has no room for the newest messages. `restore`: this run or another one has worked on the stream. */
+export type Change = "growth" | "restore" | "foreign";
 
 /** A stream that is blocked and saved, and that leaves. */
 export interface TakenStream {

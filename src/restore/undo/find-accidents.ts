@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { compareStates, type LossKind } from "../../backup/loss/compare-states.ts";
-import { accountName } from "../../backup/repository/account-name.ts";
 import { exactState } from "../../backup/repository/live-messages.ts";
+import { accountName } from "../../jetstream/accounts/account-name.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
@@ -26,6 +26,7 @@ import { isInShard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { backupsBeforeLosses } from "../../repository/snapshots/stream-record.ts";
 import { earlierStreams, type StreamState, statesAt } from "../../source/choose-state.ts";
+import { currentDate } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { stateOfNote } from "../journal/repository-journal.ts";
 import { findLed, reportedConsumers } from "../swap/find-led.ts";
@@ -187,7 +188,7 @@ export class Accidents {
   ): Promise<FoundAccident | undefined> {
     if (!info) return accident("vanished", last, await this.#lastStates(last));
     const known = await this.#repository.readRecord(last.record);
-    const now = (): string => new Date().toISOString();
+    const now = (): string => currentDate().toISOString();
     const isQueue = (info.config.retention ?? "limits") !== "limits";
     const exact = await exactState(this.#session, { info, takenAt: now() }, { known, now });
     // After the messages: each that is gone by then has been delivered by now.

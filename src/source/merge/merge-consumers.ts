@@ -4,6 +4,7 @@ import { PendingColumns } from "../../formats/filestore/pending-columns.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { filtersOf } from "../../jetstream/consumer-filters.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
+import { systemClock } from "../../system/clock.ts";
 import { dayMs } from "../../time/duration.ts";
 import type { Alignment } from "./align.ts";
 import type { ConsumerPast, History } from "./history.ts";
@@ -145,7 +146,7 @@ function stateAt(state: ConsumerState, position: number, waiting: SequenceRanges
   const pending = new PendingColumns(waiting.count);
   const floor = waiting.count > 0 ? state.ackFloor.consumer : state.delivered.consumer;
   let delivery = floor;
-  const longAgo = BigInt(Date.now() - dayMs) * 1_000_000n;
+  const longAgo = BigInt(systemClock.now() - dayMs) * 1_000_000n;
   for (const [first, last] of waiting) {
     for (let sequence = first; sequence <= last; sequence++) pending.add(sequence, ++delivery, longAgo);
   }

@@ -55,7 +55,7 @@ export class PreparedJob implements AsyncDisposable {
   /** Runs the command to its end and judges it. Returns a kill before each request, and after each that changes something. */
   async listKills(): Promise<readonly Kill[]> {
     const kills: Kill[] = [];
-    await this.#play(({ subject }, request) => {
+    await this.play(({ subject }, request) => {
       kills.push({ request, moment: "before" });
       if (!onlyReads.test(subject)) kills.push({ request, moment: "after" });
       return undefined;
@@ -68,7 +68,7 @@ export class PreparedJob implements AsyncDisposable {
    * subject of the request, or undefined if this run ended with fewer requests.
    */
   playKill({ request, moment }: Kill): Promise<string | undefined> {
-    return this.#play((_, number) => (number === request ? moment : undefined));
+    return this.play((_, number) => (number === request ? moment : undefined));
   }
 
   /** A running copy of the stage, on which the accident is complete. */
@@ -104,7 +104,8 @@ export class PreparedJob implements AsyncDisposable {
     return this.#stage[Symbol.asyncDispose]();
   }
 
-  async #play(killsAt: KillsAt): Promise<string | undefined> {
+  /** Like {@link playKill}, with a kill where `killsAt` says. */
+  async play(killsAt: KillsAt): Promise<string | undefined> {
     const { task } = this;
     await using stage = await this.open();
     const { killedAt, code, stdout, stderr } = await this.runFirst(stage, killsAt);

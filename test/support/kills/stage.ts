@@ -112,7 +112,13 @@ export class Stage implements AsyncDisposable {
     this.#servers = settled.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
     for (const result of settled) if (result.status === "rejected") throw result.reason;
     // A cluster that has lost a server is not healthy until it has been recovered.
-    if (size > 1 && names.length === size) await awaitCluster(this.#servers, readyMs);
+    if (size === 1 || names.length < size) return;
+    await awaitCluster(this.#servers, readyMs);
+    // The routes of an account can connect later than those of the system account.
+    for (const { url } of trust === undefined ? this.#servers : []) {
+      await using nc = await connect({ servers: url, timeout: answerMs });
+      await eventually(() => jsRequest(nc, "INFO", undefined, { timeout: 1_000 }));
+    }
   }
 
   /** Kills a server, and deletes its disk. */

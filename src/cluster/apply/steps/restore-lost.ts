@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
 import { withoutAside } from "../../../jetstream/aside.ts";
@@ -13,6 +12,8 @@ import {
   type StreamRestoreResult,
 } from "../../../restore/restore-streams.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
+import { currentDate } from "../../../system/context.ts";
+import { pause } from "../../../system/until.ts";
 import { countText, groupDigits } from "../../../text/text.ts";
 import { mergeBegan, notePendingRestores, pendingBackup, withAbsolutePath } from "../../state/pending-restores.ts";
 import { warningMark } from "../recovery-request.ts";
@@ -110,7 +111,7 @@ async function notePending(context: StepContext): Promise<void> {
   if (!backup || pendingRestoreOf(context) || step.givesUp.length > 0) return;
   const given = { account: step.target.account ?? "", stream, backup: pendingBackup(backup), lacks: null };
   await context.note((ledger) =>
-    notePendingRestores(ledger, [withAbsolutePath(given)], mergeBegan, new Date().toISOString()),
+    notePendingRestores(ledger, [withAbsolutePath(given)], mergeBegan, currentDate(context).toISOString()),
   );
 }
 
@@ -179,6 +180,6 @@ async function freeOrphanedName(context: StepContext): Promise<boolean> {
   context.say("the server says that the name is taken, but has no such stream: the name is deleted first");
   await ask(api, `STREAM.DELETE.${stream}`).catch(ignoring("STREAM_NOT_FOUND"));
   // The server answers before the deletion has reached all servers.
-  await sleep(2_000, undefined, { signal: context.signal });
+  await pause(context, 2_000);
   return true;
 }

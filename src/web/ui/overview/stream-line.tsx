@@ -2,7 +2,7 @@ import { formatBytes, groupDigits } from "../../../text/text.ts";
 import { dayWords } from "../../../time/duration.ts";
 import type { StreamRow } from "../../server/api.ts";
 import { Mark, Time } from "../parts/mark.tsx";
-import { Loss, Target } from "../parts/target.tsx";
+import { AtRisk, Target } from "../parts/target.tsx";
 import { linkTo } from "../place.ts";
 
 interface Props {
@@ -30,7 +30,7 @@ export function StreamLine({ row, hasAccounts, index }: Props) {
         <Time at={safeUntil} />
       </td>
       <td class="loss number">
-        <Loss row={row} />
+        <AtRisk row={row} />
       </td>
       <td class="restore number">
         <Target ms={restoreMs} atMostMs={target.backWithinMs} />

@@ -21,6 +21,6 @@ export function Target({ ms, atMostMs }: Props) {
 }
 
 /** What would be lost now. A deleted stream has already lost whatever came after its last backup. */
-export function Loss({ row: { vanishedAt, lossMs, target } }: { readonly row: StreamRow }) {
+export function AtRisk({ row: { vanishedAt, lossMs, target } }: { readonly row: StreamRow }) {
   return vanishedAt === null ? <Target ms={lossMs} atMostMs={target.loseAtMostMs} /> : <span>deleted</span>;
 }

@@ -5,7 +5,7 @@ import type { AlarmRow, StreamDocument } from "../../server/api.ts";
 import { Mark, Pending, Time, TroubleNote } from "../parts/mark.tsx";
 import { Problems } from "../parts/problems.tsx";
 import { JobProgress } from "../parts/steps.tsx";
-import { Loss, Target } from "../parts/target.tsx";
+import { AtRisk, Target } from "../parts/target.tsx";
 import { choose, place } from "../place.ts";
 import { useDocument } from "../use-document.ts";
 import { ConsumerTable } from "./consumer-table.tsx";
@@ -88,7 +88,7 @@ function Facts({ row, momentsSince }: Pick<StreamDocument, "row" | "momentsSince
       <div>
         <dt>Would be lost</dt>
         <dd>
-          <Loss row={row} />
+          <AtRisk row={row} />
         </dd>
       </div>
       {momentsSince && (

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import { answerMs, jsRequest } from "../../test/support/js-request.ts";
-import { openTestSession } from "../../test/support/open-test-session.ts";
-import { publishAll } from "../../test/support/publish.ts";
-import { RecoveryCluster } from "../../test/support/recovery-cluster.ts";
-import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
-import { backupAccount } from "../backup/account/backup-account.ts";
+import { answerMs, jsRequest } from "../../../test/support/js-request.ts";
+import { openTestSession } from "../../../test/support/open-test-session.ts";
+import { publishAll } from "../../../test/support/publish.ts";
+import { RecoveryCluster } from "../../../test/support/recovery-cluster.ts";
+import { createConsumer, createStream } from "../../../test/support/stream-setup.ts";
+import { backupAccount } from "../../backup/account/backup-account.ts";
 import { findHalfStarted } from "./find-half-started.ts";
 
 describe("a consumer that is created while a cluster of 2.15 receives its work queue", () => {
@@ -33,7 +33,7 @@ describe("a consumer that is created while a cluster of 2.15 receives its work q
 
     for (const { name, url } of on.cluster.servers) {
       await using session = await openTestSession(url);
-      assert.deepEqual(await findHalfStarted(session.api, "Q", ["early", "other"]), ["early"], `through ${name}`);
+      assert.deepEqual(await findHalfStarted({}, session.api, "Q", ["early", "other"]), ["early"], `through ${name}`);
     }
   });
 });

@@ -1,1 +1,0 @@
-export { accountName, accountNameOf } from "../../jetstream/accounts/account-name.ts";

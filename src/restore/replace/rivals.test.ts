@@ -1,0 +1,60 @@
+import assert from "node:assert/strict";
+import { globSync, readFileSync } from "node:fs";
+import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { startController } from "../../../test/support/accidents/controller.ts";
+import { askLeader } from "../../../test/support/ask-leader.ts";
+import { judgeTask } from "../../../test/support/kills/judge-task.ts";
+import { PreparedJob } from "../../../test/support/kills/prepared-job.ts";
+import { StageHost } from "../../../test/support/kills/stage-host.ts";
+import { contentOf } from "../../../test/support/kills/task.ts";
+
+describe("a replacement that is not alone", { concurrency: true }, () => {
+  it("keeps a controller out, and saves every message that a publisher got acknowledged", async () => {
+    await using job = await PreparedJob.prepare({ job: "replace", source: "directory", version: "2.15", size: 1 });
+    await using stage = await job.open();
+    const nc = await stage.connect();
+    const stream = { name: "ORDERS", subjects: ["ORDERS.>"] };
+    const stopController = startController(nc, { stream, consumers: [] }, 1);
+    const acknowledged: string[] = [];
+    let isOver = false;
+    const publishing = (async () => {
+      for (let count = 0; !isOver; await sleep(2)) {
+        const payload = `live-${count++}.`;
+        const ack = await nc.request("ORDERS.a", payload, { timeout: 2_000 }).catch(() => undefined);
+        if (ack && !ack.json<{ error?: object }>().error) acknowledged.push(payload);
+      }
+    })();
+    const host = new StageHost(stage, "first");
+    const run = await host.run(job.task.command).finally(async () => {
+      isOver = true;
+      await Promise.all([publishing, stopController()]);
+    });
+    assert.equal(run.code, 0, run.stdout + run.stderr);
+
+    const found = (await askLeader(nc, "ORDERS")).messages.map(contentOf);
+    assert.deepEqual(found.slice(0, 6), job.task.streams[0]?.messages);
+    // The safety backups are read by a server.
+    for (const [at, file] of globSync(stage.path("safety", "**", "backup.json")).entries()) {
+      if (JSON.parse(readFileSync(file, "utf8")).state.messages === 0) continue;
+      await host.succeed(`stream restore ${file.replace(/.backup\.json$/, "")} --as SAVED${at}`);
+      for (const message of (await askLeader(nc, `SAVED${at}`)).messages) found.push(contentOf(message));
+    }
+    const kept = new Set(found.map((content) => content.split(" ")[1]));
+    assert.ok(acknowledged.length > 0);
+    assert.deepEqual(
+      acknowledged.filter((payload) => !kept.has(payload)),
+      [],
+    );
+  });
+
+  it("is done by one of several commands that begin at once, and the server lives on", async () => {
+    await using job = await PreparedJob.prepare({ job: "replace", source: "directory", version: "2.15", size: 1 });
+    await using stage = await job.open();
+    const hosts = ["a", "b", "c"].map((name) => new StageHost(stage, name));
+    const runs = await Promise.all(hosts.map((host) => host.start(job.task.command).ended));
+    const said = runs.map(({ stderr }) => stderr).join("");
+    assert.ok(runs.some(({ code }) => code === 0) && runs.every(({ code }) => code === 0 || code === 11), said);
+    await judgeTask(stage, job.task);
+  });
+});

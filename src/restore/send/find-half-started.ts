@@ -1,0 +1,44 @@
+import { ignoring } from "../../errors.ts";
+import type { ConsumerInfo } from "../../jetstream/api-types.ts";
+import { isLed } from "../../jetstream/is-led.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { type Context, uncancelled } from "../../system/context.ts";
+import { type Patience, until } from "../../system/until.ts";
+import { awaitLeaders } from "./read-back.ts";
+
+/** A replica that is about to start looks like one that never will, so it gets this long. */
+const starting: Patience = { withinMs: 1_500, everyMs: 10, longestPauseMs: 500 };
+
+/**
+ * The consumers of a restored stream that never start on the server that got the archive, because somebody else has
+ * created them while it arrived. Throws what the API throws for the stream.
+ *
+ * A client gets only the first answer, so either of two signs counts. That server answers without `cluster`. The
+ * consumer's leader lists that server as never heard.
+ */
+export async function findHalfStarted(
+  context: Context,
+  api: JetStreamApi,
+  stream: string,
+  names: readonly string[],
+): Promise<string[]> {
+  await awaitLeaders(api, stream, names, context);
+  const receiver = (await api.findStream(stream).catch(ignoring("TIMEOUT")))?.cluster?.leader;
+  const isHalfStarted = async (name: string): Promise<boolean> => {
+    let seemsSo = false;
+    const hasStarted = await until(uncancelled(context), starting, async () => {
+      const info = await api
+        .request<ConsumerInfo>(`CONSUMER.INFO.${stream}.${name}`, undefined, { timeoutMs: 500 })
+        .catch(ignoring());
+      if (!info || !isLed(info)) return false;
+      seemsSo = true;
+      const { cluster } = info;
+      return (
+        Boolean(cluster) && !cluster?.replicas?.some((one) => one.name === receiver && !one.current && !one.active)
+      );
+    });
+    return seemsSo && !hasStarted;
+  };
+  const found = await Promise.all(names.map(isHalfStarted));
+  return names.filter((_, at) => found[at]);
+}
