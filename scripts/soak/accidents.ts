@@ -2,7 +2,9 @@
 // [--controller MS] [--parallel 3] [--verbose]: plays random accidents while publishers and consumers run, and undoes
 // them. In half of them the command is killed and run again. A failed round prints what happened and the command that
 // repeats it. The last line is "N of N accidents were undone".
+
 import { parseArgs } from "node:util";
+import { type Excuse, excuseReasons } from "../../test/support/accidents/judge-round.ts";
 import { planRound } from "../../test/support/accidents/plan-round.ts";
 import type { PlayedRound } from "../../test/support/accidents/play-round.ts";
 import { playRounds, tellRound } from "../../test/support/accidents/play-rounds.ts";
@@ -61,10 +63,10 @@ const failed = all.filter(({ faults }) => faults.length > 0).map(({ round }) => 
 const acknowledged = all.reduce((sum, played) => sum + played.acknowledged, 0).toLocaleString("en");
 const killed = all.filter(({ wasKilled }) => wasKilled).length;
 console.log(`${acknowledged} acknowledged messages, ${killed} kills, ${Math.round((Date.now() - began) / 1000)} s`);
-const named = all.filter(({ neededTime }) => neededTime).map(({ round }) => round.number);
-if (named.length > 0) console.log(`needed --to, because the purge of a queue looked like work: ${named.join(",")}`);
-const overtaken = all.filter(({ wasOvertaken }) => wasOvertaken).map(({ round }) => round.number);
-if (overtaken.length > 0) console.log(`repeats not counted, because a controller made a consumer first: ${overtaken}`);
+for (const [excuse, reason] of Object.entries(excuseReasons)) {
+  const rounds = all.filter(({ excused }) => excused.has(excuse as Excuse)).length;
+  console.log(`excused in ${rounds} of them: ${reason}`);
+}
 if (failed.length > 0) console.log(`failed: ${failed.join(",")}`);
 console.log(`${all.length - failed.length} of ${all.length} accidents were undone`);
 process.exitCode = failed.length === 0 ? 0 : 1;

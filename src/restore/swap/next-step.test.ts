@@ -136,6 +136,11 @@ describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () =>
     }
   });
 
+  it("SW-02: notices a transfer that has ended since the plan, in a stream that a controller had opened", async () => {
+    const moves: Move[] = [...new Array<Move>(11).fill("first"), "controller", "second-runner", "first", "kill"];
+    await play({ accident: "purged", newer: 0, keeps: true, keepsCreated: true, notesBeginning: false, moves });
+  });
+
   it("SW-02, SW-04, SW-05: creates a stream, and takes nobody else's", async () => {
     for (let requests = 0; requests < mostRequests; requests++) {
       for (const one of disturbances)
@@ -150,6 +155,7 @@ describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () =>
       accident: fc.constantFrom(...accidents),
       newer: fc.nat(5),
       keeps: fc.boolean(),
+      isTight: fc.boolean(),
       keepsCreated: fc.boolean(),
       notesBeginning: fc.boolean(),
       moves: fc.array(move, { maxLength: 90, size: "max" }),
@@ -159,6 +165,7 @@ describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () =>
       "blocked",
       "half-made",
       "missing",
+      "outgrown",
       "overtaken",
       "restored",
       "saved",

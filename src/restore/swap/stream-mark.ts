@@ -11,15 +11,18 @@ export interface StreamMark {
   readonly lastSequence: number;
   /** Its messages have the times that they had in its origin. */
   readonly isMirror: boolean;
+  /** By the server's clock. A 2.9 server does not say. */
+  readonly seenAtMs?: number;
 }
 
-export const markOf = ({ created, state, config }: StreamInfo): StreamMark => ({
+export const markOf = ({ created, state, config, ts }: StreamInfo): StreamMark => ({
   created,
   messages: state.messages,
   firstSequence: state.first_seq,
   firstTimeMs: Date.parse(state.first_ts),
   lastSequence: state.last_seq,
   isMirror: Boolean(config.mirror),
+  ...(ts && { seenAtMs: Date.parse(ts) }),
 });
 
 /** Whether the stream has a message from before a time. A stream that somebody has just created has none. Pure. */
@@ -35,7 +38,8 @@ export function continues(then: StreamMark, now: StreamMark, newestMs: number): 
   if (now.created !== then.created || added < 0 || now.messages > then.messages + added) return false;
   if (now.messages === 0) return true;
   if (now.firstSequence > then.lastSequence) {
-    return !hasMessageUpTo(now, Math.min(newestMs, Date.parse(now.created) - 1));
+    const newSinceMs = Math.max(Date.parse(now.created), then.seenAtMs ?? 0);
+    return !hasMessageUpTo(now, Math.min(newestMs, newSinceMs - 1));
   }
   return now.firstSequence === then.firstSequence
     ? now.firstTimeMs === then.firstTimeMs

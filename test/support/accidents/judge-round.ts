@@ -18,15 +18,38 @@ export interface Evidence {
   readonly accidentBegan: number;
   readonly accidentEnded: number;
   readonly undoEnded: number;
-  /** Times whose acknowledgements no result can count: around a deletion, and during a run that was killed. */
-  readonly uncounted: readonly (readonly [from: number, to: number])[];
+  /** Times whose acknowledgements no result can count. */
+  readonly uncounted: readonly (readonly [from: number, to: number, why: Excuse])[];
+  /** The judge adds to it. */
+  readonly excused?: Set<Excuse>;
 }
+
+/** What the judge lets pass, and why. A round says which of them it has needed. */
+export const excuseReasons = {
+  "not backed up": "the accident hit messages that came after the backup",
+  "own rules": "the stream's limits removed a message, or its consumers have taken it",
+  "new times": "a server before 2.12 gets the messages of a stream in memory by publishing",
+  "new sequences": "the stream began again, by the accident or by a controller",
+  "floor moved": "a filtered purge made the server pass a message that stays",
+  "announced repeats": "the plan said that a consumer gets so many messages twice",
+  "last acknowledgements": "they came between the last look at a consumer and the deletion of its stream",
+  "killed run": "a consumer acknowledged messages while a run was at work that was then killed",
+  "controller first": "a controller made a consumer before the restore did, and the result said so",
+  "needed --to": "the purge of a queue looked like work that was done",
+} as const;
+export type Excuse = keyof typeof excuseReasons;
 
 export const textOf = ({ data = "" }: LeaderMessage): string => Buffer.from(data, "base64").toString();
 
 /** One fault for all texts, or none if there are no texts. */
 const fault = (texts: readonly string[], what: string): string[] =>
   texts.length === 0 ? [] : [`${texts.length} ${what}: ${texts.slice(0, 6).join(", ")}`];
+
+/** Notes the excuse if it applies. */
+function isExcused({ excused }: Evidence, why: Excuse, applies: boolean): boolean {
+  if (applies) excused?.add(why);
+  return applies;
+}
 
 const wants = ({ plan: { filter } }: Worker, subject: string): boolean => !filter || subject.endsWith(`.${filter}`);
 
@@ -45,7 +68,7 @@ function owed({ round, sent, backupBegan, accidentEnded }: Evidence): Sent[] {
   return sent.filter((one) => one.seq > 0 && (one.ended < backupBegan || one.began > accidentEnded || isSpared(one)));
 }
 
-/** The faults of one replica, after publishers and consumers have stopped. Pure. */
+/** The faults of one replica, after publishers and consumers have stopped. */
 export function judgeStream(evidence: Evidence, contents: LeaderContents): string[] {
   const { round, sent, seen, accidentBegan, undoEnded } = evidence;
   const copies = Map.groupBy(contents.messages, textOf);
@@ -56,21 +79,25 @@ export function judgeStream(evidence: Evidence, contents: LeaderContents): strin
   // Only a stream that began again gives new sequences, and a controller may have made one during the undo.
   const keepsSequence = ({ began, ended }: Sent): boolean =>
     ended < accidentBegan || began > undoEnded || (round.accident !== "re-creation" && !round.controllerMs);
-  const earlier = isPublishedAgain(round) ? [] : seen.flatMap(({ messages }) => messages.filter(textOf));
+  const earlier = seen.flatMap(({ messages }) => messages.filter(textOf));
+  const needed = new Set(owed(evidence));
+  const isMissing = (one: Sent): boolean =>
+    one.seq > 0 &&
+    !copies.has(one.text) &&
+    !isExcused(evidence, "own rules", mayBeGone(one)) &&
+    !isExcused(evidence, "not backed up", !needed.has(one));
+  const hasMoved = (one: Sent): boolean =>
+    stored(one.text)?.seq !== one.seq && !isExcused(evidence, "new sequences", !keepsSequence(one));
+  const hasNewTime = (one: LeaderMessage): boolean =>
+    (stored(textOf(one))?.time ?? one.time) !== one.time && !isExcused(evidence, "new times", isPublishedAgain(round));
   const mayBeGone = excuses(evidence, contents);
   return [
-    ...fault(texts(owed(evidence).filter((one) => !copies.has(one.text) && !mayBeGone(one))), "messages are missing"),
+    ...fault(texts(sent.filter(isMissing)), "messages are missing"),
     ...fault(texts(present.filter(({ text }) => copies.get(text)?.length !== 1)), "messages are doubled"),
     ...fault(texts(present.filter(({ outcome }) => outcome === "refused")), "refused messages were stored"),
     ...fault(texts(present.filter((one) => stored(one.text)?.subject !== one.subject)), "subjects changed"),
-    ...fault(
-      texts(acknowledged.filter((one) => keepsSequence(one) && stored(one.text)?.seq !== one.seq)),
-      "sequences changed",
-    ),
-    ...fault(
-      earlier.filter((one) => (stored(textOf(one))?.time ?? one.time) !== one.time).map(textOf),
-      "times changed",
-    ),
+    ...fault(texts(acknowledged.filter(hasMoved)), "sequences changed"),
+    ...fault(earlier.filter(hasNewTime).map(textOf), "times changed"),
     ...fault(texts(overtaken(acknowledged, contents)), "messages follow one that was sent after them"),
     ...fault(changedSettings(seen[0]?.info.config ?? {}, contents.info.config), "settings changed"),
   ];
@@ -110,19 +137,22 @@ function changedSettings(before: object, after: object): string[] {
     .map((key) => `${key} from ${JSON.stringify(was.get(key))} to ${JSON.stringify(is.get(key))}`);
 }
 
-/** The faults of a consumer that has nothing left to deliver. `twice`: what the command said of it. Pure. */
+/** The faults of a consumer that has nothing left to deliver. `twice`: what the command said of it. */
 export function judgeWorker(evidence: Evidence, worker: Worker, { messages }: LeaderContents, twice: number): string[] {
   const { name } = worker.plan;
   const isQueue = "retention" in evidence.round.config;
   const all = [...messages.map((one) => ({ ...one, text: textOf(one) })), ...(isQueue ? owed(evidence) : [])];
   const passed = new Set(evidence.sent.filter((one) => wasPassed(evidence, worker, one)).map(({ text }) => text));
   const missed = all.filter(
-    ({ text, subject }) => wants(worker, subject) && !worker.answered.has(text) && !passed.has(text),
+    ({ text, subject }) =>
+      wants(worker, subject) && !worker.answered.has(text) && !isExcused(evidence, "floor moved", passed.has(text)),
   );
   const foreign = evidence.sent.filter(({ text, subject }) => !wants(worker, subject) && worker.got.has(text));
-  const repeats = worker.repeats
-    .filter(({ confirmed }) => !evidence.uncounted.some(([from, to]) => from <= confirmed && confirmed <= to))
-    .map(({ text }) => text);
+  const isCounted = ({ confirmed }: { readonly confirmed: number }): boolean =>
+    worker.repeats.length <= twice ||
+    !evidence.uncounted.some(([from, to, why]) => isExcused(evidence, why, from <= confirmed && confirmed <= to));
+  const repeats = worker.repeats.filter(isCounted).map(({ text }) => text);
+  isExcused(evidence, Number.isFinite(twice) ? "announced repeats" : "controller first", repeats.length > 0);
   return [
     ...fault([...new Set(missed.map(({ text }) => text))], `messages were never acknowledged by ${name}`),
     ...fault(

@@ -5,7 +5,7 @@ import type { LocalServer } from "../../../src/drill/servers/local-server.ts";
 import { askLeader, type LeaderContents } from "../ask-leader.ts";
 import { patiently, requestMs } from "../histories/patiently.ts";
 import { Application } from "./application.ts";
-import { type Evidence, judgeStream, judgeWorker } from "./judge-round.ts";
+import { type Evidence, type Excuse, judgeStream, judgeWorker } from "./judge-round.ts";
 import { Operator } from "./operator.ts";
 import { judgeKeys } from "./overwrite-keys.ts";
 import type { Round } from "./plan-round.ts";
@@ -17,10 +17,8 @@ export interface PlayedRound {
   /** The commands, and what they said. */
   readonly story: readonly string[];
   readonly wasKilled: boolean;
-  /** The command found no loss, and `--to` was needed. */
-  readonly neededTime: boolean;
-  /** The command said that it could not count the repeats of a consumer. */
-  readonly wasOvertaken: boolean;
+  /** What the judge has let pass. */
+  readonly excused: ReadonlySet<Excuse>;
   /** How many messages were acknowledged. */
   readonly acknowledged: number;
 }
@@ -51,7 +49,8 @@ export async function playRound(
   const goOn = (): Promise<unknown> => Promise.all(publishers.map((one) => one.acknowledged(5)));
   const isGone = round.accident === "deletion";
   const faults: string[] = [];
-  let [wasKilled, neededTime] = [false, false];
+  const excused = new Set<Excuse>();
+  let wasKilled = false;
   try {
     await Promise.all([operator.init(), application.start()]);
     const backupBegan = performance.now();
@@ -76,22 +75,24 @@ export async function playRound(
         : ["undo", stream, ...(bucket ? ["--to", moment, "--key", "db.*"] : [])];
     const floors = round.accident === "filtered purge" ? await application.floors() : undefined;
     application.resume("undo");
-    const uncounted: [number, number][] = [];
+    const uncounted: [number, number, Excuse][] = [];
     const noteDeletion = (): void =>
-      void uncounted.push([performance.now() - deletionMs, performance.now() + deletionMs]);
+      void uncounted.push([performance.now() - deletionMs, performance.now() + deletionMs, "last acknowledgements"]);
     nc.subscribe(`$JS.API.STREAM.DELETE.${stream}`, { callback: noteDeletion });
     if (round.kill) {
       const began = performance.now();
       wasKilled = await operator.undoUntil(words, round.kill);
       // A controller and the publishers get their chance.
       await sleep(300);
-      if (wasKilled) uncounted.push([began, performance.now()]);
+      if (wasKilled) uncounted.push([began, performance.now(), "killed run"]);
     }
     const hasRestored = await operator.undo(words);
     // The counters of a queue can make a purge look like work that was done. The command then says to name a time.
     const isQueuePurge = "retention" in round.config && round.accident.endsWith("purge");
-    neededTime = isQueuePurge && !hasRestored && !operator.hasPlanned;
-    if (neededTime) await operator.undo(["undo", stream, "--to", moment]);
+    if (isQueuePurge && !hasRestored && !operator.hasPlanned) {
+      excused.add("needed --to");
+      await operator.undo(["undo", stream, "--to", moment]);
+    }
     const undoEnded = performance.now();
     await goOn();
     if (round.isRepeated && (await operator.undo(words))) faults.push("the same command changed the stream again");
@@ -100,7 +101,7 @@ export async function playRound(
     await operator.backUp().catch((error: Error) => faults.push(`the next ${error.message}`));
 
     const times = { backupBegan, accidentBegan, accidentEnded, undoEnded, uncounted };
-    const evidence: Evidence = { round, sent: application.sent, workers, seen, floors, ...times };
+    const evidence: Evidence = { round, sent: application.sent, workers, seen, floors, excused, ...times };
     const replicas = await readReplicas(nc, stream);
     for (const [server, contents] of replicas)
       faults.push(...judgeStream(evidence, contents).map((fault) => `${server}: ${fault}`));
@@ -113,9 +114,8 @@ export async function playRound(
     faults.push(error instanceof Error ? error.message : String(error));
   }
   const acknowledged = application.sent.filter(({ seq }) => seq > 0).length;
-  const wasOvertaken = operator.overtaken.length > 0;
   const story = [...operator.story, ...(faults.length > 0 ? await logLines(servers, account) : [])];
-  return { round, faults, story, wasKilled, neededTime, wasOvertaken, acknowledged };
+  return { round, faults, story, wasKilled, excused, acknowledged };
 }
 
 /** What the servers have logged about an account, in the order of time. */

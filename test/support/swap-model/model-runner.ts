@@ -12,6 +12,8 @@ export interface RunnerSetting {
   readonly keeps: boolean;
   /** A plain restore, which takes nobody's stream. */
   readonly creates?: boolean;
+  /** The plan of a merge has room for no further message. */
+  readonly isTight?: boolean;
   /** A single server keeps the creation time of a restored stream, and a cluster does not. */
   readonly keepsCreated: boolean;
   /** The journal on a host gets its first note only when a stream is saved. */
@@ -180,9 +182,10 @@ export class ModelRunner implements SwapSteps {
     this.facts.push({
       kind: "planned",
       work: !isComplete ? "swap" : live.stage === "open" ? "none" : "open",
-      live: live && markOfModel(live),
+      live: live && { ...markOfModel(live), seenAtMs: this.#world.now() },
       newestMs: Math.max(...(keeps ? older : backup).map(({ time }) => time)),
       keeps,
+      holdsUpTo: keeps && this.#setting.isTight && live?.stage === "open" ? live.last : undefined,
       wasClosed: keeps && live?.stage === "closed",
       isContinued: notes.length > 0,
     });
@@ -226,6 +229,7 @@ export class ModelRunner implements SwapSteps {
     const isTransferred = this.#setting.creates && stream?.stage === "closed" && stream.last > 0;
     this.#live = stream && {
       ...markOfModel(stream),
+      seenAtMs: this.#world.now(),
       stage: isTransferred ? "transferred" : stream.stage,
       differsFromPlan,
     };
