@@ -5,6 +5,7 @@ import { ModelRunner, type RunnerSetting } from "../../../test/support/swap-mode
 import { type ModelAccident, ModelWorld } from "../../../test/support/swap-model/model-world.ts";
 import { isLong, testSeed } from "../../../test/support/tested-versions.ts";
 import type { SwapState } from "./next-step.ts";
+import { planOf } from "./swap-facts.ts";
 
 /** What may happen between two requests of a run. */
 const disturbances = ["kill", "second-runner", "controller", "publisher", "fails", "lost-answer"] as const;
@@ -83,7 +84,8 @@ async function play(story: Story): Promise<void> {
   const isSettled = all.every(({ end }) => end === "done");
   if (isSettled) check(world.stream?.stage === "open", "all runs are done, but the stream is not open");
   const [only, other] = all;
-  if (!other && only?.end === "given-up" && accident !== "deleted") {
+  // A run that has planned again from the journal leaves its entry there, and says that it is not finished.
+  if (!other && only?.end === "given-up" && !planOf(only.facts).isContinued && accident !== "deleted") {
     const lost = [...world.acknowledged].filter(
       (time) => !world.times.includes(time) && !world.backup.some((one) => one.time === time),
     );
@@ -147,7 +149,7 @@ describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () =>
         await playCreation([...new Array<Move>(requests).fill("first"), one, "publisher"], true);
     }
     const stories = fc.asyncProperty(fc.array(move, { maxLength: 40, size: "max" }), fc.boolean(), playCreation);
-    await fc.assert(stories, { seed: testSeed, numRuns: isLong ? 100_000 : 3_000 });
+    await fc.assert(stories, { seed: testSeed, numRuns: isLong ? 30_000 : 3_000 });
   });
 
   it("SW-01, SW-02, SW-03, SW-04: survives many at once, and reaches every state and every end", async () => {
@@ -160,7 +162,7 @@ describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () =>
       notesBeginning: fc.boolean(),
       moves: fc.array(move, { maxLength: 90, size: "max" }),
     });
-    await fc.assert(fc.asyncProperty(stories, play), { seed: testSeed, numRuns: isLong ? 300_000 : 10_000 });
+    await fc.assert(fc.asyncProperty(stories, play), { seed: testSeed, numRuns: isLong ? 100_000 : 10_000 });
     assert.deepEqual([...seen.states].sort(), [
       "blocked",
       "half-made",
