@@ -51,6 +51,8 @@ export interface VersionRules {
   readonly placesOnOfflineServers: boolean;
   /** A cluster drops a restored consumer if somebody has created one of its name during the restore (2.15). */
   readonly dropsRestoredConsumers: boolean;
+  /** A cluster keeps the stream of a restore that has lost its client, and never starts it (2.15). */
+  readonly keepsAbandonedRestores: boolean;
   /** A consumer that gets more replicas can elect a new one, which lacks its position (before 2.15). */
   readonly electsEmptyConsumers: boolean;
   /** A cluster accepts both a restore and a creation of one stream if they come at the same moment (before 2.12.5). */
@@ -80,6 +82,7 @@ export function versionRules(version: ServerVersion): VersionRules {
     reservesArchive: isAtLeast(version, 2, 11, 1) || (is210 && version.patch >= 27),
     placesOnOfflineServers: isAtLeast(version, 2, 12),
     dropsRestoredConsumers: v2,
+    keepsAbandonedRestores: v2,
     electsEmptyConsumers: !v2,
     restoresCollide: !isAtLeast(version, 2, 12, 5),
     hangsAfterCollision: !isAtLeast(version, 2, 11, 9),

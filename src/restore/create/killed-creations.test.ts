@@ -7,9 +7,13 @@ import { runUntil } from "../../../test/support/accidents/run-until.ts";
 import { askLeader } from "../../../test/support/ask-leader.ts";
 import { assertSameStream } from "../../../test/support/compare-streams.ts";
 import { eventually } from "../../../test/support/eventually.ts";
+import { inRepository } from "../../../test/support/kills/jobs.ts";
+import { judgeTask } from "../../../test/support/kills/judge-task.ts";
 import { PreparedJob } from "../../../test/support/kills/prepared-job.ts";
-import type { Published } from "../../../test/support/kills/run-watched.ts";
+import { type Published, runWatched } from "../../../test/support/kills/run-watched.ts";
+import { Stage } from "../../../test/support/kills/stage.ts";
 import { StageHost } from "../../../test/support/kills/stage-host.ts";
+import { StageStream } from "../../../test/support/kills/stage-streams.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { publishOne } from "../../../test/support/publish.ts";
 import { answer, fetchMessages } from "../../../test/support/pull.ts";
@@ -59,6 +63,22 @@ describe("a restore that is killed while it creates a stream", { concurrency: tr
   it("SW-04: restores a stream again that a cluster has stored whole, and will never listen for", async () => {
     await using job = await PreparedJob.prepare({ job: "restore", source: "repository", version: "2.15", size: 3 });
     assert.ok(await job.play((request) => (isEndOf("CACHE", request) ? "before" : undefined)));
+  });
+
+  it("SW-04: does the same for a stream that could not be restored closed", async () => {
+    await using stage = await Stage.create({ version: "2.15", size: 3 });
+    await stage.found();
+    const host = new StageHost(stage, "first");
+    const orders = new StageStream(stage, "ORDERS", { num_replicas: 1, republish: { src: "ORDERS.>", dest: "re.>" } });
+    const task = { command: `restore latest ${inRepository}`, streams: [await orders.fill()] };
+    await host.succeed(`init --no-encryption ${inRepository}`);
+    await host.succeed(`backup ${inRepository}`);
+    await orders.delete();
+    const start = (port: number) => host.start(task.command, `nats://127.0.0.1:${port}`);
+    const killsAt = (request: Published) => (isEndOf("ORDERS", request) ? "before" : undefined);
+    assert.ok((await runWatched(stage.servers[0]?.port ?? 0, start, killsAt)).killedAt);
+    await new StageHost(stage, "second").succeed(task.command);
+    await judgeTask(stage, task);
   });
 
   it("SW-02: only opens a queue that was complete, so that no job is done twice", async () => {

@@ -10,6 +10,7 @@ import { type Context, clockOf } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { pause } from "../../system/until.ts";
 import { isAtomic, type PreparedRestore } from "../plan/prepare-restore.ts";
+import { isAbandoned } from "../send/is-abandoned.ts";
 import { settleConfig } from "../send/read-back.ts";
 import { isStub } from "../send/remove-half-made.ts";
 import type { LineWriter } from "./run-place.ts";
@@ -144,7 +145,7 @@ export class StreamJournal {
 }
 
 function startLine(prepared: PreparedRestore): StreamLine {
-  const { source, plan, facts } = prepared;
+  const { source, plan, facts, backup } = prepared;
   const durable = facts.consumers.filter(
     ({ name, config }) => config.durable_name && plan.expected.consumers.includes(name),
   );
@@ -155,6 +156,7 @@ function startLine(prepared: PreparedRestore): StreamLine {
     consumers: durable.length,
     settleConfig: plan.settleConfig,
     isAtomic: isAtomic(prepared),
+    created: backup.created,
     lastSequence: facts.lastSequence,
     streamLastSequence: facts.streamLastSequence,
     lastTime: null,
@@ -180,6 +182,7 @@ async function isComplete(api: JetStreamApi, info: StreamInfo, line: StreamLine,
     return isWhole && (verdict === "back" || inherited.messages === 0);
   }
   if (line.state === "finished") return true;
+  if (await isAbandoned(api, info, line.created).catch(() => false)) return false;
   return (verdict === "back" || state.messages === 0) && state.consumer_count >= line.consumers;
 }
 

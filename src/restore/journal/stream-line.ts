@@ -11,6 +11,8 @@ export interface StreamLine {
   readonly settleConfig: boolean;
   /** The server creates it with all its messages, or not at all. */
   readonly isAtomic?: boolean | undefined;
+  /** The creation time in its backup. */
+  readonly created?: string | undefined;
   /** The sequence of its last message. */
   readonly lastSequence: number;
   /** When that was stored. Null until the stream is complete. */

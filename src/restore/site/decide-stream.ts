@@ -4,6 +4,7 @@ import { leftoversOf, leftoverText, restoreLeftover } from "../../jetstream/rest
 import type { Session } from "../../jetstream/session.ts";
 import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
+import { isAbandoned } from "../send/is-abandoned.ts";
 import { isStub } from "../send/remove-half-made.ts";
 import type { PlannedStream } from "./site-plan.ts";
 import type { SiteRun } from "./site-run.ts";
@@ -65,17 +66,18 @@ export async function decideStream(
     return ifExists === "merge" ? { action, leftovers } : { action: "refuse", refusal: bareName };
   }
   if (creationMark(info.config)) return ifExists === "merge" ? { action, leftovers } : anew;
+  const isUnused =
+    info.state.messages === 0 || Date.parse(info.state.last_ts) <= Date.parse(one.backup?.lastTime ?? "");
   const halfMade = restoreLeftover(info.config);
   if (halfMade) {
     // With subjects of its own it may have taken messages, which must stay.
     const isOpen = info.config.subjects?.some((subject) => one.backup?.config.subjects?.includes(subject));
     if (!isOpen) return anew;
     if ((await run.judge(session, one, info)) === "back") return { action: "finish", leftovers };
-    const isUnused =
-      info.state.messages === 0 || Date.parse(info.state.last_ts) <= Date.parse(one.backup?.lastTime ?? "");
     const refusal = { code: "half-made", text: leftoverText(halfMade), hint: "Save its new messages first." };
     return isUnused ? anew : { action: "refuse", refusal };
   }
+  if (continues !== undefined && isUnused && (await isAbandoned(session.api, info))) return anew;
   if (ifExists === "merge") return { action: "merge", leftovers };
   const verdict = await run.judge(session, one, info);
   if (verdict === "back") return { action: "back", leftovers };
