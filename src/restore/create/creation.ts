@@ -53,8 +53,11 @@ export async function createStream(
   // A cluster that gives the killed transfer up would delete the next stream of that name.
   const passedMs = clockOf(context).monotonic() - job.lockedAt;
   if (isContinued) await pause(context, Math.max(0, timings.cutOffRestoreUnseen.withinMs - passedMs));
-  const content = new Creation(context, session, given, await markFor(session, given, pending));
-  const note = isAtomic(given) ? undefined : await pending.note(stream, null, restoredInstead(given));
+  const mark = await markFor(session, given, pending);
+  const content = new Creation(context, session, given, mark);
+  const note = isAtomic(given)
+    ? undefined
+    : await pending.note(stream, null, restoredInstead(given), { isMarked: mark !== undefined });
   const order: SwapOrder = {
     work: "create",
     keeps: false,

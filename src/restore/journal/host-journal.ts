@@ -57,7 +57,7 @@ export class HostJournal implements SwapJournal {
           config.name,
           before,
           { ...end, backup: backups.at(-1)?.location ?? "" },
-          { config, saved: backup },
+          { merge: { config, saved: backup } },
         );
     if (instead) await this.withdraw(config.name);
     this.#own.set(config.name, [...this.#ownOf(config.name), note]);

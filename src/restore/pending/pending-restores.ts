@@ -41,6 +41,11 @@ export interface FoundNote extends StoredNote {
   readonly running: boolean;
 }
 
+interface NoteChoices extends Pick<PendingRestore, "merge"> {
+  /** The stream has a creation's mark. The command then need not replace anything, which would hit finished streams too. */
+  readonly isMarked?: boolean;
+}
+
 export interface OpenNote {
   readonly restore: PendingRestore;
   /** The stream is complete: removes the note. Never throws: the next run checks a note that stays. */
@@ -94,7 +99,7 @@ export class PendingRestores {
     stream: string,
     before: OriginalStream | null,
     after: RestoredInstead,
-    merge?: PendingRestore["merge"],
+    { merge, isMarked = false }: NoteChoices = {},
   ): Promise<OpenNote> {
     const { command = plainCommand, registry } = this.#options;
     const { server, account } = await this.connectedAs();
@@ -121,7 +126,7 @@ export class PendingRestores {
               "skip",
               false,
             )
-          : command(after.backup, merge ? "merge" : "replace", true),
+          : command(after.backup, merge ? "merge" : isMarked ? "skip" : "replace", true),
       process: { host: await hostMark(), pid: process.pid },
     };
     this.#known.add(restore.id);
