@@ -53,6 +53,8 @@ export interface VersionRules {
   readonly dropsRestoredConsumers: boolean;
   /** A cluster keeps the stream of a restore that has lost its client, and never starts it (2.15). */
   readonly keepsAbandonedRestores: boolean;
+  /** A stream can be restored without its subjects. 2.9 refuses the filters of its consumers then, and has no transforms. */
+  readonly restoresClosed: boolean;
   /** A consumer that gets more replicas can elect a new one, which lacks its position (before 2.15). */
   readonly electsEmptyConsumers: boolean;
   /** A cluster accepts both a restore and a creation of one stream if they come at the same moment (before 2.12.5). */
@@ -83,6 +85,7 @@ export function versionRules(version: ServerVersion): VersionRules {
     placesOnOfflineServers: isAtLeast(version, 2, 12),
     dropsRestoredConsumers: v2,
     keepsAbandonedRestores: v2,
+    restoresClosed: isAtLeast(version, 2, 10),
     electsEmptyConsumers: !v2,
     restoresCollide: !isAtLeast(version, 2, 12, 5),
     hangsAfterCollision: !isAtLeast(version, 2, 11, 9),

@@ -5,6 +5,7 @@ import { readBackup } from "../../src/archive/read-backup.ts";
 import { LocalServer } from "../../src/drill/servers/local-server.ts";
 import type { ConsumerInfo } from "../../src/jetstream/api-types.ts";
 import { clusterVersions } from "../support/cluster-versions.ts";
+import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { openTestSession } from "../support/open-test-session.ts";
 import { publishAll } from "../support/publish.ts";
@@ -26,11 +27,12 @@ for (const version of clusterVersions("2.10", "2.15")) {
         Array.from({ length: 50 }, (_, index) => ({ subject: "THREE", payload: `${index}` })),
       );
       const { cluster: group } = await session.api.streamInfo("THREE");
-      const hosts = new Map<string, string>();
-      for (const name of names) {
-        const info = await jsRequest<ConsumerInfo>(nc, `CONSUMER.INFO.THREE.${name}`);
-        hosts.set(name, info.cluster?.leader ?? "");
-      }
+      // A server that only knows of a new consumer may answer for it too. A list has only the answers of their leaders.
+      const hosts = await eventually(async () => {
+        const { consumers } = await jsRequest<{ consumers: ConsumerInfo[] }>(nc, "CONSUMER.LIST.THREE");
+        assert.equal(consumers.length, names.length);
+        return new Map(consumers.map(({ name, cluster }) => [name, cluster?.leader ?? ""]));
+      });
       const host = [...hosts.values()].find((server) => server !== group?.leader) ?? "";
       const lost = names.filter((name) => hosts.get(name) === host);
       const kept = names.filter((name) => hosts.get(name) !== host);

@@ -2,7 +2,6 @@ import { createHash } from "node:crypto";
 import { nuid } from "@nats-io/nats-core";
 import { isRelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { isAtLeast } from "../../jetstream/server-version.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { PendingRestores } from "../pending/pending-restores.ts";
 import { isAtomic, type PreparedRestore } from "../plan/prepare-restore.ts";
@@ -38,8 +37,8 @@ export const isMarkOf = (mark: string, prepared: PreparedRestore): boolean =>
 
 function gainsByClosing(prepared: PreparedRestore): boolean {
   const { plan, target } = prepared;
-  // The other routes have marks of their own, and 2.9 compares the filters of consumers with the subjects.
-  const isTransfer = (plan.route === "as-is" || plan.route === "as-v1") && isAtLeast(target.version, 2, 10);
+  // The other routes have marks of their own.
+  const isTransfer = plan.route === "as-is" || plan.route === "as-v1";
   // A closed stream goes on copying, and may then have messages that a queue has given to nobody else.
   const isCopy = Boolean(plan.config.sources?.length);
   return isTransfer && !isAtomic(prepared) && !isCopy && mayBeClosed(plan.config, target.version) && !isCrowded(target);

@@ -69,7 +69,9 @@ export async function createStream(
   };
   try {
     const swapped = await new Swap(context, { session, sending: job.sending, ...noSafety }, order).run();
-    const [done, info] = [swapped.sent as ExecutedRestore, swapped.info as StreamInfo];
+    const done = swapped.sent as ExecutedRestore;
+    // The result tells the stream as it was proven. Publishers may have added to it since it is open.
+    const info = { ...done.info, config: (swapped.info as StreamInfo).config };
     await note?.remove();
     await pending.settle(stream);
     const notes = [

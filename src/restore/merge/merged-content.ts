@@ -57,7 +57,7 @@ export class MergedContent implements SwapContent {
       const latecomer = await findLatecomer();
       return latecomer && { merged: await this.#mergedWith(latecomer.taken), remove: latecomer.remove };
     });
-    const config = closedConfig(own, taken.length > 0 ? target.account : undefined);
+    const config = closedConfig(own, target.version, taken.length > 0 ? target.account : undefined);
     // Newer messages may push returning ones out, and the restore must allow for that.
     const unlimited = { ...config, max_bytes: -1, max_msgs_per_subject: -1 };
     const prepared = prepareRestore(

@@ -11,10 +11,10 @@ import { limitsFor } from "../plan/account-limits.ts";
  * A server needs room for `max_bytes` and the archive together. So that limit is lifted if `account` is given, which is
  * safe once the journal has the real one.
  */
-export function closedConfig(config: StreamConfig, account?: AccountInfo): StreamConfig {
+export function closedConfig(config: StreamConfig, version: ServerVersion, account?: AccountInfo): StreamConfig {
   const isLifted = account && !config.mirror && !limitsFor(account, config).max_bytes_required;
   return {
-    ...setAside(config, "restored"),
+    ...(versionRules(version).restoresClosed ? setAside(config, "restored") : config),
     ...(config.sealed && { sealed: false }),
     ...(isLifted && { max_bytes: -1 }),
   };
@@ -26,7 +26,8 @@ export const isUnopened = (config: StreamConfig): boolean =>
 
 /** Whether a stream gains anything by being restored closed, and the server allows it. Pure. */
 export function mayBeClosed(config: StreamConfig, version: ServerVersion): boolean {
-  const isRefused = Boolean(config.republish) && versionRules(version).checksRepublishSource;
+  const { restoresClosed, checksRepublishSource } = versionRules(version);
+  const isRefused = !restoresClosed || (Boolean(config.republish) && checksRepublishSource);
   return isBlockable(config) && Boolean(config.subjects?.length) && !isRefused;
 }
 

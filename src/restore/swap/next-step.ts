@@ -160,7 +160,8 @@ export function afterSetback(facts: readonly SwapFact[]): { readonly pauseMs: nu
   const isRestored = since(facts, "planned", "gave-up", "deleting").some(({ kind }) => kind === "restored");
   if (work === "create") {
     // It has nothing to put back. A cluster needs a while to clear a killed restore away.
-    const mayPass = isRestored ? cause === "timeout" : isContinued && cause !== "failure" && cause !== "cancelled";
+    const isLeftBehind = isContinued && (cause === "contested" || cause === "timeout");
+    const mayPass = isRestored ? cause === "timeout" : isLeftBehind || cause === "no-receiver";
     return mayPass && setbacks.length < mostFailures ? { pauseMs: 1_000 } : "stop";
   }
   // The old stream must not take the place of a merged one that is proven.

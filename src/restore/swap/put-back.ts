@@ -16,7 +16,7 @@ export async function preparePutBack({ taken, mayClose }: Sending, target: Resto
   const histories = later.length > 0 ? await Array.fromAsync(taken, ({ saved }) => saved.history()) : undefined;
   const source = histories ? (await mergeHistories(histories as [History])).source : first.saved.source;
   const own = withoutAside(first.info.config);
-  const config = mayClose ? closedConfig(own, target.account) : own;
+  const config = mayClose ? closedConfig(own, target.version, target.account) : own;
   const described = prepareRestore(source, await source.describe(), target, { ifExists: "merge", config });
   const prepared = await verifyRestore(described, {});
   // The stream is gone, so an estimate must not stop its return. Expired messages would be gone in any case.
