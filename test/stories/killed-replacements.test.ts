@@ -166,9 +166,9 @@ describe("a restore that replaces a stream and is killed halfway", () => {
     proxy.resume();
     assert.ok((await story.session.api.streamInfo("HALF")).state.messages < contents.messages.length);
     assert.match((await relight("stream", "info", "HALF")).stderr, /"HALF" is half-made: .*killed/);
-    assert.equal((await relight("stream", "restore", backup("HALF"), "--if-exists", "skip")).code, 1);
     assert.equal((await relight("stream", "backup", "HALF", story.path("half-of-it"))).code, 3);
-    assert.equal((await relight("stream", "restore", backup("HALF"), "--if-exists", "replace")).code, 0);
+    // `skip` keeps a stream that exists. This one is a leftover, so it is restored again.
+    assert.equal((await relight("stream", "restore", backup("HALF"), "--if-exists", "skip")).code, 0);
     assertSameStream(contents, await readStream(story.nc, "HALF"));
     assert.equal((await relight("stream", "ls")).stderr, "");
   });
