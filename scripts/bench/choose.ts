@@ -8,6 +8,7 @@ await runNamed("bench", import.meta.url, {
   growth: ["growth.ts", "what a backup costs after thousands of others"],
   kernels: ["kernels.ts", "each WebAssembly kernel on one core"],
   page: ["page.ts", "the web page with 10,000 streams"],
+  release: ["release.ts", "each kind of restore, beside a release"],
   repository: ["repository.ts", "backups into repositories and their restores, beside the nats CLI"],
   shards: ["shards.ts", "what shards cost beside one process"],
   undo: ["undo.ts", "how long an undo holds publishers up"],

@@ -1,5 +1,5 @@
 // Helpers of the benchmarks: measure a command's time and peak memory, and print two programs side by side.
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 
 export interface Measured {
@@ -30,11 +30,11 @@ export function usageOf(pid: number): Pick<Measured, "cpu" | "peak"> | undefined
 /** Runs a command to its end. The kernel records the peak memory. */
 export async function measure(
   command: readonly string[],
-  { env, onStart }: { readonly env?: NodeJS.ProcessEnv; readonly onStart?: (pid: number) => void } = {},
+  { env, cwd, onStart }: Pick<SpawnOptions, "env" | "cwd"> & { readonly onStart?: (pid: number) => void } = {},
 ): Promise<Measured> {
   const started = performance.now();
   const [program, ...args] = command;
-  const child: ChildProcess = spawn(program as string, args, { stdio: ["ignore", "pipe", "pipe"], env });
+  const child: ChildProcess = spawn(program as string, args, { stdio: ["ignore", "pipe", "pipe"], env, cwd });
   const { pid = 0 } = child;
   onStart?.(pid);
   let peak = 0;

@@ -5,7 +5,6 @@ import { readBackup } from "../../src/archive/read-backup.ts";
 import { LocalServer } from "../../src/drill/servers/local-server.ts";
 import type { ConsumerInfo } from "../../src/jetstream/api-types.ts";
 import { clusterVersions } from "../support/cluster-versions.ts";
-import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { openTestSession } from "../support/open-test-session.ts";
 import { publishAll } from "../support/publish.ts";
@@ -27,12 +26,11 @@ for (const version of clusterVersions("2.10", "2.15")) {
         Array.from({ length: 50 }, (_, index) => ({ subject: "THREE", payload: `${index}` })),
       );
       const { cluster: group } = await session.api.streamInfo("THREE");
-      // A server that only knows of a new consumer may answer for it too. A list has only the answers of their leaders.
-      const hosts = await eventually(async () => {
-        const { consumers } = await jsRequest<{ consumers: ConsumerInfo[] }>(nc, "CONSUMER.LIST.THREE");
-        assert.equal(consumers.length, names.length);
-        return new Map(consumers.map(({ name, cluster }) => [name, cluster?.leader ?? ""]));
-      });
+      const hosts = new Map<string, string>();
+      for (const name of names) {
+        const info = await jsRequest<ConsumerInfo>(nc, `CONSUMER.INFO.THREE.${name}`);
+        hosts.set(name, info.cluster?.leader ?? "");
+      }
       const host = [...hosts.values()].find((server) => server !== group?.leader) ?? "";
       const lost = names.filter((name) => hosts.get(name) === host);
       const kept = names.filter((name) => hosts.get(name) !== host);
@@ -51,8 +49,6 @@ for (const version of clusterVersions("2.10", "2.15")) {
       const notes = stored?.manifest?.notes.join("\n") ?? "";
       for (const name of lost)
         assert.match(notes, new RegExp(`"${name}".* not answer and .* not in the backup: consumer is offline`));
-      // Servers before 2.15 only put the consumers of the stream's leader into an archive.
-      const inside = version === "2.15" ? kept : kept.filter((name) => hosts.get(name) === group?.leader);
 
       const files = join(directory, "files");
       const older = await runRelight(directory, [
@@ -74,13 +70,11 @@ for (const version of clusterVersions("2.10", "2.15")) {
       await using single = await LocalServer.start({ version });
       const there = ["--replicas", "1", "--server", single.url];
       await using target = await openTestSession(single.url);
-      for (const [path, expected] of [
-        [all, inside],
-        [files, kept],
-      ] as const) {
+      // Before 2.15 an archive has only the consumers of the stream's leader. The others come from the manifest.
+      for (const path of [all, files]) {
         const restored = await runRelight(directory, ["account", "restore", path, ...there]);
         assert.equal(restored.code, 0, restored.stdout + restored.stderr);
-        assert.deepEqual((await target.api.consumerNames("THREE")).sort(), expected);
+        assert.deepEqual((await target.api.consumerNames("THREE")).sort(), kept);
         await target.api.deleteStream("THREE");
       }
     });

@@ -100,8 +100,8 @@ export class StreamJournal {
   }
 
   async begin(ordered: readonly PreparedRestore[]): Promise<void> {
-    this.#coming = ordered.filter(({ plan }) => plan.action === "create");
-    const first = ordered.find(({ plan }) => plan.action === "create" || plan.action === "replace");
+    this.#coming = ordered.filter(({ plan }) => plan.action === "create" || plan.action === "replace");
+    const [first] = this.#coming;
     if (!first || !this.#writer?.begin) return;
     const written = this.#writer.begin([...this.#earlier.map(({ line }) => line), startLine(first)]);
     this.#written.set(first.source.stream, written);

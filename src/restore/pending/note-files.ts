@@ -1,5 +1,6 @@
 import { readdir, readFile, realpath } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
+import { backupJsonName } from "../../formats/directory/backup-json.ts";
 import { stateDirectory } from "../../system/state-directory.ts";
 import { type PendingRestore, parseNote } from "./pending-restore.ts";
 
@@ -19,16 +20,29 @@ export interface StoredNote {
   readonly files: readonly string[];
 }
 
-/** Reads all notes in `registry`, and in or next to the paths of `near`. Skips files that cannot be read. */
-export async function findNotes(registry: string | undefined, near: readonly string[]): Promise<readonly StoredNote[]> {
-  const files = new Set(registry === undefined ? [] : await notesIn(registry));
-  for (const path of near) {
+/**
+ * Reads all notes in `registry`, and in or next to the paths of `near`. Skips files that cannot be read.
+ *
+ * `backups` collects the directories that are the backup of one stream, and so hold no notes. A caller that asks often
+ * passes the same set, or each call would list one directory for every stream that was ever replaced.
+ */
+export async function findNotes(
+  registry: string | undefined,
+  near: readonly string[],
+  backups = new Set<string>(),
+): Promise<readonly StoredNote[]> {
+  const around = async (path: string): Promise<string[][]> => {
     const real = await realpath(path).catch(() => resolve(path));
     const parent = dirname(real);
-    for (const file of [...(await notesAround(real)), ...(await notesAround(parent))]) files.add(file);
-    // For a stream in an account's backup, the notes are next to that directory.
-    for (const file of await notesAround(dirname(parent), basename(parent))) files.add(file);
-  }
+    return await Promise.all([
+      notesAround(real, backups),
+      notesAround(parent, backups),
+      // For a stream in an account's backup, the notes are next to that directory.
+      notesAround(dirname(parent), backups, basename(parent)),
+    ]);
+  };
+  const lists = await Promise.all([registry === undefined ? [] : notesIn(registry, backups), ...near.map(around)]);
+  const files = new Set(lists.flat(2));
   const found = new Map<string, { readonly restore: PendingRestore; readonly files: string[] }>();
   for (const file of files) {
     const restore = parseNote(await readFile(file, "utf8").catch(() => ""));
@@ -41,17 +55,19 @@ export async function findNotes(registry: string | undefined, near: readonly str
 }
 
 /** Notes in a directory and in its directories of safety backups. `base`: only for backups with this name. */
-async function notesAround(directory: string, base?: string): Promise<string[]> {
+async function notesAround(directory: string, backups: Set<string>, base?: string): Promise<string[]> {
   const names = await readdir(directory).catch((): string[] => []);
   const front = base === undefined ? "" : `${base}.before-restore-`;
   const safety = names.filter((name) => name.startsWith(front) && name.includes(".before-restore-"));
   const inside = await Promise.all(
-    safety.filter((name) => !name.endsWith(noteEnd)).map((name) => notesIn(join(directory, name))),
+    safety.filter((name) => !name.endsWith(noteEnd)).map((name) => notesIn(join(directory, name), backups)),
   );
   return [...safety.filter((name) => name.endsWith(noteEnd)).map((name) => join(directory, name)), ...inside.flat()];
 }
 
-async function notesIn(directory: string): Promise<string[]> {
+async function notesIn(directory: string, backups: Set<string>): Promise<string[]> {
+  if (backups.has(directory)) return [];
   const names = await readdir(directory).catch((): string[] => []);
+  if (names.includes(backupJsonName)) backups.add(directory);
   return names.filter((name) => name.endsWith(noteEnd)).map((name) => join(directory, name));
 }

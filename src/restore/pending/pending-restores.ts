@@ -71,6 +71,7 @@ export class PendingRestores {
   #found: readonly FoundNote[] = [];
   /** The ids of the notes that were read or written. */
   readonly #known = new Set<string>();
+  readonly #backups = new Set<string>();
   #as: Promise<ConnectedAs> | undefined;
 
   private constructor(api: JetStreamApi, options: PendingRestoresOptions) {
@@ -81,7 +82,7 @@ export class PendingRestores {
   /** Finds the pending of earlier runs to this account, and removes the notes of streams that are complete again. */
   static async open(api: JetStreamApi, options: PendingRestoresOptions = {}): Promise<PendingRestores> {
     const notes = new PendingRestores(api, options);
-    const noted = await findNotes(options.registry, options.near ?? []);
+    const noted = await notes.#read();
     if (noted.length > 0) notes.#found = await notes.#judge(noted);
     return notes;
   }
@@ -168,11 +169,15 @@ export class PendingRestores {
 
   /** Reads the notes again, and returns whether another process has written one about the stream. */
   async findNew(stream: string): Promise<boolean> {
-    const all = await findNotes(this.#options.registry, this.#options.near ?? []);
+    const all = await this.#read();
     const unknown = all.filter(({ restore }) => restore.stream === stream && !this.#known.has(restore.id));
     const found = unknown.length > 0 ? await this.#judge(unknown) : [];
     this.#found = [...this.#found, ...found];
     return found.length > 0;
+  }
+
+  #read(): Promise<readonly StoredNote[]> {
+    return findNotes(this.#options.registry, this.#options.near ?? [], this.#backups);
   }
 
   async #judge(noted: readonly StoredNote[]): Promise<FoundNote[]> {

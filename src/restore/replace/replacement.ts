@@ -62,11 +62,9 @@ export class Replacement implements SwapContent {
     const { session, safety } = job;
     const started = clockOf(context).now();
     const prepared = await withContentNow(session.api, given, context.signal);
-    const { stream } = prepared.plan;
-    await requireRestorable(session, prepared);
-    const live = await session.api.streamInfo(stream);
+    const live = await requireRestorable(session, prepared);
     const [saved] = await safety.saveAhead(context, [live], prepared.source.location);
-    if (saved && !job.isHalfMade(stream)) await requireWayBack(session, saved.source);
+    if (saved && !job.isHalfMade(live.config.name)) await requireWayBack(session, saved.source);
     return new Replacement(context, job, prepared, live, started);
   }
 

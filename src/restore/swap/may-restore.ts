@@ -21,12 +21,16 @@ import { interimConfig } from "../publish/interim-config.ts";
 
 /**
  * Asks the server what no plan can see, before the existing stream is deleted: the user's permissions and the server's
- * own limits. No request changes anything. Throws PERMISSION_DENIED, RESTORE_REFUSED, and what the API throws.
+ * own limits. No request changes anything. Returns the existing stream.
+ *
+ * Throws PERMISSION_DENIED, RESTORE_REFUSED, and what the API throws.
  */
-export async function requireRestorable(session: Session, prepared: PreparedRestore): Promise<void> {
+export async function requireRestorable(session: Session, prepared: PreparedRestore): Promise<StreamInfo> {
   await requirePermissions(session, prepared);
-  const reason = await askServer(session, prepared, await session.api.streamInfo(prepared.plan.stream));
+  const existing = await session.api.streamInfo(prepared.plan.stream);
+  const reason = await askServer(session, prepared, existing);
   if (reason) throw refusal({ ...prepared, plan: { ...prepared.plan, refusals: [reason] } });
+  return existing;
 }
 
 /** The same for the safety backup, which also gets all checks of a plan. */
