@@ -1,11 +1,15 @@
 import assert from "node:assert/strict";
-import { mkdtemp } from "node:fs/promises";
+import { globSync } from "node:fs";
+import { mkdtemp, rm } from "node:fs/promises";
+import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { withoutAside } from "../../src/jetstream/aside.ts";
 import { listReports } from "../../src/repository/reports/reports.ts";
 import { runUntil } from "../support/accidents/run-until.ts";
 import { runRelight } from "../support/relight-process.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
+import { addStream, infoOf, publishTo } from "../support/site/fill-site.ts";
+import { SiteStory } from "../support/site/site-story.ts";
 import { purgeStream } from "../support/stream-setup.ts";
 import { UndoScene } from "../support/undo-scene.ts";
 
@@ -96,4 +100,25 @@ describe("MG-30: an undo is killed, and somebody repairs the stream by hand", ()
     await undo(scene.name, "--to", beforeLoss);
     assert.deepEqual(await scene.texts(), texts);
   });
+});
+
+it("MG-30: a site's merge at a time gets what only a killed merge has saved", async () => {
+  await using story = await SiteStory.start({ version: "2.15", size: 1, accounts: ["SHOP"] });
+  const { site } = story;
+  const merge = ["--if-exists", "merge", "--yes", ...story.repository, ...site.flags];
+  await addStream(site, "SHOP/ORDERS", 30);
+  await story.backUp();
+  const beforeLoss = new Date().toISOString();
+  await purgeStream(await site.connect("SHOP"), "ORDERS");
+  await publishTo(site, "SHOP/ORDERS", 4);
+  const home = await mkdtemp(join(site.directory, "home-"));
+  const killed = { home, words: ["restore", "latest", ...merge], port: site.servers[0]?.port ?? 0 };
+  const { signal, stderr } = await runUntil({ after: "delete", requests: 0, isSent: true }, killed);
+  assert.equal(signal, "SIGKILL", stderr);
+  // Its notice would hold back alarms and backups for three minutes.
+  for (const notice of globSync(join(site.directory, "repository/reports/*restore-under-way*"))) await rm(notice);
+  await addStream(site, "SHOP/ORDERS", 5);
+  await story.run(16, "backup", ...story.repository, ...site.flags);
+  await story.run(0, "restore", beforeLoss, ...merge);
+  assert.equal((await infoOf(site, "SHOP/ORDERS")).state.messages, 39);
 });

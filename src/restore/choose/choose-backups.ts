@@ -69,11 +69,20 @@ export async function chooseBackups(
   const plain: ChosenBackups = { request, selected, states, accidents: [], options: {} };
   if (request.purpose === "undo") return await chooseForUndo(repository, session, plain);
   if (request.purpose === "restore") return plain;
-  return {
-    ...plain,
-    states: await (isLatestMerge(request) ? withLosses : withLeftByRepair)(repository, session, states),
-  };
+  return { ...plain, states: await statesToMerge(repository, session, states, isLatestMerge(request)) };
 }
+
+/**
+ * What a merge of the selected states reads, in one account or in a whole site. `isLatest`: nobody has named a snapshot
+ * or a time. Throws the repository's read errors, and those of the API.
+ */
+export const statesToMerge = (
+  repository: Repository,
+  session: Pick<Session, "api">,
+  states: readonly StreamState[],
+  isLatest: boolean,
+): Promise<readonly StreamState[]> =>
+  (isLatest ? withLosses : withLeftByRepair)(repository, session as Session, states);
 
 /**
  * The first half of {@link chooseBackups}, which asks no server. Throws SNAPSHOT_NOT_FOUND, STREAM_NOT_FOUND, NO_STREAMS,

@@ -8,6 +8,7 @@ import type { LateShard } from "../../repository/runs/late-shards.ts";
 import { readAccountNames } from "../../repository/sites/site-records.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { type Context, clockOf, type EventContext } from "../../system/context.ts";
+import { statesToMerge } from "../choose/choose-backups.ts";
 import { withFirst } from "../job/with-first.ts";
 import type { ProgressEvent } from "../restore-sources.ts";
 import { revivedState } from "../shards/plan-parts.ts";
@@ -16,7 +17,6 @@ import { type RestoreSiteOptions, restoreSite, type SiteStreamResult } from "../
 import { isComplete, type RestoredSite, siteErrors } from "../site/restored-site.ts";
 import { lackingBackups, type SiteBackup } from "../site/select-site.ts";
 import type { Remainder, SitePlan } from "../site/site-plan.ts";
-import { withLosses } from "../undo/find-accidents.ts";
 import { chooseSite, type SiteFacts, shareSite } from "./choose-site.ts";
 import { type JoinedRun, joinRun, lateAt, mayLackStreams, type RunEvent, type RunRequest } from "./join-run.ts";
 import { SiteShard, streamFinder } from "./site-shard.ts";
@@ -128,7 +128,7 @@ async function backupOf(
 ): Promise<SiteBackup> {
   const own = part.map(({ state }) => state);
   const api = new JetStreamApi(access.system);
-  const states = ifExists === "merge" && facts.isLatest ? await withLosses(repository, { api }, own) : own;
+  const states = ifExists === "merge" ? await statesToMerge(repository, { api }, own, facts.isLatest) : own;
   // An origin continues after what the backups of its copies have seen, so it needs those of other shards too.
   const related = (await shard?.related()) ?? [];
   return {
