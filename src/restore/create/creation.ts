@@ -18,6 +18,7 @@ import type { WaitBudget } from "../plan/replicas-behind.ts";
 import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { PlanChanged } from "../send/send-backup.ts";
 import { isDeaf } from "../swap/block-publishers.ts";
+import { isClosedLeftover } from "../swap/closed-config.ts";
 import type { LiveStream } from "../swap/next-step.ts";
 import { Swap } from "../swap/swap.ts";
 import { planOutdated } from "../swap/swap-errors.ts";
@@ -121,7 +122,8 @@ class Creation implements SwapContent {
     if (mark === undefined) {
       const seen = target.leftovers?.get(plan.stream);
       const isUnchanged = seen && isAmong(info.created, [seen.created]) && info.state.last_seq <= seen.state.last_seq;
-      return isUnchanged ? "closed" : "open";
+      const isOfSwap = target.leftovers?.has(plan.stream) && isClosedLeftover(info.config);
+      return isUnchanged || isOfSwap ? "closed" : "open";
     }
     const isWhole =
       isMarkOf(mark, this.#prepared) && info.state.last_seq >= Math.max(1, plan.expected.streamLastSequence);

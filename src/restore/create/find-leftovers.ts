@@ -3,7 +3,9 @@ import { creationMark } from "../../jetstream/aside.ts";
 import { askReplicas } from "../../jetstream/unused-name.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import type { Leftovers, RestoreTarget } from "../plan/restore-plan.ts";
+import { targetStreams } from "../plan/target-streams.ts";
 import type { Ground, RestoreJob } from "../restore-job.ts";
+import { isClosedLeftover } from "../swap/closed-config.ts";
 import { holdsNothing } from "../swap/contested-name.ts";
 
 /**
@@ -19,11 +21,20 @@ export async function findLeftovers(
   for (const info of target.streams.filter(({ config }) => creationMark(config))) {
     if (!(await lock?.isTaken(info.config.name))) leftovers.set(info.config.name, info);
   }
+  // A killed replacement has saved the old stream. A cluster may still hold its name, or complete what it was sent.
+  for (const { restore, running } of pending.found) {
+    const { stream, before, merge } = restore;
+    if (!before || merge || running || !names.includes(stream)) continue;
+    const info = targetStreams(target).byName.get(stream);
+    if (info ? isClosedLeftover(info.config) : target.clustered && !target.missing.includes(stream))
+      leftovers.set(stream, info);
+  }
   const silent = target.missing.filter((name) => names.includes(name) && !leftovers.has(name));
   await inParallel(silent, 16, async (name) => {
     const answers = await askReplicas(api, name, context);
-    const isMarked = answers.some((one) => !isRelightError(one) && creationMark(one.config));
-    if (isMarked || (pending.noted.has(name) && holdsNothing(answers))) leftovers.set(name, undefined);
+    const configs = answers.flatMap((one) => (isRelightError(one) ? [] : one.config));
+    const isNoted = pending.noted.has(name) && (holdsNothing(answers) || configs.some(isClosedLeftover));
+    if (isNoted || configs.some(creationMark)) leftovers.set(name, undefined);
   });
   return withLeftovers(target, leftovers);
 }

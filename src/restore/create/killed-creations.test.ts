@@ -65,7 +65,13 @@ describe("a restore that is killed while it creates a stream", { concurrency: tr
     assert.ok(await job.play((request) => (isEndOf("CACHE", request) ? "before" : undefined)));
   });
 
-  it("SW-04: does the same for a stream that could not be restored closed", async () => {
+  it("SW-04: waits until a cluster has given up the transfer of a killed replacement", async () => {
+    await using job = await PreparedJob.prepare({ job: "replace", source: "directory", version: "2.15", size: 3 });
+    for (const moment of ["before", "after"] as const)
+      assert.ok(await job.play((request) => (isEndOf("ORDERS", request) ? moment : undefined)));
+  });
+
+  it("SW-04: restores a stream again that could not be restored closed", async () => {
     await using stage = await Stage.create({ version: "2.15", size: 3 });
     await stage.found();
     const host = new StageHost(stage, "first");

@@ -32,3 +32,7 @@ export function mayBeClosed(config: StreamConfig, version: ServerVersion): boole
 }
 
 export const isBlockable = ({ mirror, sealed }: StreamConfig): boolean => !mirror && sealed !== true;
+
+/** Whether a swap has restored the stream and not opened it, so that it has nothing but what backups have. Pure. */
+export const isClosedLeftover = (config: StreamConfig): boolean =>
+  asideStage(config) === "restored" && !config.sources?.length;
