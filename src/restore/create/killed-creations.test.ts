@@ -71,6 +71,11 @@ describe("a restore that is killed while it creates a stream", { concurrency: tr
       assert.ok(await job.play((request) => (isEndOf("ORDERS", request) ? moment : undefined)));
   });
 
+  it("SW-04: gives a merged stream its replicas, although the cut-off one had only one and was planned twice", async () => {
+    await using job = await PreparedJob.prepare({ job: "mirror", source: "repository", version: "2.15", size: 3 });
+    assert.ok(await job.play((request) => (isEndOf("ORDERS", request) ? "before" : undefined)));
+  });
+
   it("SW-04: restores a stream again that could not be restored closed", async () => {
     await using stage = await Stage.create({ version: "2.15", size: 3 });
     await stage.found();

@@ -60,6 +60,8 @@ export interface MergeOrder {
   readonly config: StreamConfig;
   readonly given: readonly BackupSource[];
   readonly unfinished: UnfinishedMerge | undefined;
+  /** What this run's last plan has given the stream. */
+  readonly plannedConfig?: StreamConfig | undefined;
   readonly relatives: Relatives;
 }
 
@@ -82,7 +84,7 @@ export async function planMerge(
 
 async function planOnce(
   session: Session,
-  { config: known, given, unfinished, relatives }: MergeOrder,
+  { config: known, given, unfinished, plannedConfig, relatives }: MergeOrder,
   target: RestoreTarget,
   options: PlanMergeOptions,
 ): Promise<PlannedMerge> {
@@ -112,14 +114,17 @@ async function planOnce(
   const whole = saved
     ? applyMerge(await steps.find(backedUp, saved, "saved", { select: options.cut?.select, mayHaveNewTimes }), saved)
     : backedUp;
-  // A server that lost its client during a restore may not have made the consumers.
-  const older = isClosed ? { ...whole, comingBack: new Set(whole.consumers.map(({ name }) => name)) } : whole;
+  // A server that lost its client during a restore may not have made the consumers, and the stream may lack its replicas.
+  // That stays so when a later run blocks it.
+  const isAside = live !== undefined && asideStage(live.info.config) !== undefined;
+  const mayBeCutOff = isClosed || (isAside && saved !== undefined);
+  const older = mayBeCutOff ? { ...whole, comingBack: new Set(whole.consumers.map(({ name }) => name)) } : whole;
   const select = saved ? undefined : options.cut?.select;
 
-  // A closed stream may still lack its replicas.
   const { num_replicas } = older.description.config;
   const unnoted = { ...(live ?? older).description.config, ...(num_replicas && { num_replicas }) };
-  const own = withoutAside((live && !isClosed ? live.info.config : unfinished?.config) ?? unnoted);
+  const meant = live && !isAside ? undefined : (unfinished?.config ?? plannedConfig);
+  const own = withoutAside(meant ?? (live && !isClosed ? live.info.config : unnoted));
   const newer = live ? await steps.following(live) : noHistory(own);
   const wanted = options.config ?? own;
   const config = options.liftMaxAge ? { ...wanted, max_age: 0 } : wanted;

@@ -183,7 +183,7 @@ export class RelatedMerges {
     };
     const planned = await planMerge(
       this.#session,
-      { config, given, unfinished, relatives },
+      { config, given, unfinished, plannedConfig: member.planned?.config, relatives },
       this.#target,
       this.#options,
     );
