@@ -22,7 +22,7 @@ import type { ListedAccidents, NextTry, UndoEvent, UndoneStream } from "./output
 import type { SessionContext } from "./run-command.ts";
 
 export interface UndoFlags
-  extends Pick<RestoreFlags, "liftMaxAge" | "safetyDir" | "yes" | "dryRun" | "progress" | "json"> {
+  extends Pick<RestoreFlags, "append" | "liftMaxAge" | "safetyDir" | "yes" | "dryRun" | "progress" | "json"> {
   readonly to?: Date | undefined;
   readonly key?: readonly string[] | undefined;
 }

@@ -29,6 +29,7 @@ export const ApiErrorCode = {
   memberChangeInProgress: 10202,
   noLimitsForReplicas: 10120,
   wrongLastSequence: 10071,
+  duplicateInFlight: 10158,
   subjectNotReady: 10163,
   subjectInFlight: 10164,
   tooManyRequests: 10167,

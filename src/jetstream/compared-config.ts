@@ -1,6 +1,7 @@
 import { systemClock } from "../system/clock.ts";
 import type { ConsumerConfig, StreamConfig } from "./api-types.ts";
 import { noTime } from "./config-fields.ts";
+import { withoutHold } from "./held-consumer.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -54,7 +55,7 @@ export function comparedStream(config: StreamConfig): Fields {
 
 /** The same for a consumer. */
 export function comparedConsumer(config: ConsumerConfig, stream: StreamConfig): Fields {
-  const plain = withoutDefaults(config, consumerDefaults);
+  const plain = withoutDefaults(withoutHold(config), consumerDefaults);
   const { durable_name: durable, name = durable, deliver_subject: push, backoff } = plain;
   plain.name = name;
   const limits = (stream.consumer_limits ?? {}) as Readonly<Record<string, number>>;

@@ -1,4 +1,5 @@
 import { type ErrorCode, RelightError, type RelightErrorOptions } from "../errors.ts";
+import type { ApiErrorBody } from "./api-types.ts";
 
 /** An operation that a server denies to a user. */
 export interface RefusedSubject {
@@ -56,4 +57,20 @@ export function parseAck(text: string): unknown {
   if (!text.includes("\\")) return JSON.parse(text);
   const asJson = (_: string, name: string): string => `"stream":${JSON.stringify(goUnquoted(name))}`;
   return JSON.parse(text.replace(/"stream": ?"((?:[^"\\]|\\.)*)"/, asJson));
+}
+
+/** The server's answer to a publish. */
+export interface Ack {
+  readonly stream?: string;
+  readonly seq?: number;
+  readonly error?: ApiErrorBody;
+}
+
+/** Other programs that listen to a stream's subjects may answer too, with anything. That gives no field. Pure. */
+export function ackIn(payload: Uint8Array): Ack {
+  try {
+    return (parseAck(Buffer.from(payload).toString()) as Ack | null) ?? {};
+  } catch {
+    return {};
+  }
 }

@@ -1,6 +1,8 @@
 import { shellCommand } from "../hints/shell-command.ts";
 import type { StreamConfig } from "./api-types.ts";
 
+const receiptsEnd = "_relight_appended";
+
 /**
  * Names of what a restore message by message creates besides the stream. If the restore is killed, they show what it
  * left. `id` is unique to one restore.
@@ -9,6 +11,8 @@ export const interimNames = {
   /** A temporary stream: the one in files that the restored one copies, or the one that keeps its subjects. */
   origin: (stream: string, id: string): string => `${stemOf(stream)}_relight_${id}`,
   originSubject: (id: string): string => `_RELIGHT.ORIGIN.${id}`,
+  /** The temporary stream that is the journal of an append. */
+  receipts: (stream: string): string => `${stemOf(stream)}${receiptsEnd}`,
   /** The stream's description until the restore is complete. */
   description: (id: string): string => `half-made by relight stream restore (${id})`,
 } as const;
@@ -51,7 +55,8 @@ export function originOf(name: string): { readonly stream: string; readonly id: 
 }
 
 /** A temporary stream holds nothing of its own, so backups leave it out. Otherwise its end would be a loss. Pure. */
-export const isTemporary = ({ stream }: { readonly stream: string }): boolean => originOf(stream) !== undefined;
+export const isTemporary = ({ stream }: { readonly stream: string }): boolean =>
+  originOf(stream) !== undefined || stream.endsWith(receiptsEnd);
 
 type Configured = readonly { readonly config: StreamConfig }[];
 

@@ -32,6 +32,10 @@ export const timings = {
   streamDeletion: { withinMs: 30_000, everyMs: 0 },
   /** A listed stream or consumer may be "not found" while servers start, and just after it was created. */
   listedButNotFound: { withinMs: 3_000, everyMs: 250 },
+  /** A pull that waits for messages ends after 30 s, unless its client has chosen otherwise. */
+  pullsEnd: { withinMs: 40_000, everyMs: 100 },
+  /** Until the clients of a consumer pull again, or their server has noticed that they listen. */
+  clientsReturn: { withinMs: 5_000, everyMs: 50, longestPauseMs: 250 },
   /** A server that restarts while a stream is read from it. */
   comingBack: { withinMs: 30_000, everyMs: 100 },
   /**

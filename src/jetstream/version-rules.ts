@@ -47,6 +47,12 @@ export interface VersionRules {
   readonly limitsWaitForSnapshot: boolean;
   /** While it unpacks a v1 archive, the files count against the limits in addition to `max_bytes` (2.10.27, 2.11.1). */
   readonly reservesArchive: boolean;
+  /** Writes a whole archive to its disk before it unpacks it, and so needs room for both (before 2.12.6). */
+  readonly stagesArchive: boolean;
+  /** A copy reads an interest stream through a durable consumer, and so misses nothing while it is there (2.14). */
+  readonly copiesByDurable: boolean;
+  /** A request can set a consumer to a sequence (2.14). */
+  readonly resetsConsumers: boolean;
   /** Creates a stream although a minority of its servers is offline (2.12). */
   readonly placesOnOfflineServers: boolean;
   /** A cluster drops a restored consumer if somebody has created one of its name during the restore (2.15). */
@@ -82,6 +88,9 @@ export function versionRules(version: ServerVersion): VersionRules {
     restoresDuplicateWindow: isAtLeast(version, 2, 15, 3),
     limitsWaitForSnapshot: !isAtLeast(version, 2, 10),
     reservesArchive: isAtLeast(version, 2, 11, 1) || (is210 && version.patch >= 27),
+    stagesArchive: !isAtLeast(version, 2, 12, 6),
+    copiesByDurable: isAtLeast(version, 2, 14),
+    resetsConsumers: isAtLeast(version, 2, 14),
     placesOnOfflineServers: isAtLeast(version, 2, 12),
     dropsRestoredConsumers: v2,
     keepsAbandonedRestores: v2,

@@ -10,7 +10,7 @@ import { replicasBehind, type WaitBudget } from "./plan/replicas-behind.ts";
 import type { RestorePlan, StreamRestoreEvent } from "./plan/restore-plan.ts";
 import { proveWorkQueue } from "./publish/prove-work-queue.ts";
 import { publishRestore } from "./publish/publish-restore.ts";
-import { recreateConsumers } from "./publish/recreate-consumers.ts";
+import { recreateConsumers, resetInMemory } from "./publish/recreate-consumers.ts";
 import { onceKnown, proveAfterLostAnswer, proveRestored, type ReadBack, settleConfig } from "./send/read-back.ts";
 import { removeHalfMade, withMixedVersionsHint } from "./send/remove-half-made.ts";
 import { scaleUp, withOneReplica } from "./send/scale-up.ts";
@@ -114,6 +114,7 @@ async function transfer(
   // The update that opens a closed stream does the same.
   if (plan.settleConfig && !prepared.closing) await onceKnown(session, () => settleConfig(session, config), options);
   await recreateConsumers(session.api, config, { ...prepared.facts, consumers: lateConsumers(prepared) });
+  if (!options.isSent) await resetInMemory(session.api, prepared);
   const isReplicatedQueue = config.retention === "workqueue" && (config.num_replicas ?? 1) > 1;
   // A proof from before the scale-up says nothing about the new replicas.
   if (sent !== config) late = undefined;

@@ -57,10 +57,11 @@ export class RestoreLog implements AsyncDisposable {
     this.#stopTimer ??= clockOf(this.#options).after(gatherMs, () => this.#flush());
   }
 
-  /** Waits until all that was added is recorded. */
-  async settled(): Promise<void> {
+  /** Waits until all that was added is written. Returns whether a repository has all of it. */
+  async settled(): Promise<boolean> {
     this.#flush();
     await this.#writing;
+    return this.#options.repository !== undefined && !this.#hasWarned;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -2,7 +2,12 @@ import { ignoring } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
-import { inEffect, type RestoredState, type RestoreRecord } from "../../repository/restores/restore-records.ts";
+import {
+  inEffect,
+  onlyPublishes,
+  type RestoredState,
+  type RestoreRecord,
+} from "../../repository/restores/restore-records.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { type ExpectedStream, expectEnds, type JudgedStream, judgeStream } from "../../source/judge-stream.ts";
@@ -47,8 +52,8 @@ export async function checkRestores(
   const isAhead = isContinued && live.upTo(record.through).last > last.after.lastSequence;
   const isSame = !isAhead && (await judgeStream(asSeen(context, current), expectRestored(last.after))) === "back";
   if (isSame && !findLoss(asRecord(last.after, record, current), current, context)) {
-    // Writing keys changes no earlier message, so it explains nothing that another restore does not.
-    return { kind: "confirmed", last: restores.findLast(({ action }) => action !== "keys") ?? last, undone };
+    // Publishing explains nothing that another restore does not.
+    return { kind: "confirmed", last: restores.findLast((one) => !onlyPublishes(one)) ?? last, undone };
   }
   if (here.length === 0 || isAhead || last.after.messages === 0) return { kind: "none" };
   if (!isSame && !endsLoss(undone, entry)) return { kind: "none" };

@@ -1,4 +1,5 @@
 import type { Difference } from "../../repository/reports/differences.ts";
+import { onlyPublishes } from "../../repository/restores/restore-records.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
 import { timeText } from "../../text/text.ts";
@@ -48,7 +49,7 @@ export async function judgeHistory(
   if (restores.kind === "lost") return plain.pinned ? plain : { ...plain, notes: [restores.loss] };
   const { last: restore, undone } = restores;
   const isOpen = (time: string): boolean => !undone.has(time);
-  if (restore.action === "keys" && isOpen(entry.takenAt)) {
+  if (onlyPublishes(restore) && isOpen(entry.takenAt)) {
     return { ...plain, beforeLosses: plain.beforeLosses.filter(isOpen) };
   }
   // A stream that had vanished was reported already. That lasts if the restore brought back only a part of it.
@@ -57,8 +58,8 @@ export async function judgeHistory(
   if (!isSurprise && restore.action !== "merge") return { notes: [], beforeLosses };
   const hasOthers = checked?.kind === "diverged" || (checked?.kind === "differed" && checked.hasOtherMessages);
   // Under other sequences, a merge has the same messages with the same times. A reader must not join such backups.
-  const keptSequences = restore.action === "keys" || restore.after.lastSequence === record.through;
-  const lacksNone = restore.action === "keys" || record.live.difference(live).count === 0;
+  const keptSequences = onlyPublishes(restore) || restore.after.lastSequence === record.through;
+  const lacksNone = onlyPublishes(restore) || record.live.difference(live).count === 0;
   const reason = `it was restored on ${timeText(restore.at)}`;
   const pinned = { isContinued: !hasOthers && keptSequences && lacksNone, reason, restoredAt: restore.at };
   return { notes: [], pinned, beforeLosses };

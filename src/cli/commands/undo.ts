@@ -9,9 +9,9 @@ import { keepHeapSmall } from "../keep-heap-small.ts";
 import type { StreamsToRestore } from "../open-account.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { parseMoment } from "../options/moments.ts";
-import type { RepositoryFlags } from "../options/repository-options.ts";
-import { addRepositoryOptions, examples, openRepository } from "../options/repository-options.ts";
+import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
+import { addAppendOptions } from "../options/restore-options.ts";
 import { dryRunOption, jsonLinesOption, progressOption, yesOption } from "../options/shared-options.ts";
 import { addSiteOptions, usesSite } from "../options/site-options.ts";
 import { streamInRepository } from "../options/values.ts";
@@ -23,6 +23,7 @@ import { withSession } from "../run-command.ts";
 interface Flags extends RepositoryFlags {
   readonly to?: Date;
   readonly key?: readonly string[];
+  readonly append?: boolean;
   readonly liftMaxAge?: boolean;
   readonly safetyDir?: string;
   readonly yes?: boolean;
@@ -33,16 +34,17 @@ interface Flags extends RepositoryFlags {
 
 export function registerUndo(parent: Command): void {
   const command = addRepositoryOptions(
-    parent
-      .command("undo")
+    addAppendOptions(parent.command("undo"))
       .argument("[stream]", "", (name) => streamInRepository(name, [])[0])
       .summary("bring back what a stream has lost, and keep what came since")
       .description(
-        "Undoes a stream's last loss: a purge, a deletion, or a stream that was created again. Publishers and consumers\n" +
-          "may keep running: no acknowledged message is lost or doubled, and publishers get errors for a moment. It shows\n" +
-          "a plan and asks. Without a stream, it lists the accidents that it can undo.\n\n" +
-          "A bucket or an object store is never deleted or blocked: its old values are written as new revisions. Keys that\n" +
-          "were overwritten or deleted need --to.",
+        "Undoes a stream's last loss: a purge, a deletion, or a stream that was created again. It shows a plan and asks.\n" +
+          "Without a stream, it lists the accidents that it can undo.\n\n" +
+          "It deletes the stream and builds it again, so that old messages keep their sequences and times. Publishers get\n" +
+          "errors meanwhile, and readers wait. With --append, it publishes the lost messages at the end instead: nothing\n" +
+          "is deleted or blocked, and every consumer gets them. That is the default for a work queue that was created again.\n\n" +
+          "A bucket or an object store is never deleted or blocked: its old values are written as new revisions. Single keys\n" +
+          "that were overwritten or deleted need --to.",
       )
       .option("--to <time>", "bring back what the stream had at this time; a bucket goes back to it", parseMoment)
       .option(
@@ -61,6 +63,7 @@ export function registerUndo(parent: Command): void {
     examples(
       "undo -r /backups/nats",
       "undo ORDERS",
+      "undo ORDERS --append",
       "undo ORDERS --to 2026-12-18T03:10:00Z --dry-run",
       "undo KV_conf --to 2h --key 'db.*'",
     ) +

@@ -1,4 +1,5 @@
 import { type Command, Option } from "commander";
+import { RelightError } from "../../errors.ts";
 import type { IfExists, RestoreOptions } from "../../restore/plan/restore-plan.ts";
 import { addCutOptions, type CutFlags, cutSpec, isEmpty } from "./edit-options.ts";
 import { jsonLinesOption, progressOption, yesOption } from "./shared-options.ts";
@@ -11,6 +12,7 @@ export interface RestoreFlags extends CutFlags {
   readonly cluster?: string;
   readonly tag?: readonly string[];
   readonly ifExists: IfExists;
+  readonly append?: boolean;
   readonly safetyDir?: string;
   readonly liftMaxAge?: boolean;
   readonly liftInactiveThreshold?: boolean;
@@ -34,7 +36,7 @@ interface RestoredNames {
 
 /** Adds them. */
 export function addRestoreOptions(command: Command, names: RestoredNames): Command {
-  return addCutOptions(command)
+  return addAppendOptions(addCutOptions(command), "with --if-exists merge: ")
     .addOption(new Option("--storage <kind>", "keep messages in file or memory").choices(["file", "memory"]))
     .option("--replicas <n>", "number of replicas", parsePositive)
     .option("--cluster <name>", `place ${names.all} in this cluster`)
@@ -63,11 +65,21 @@ export function addRestoreOptions(command: Command, names: RestoredNames): Comma
     .addOption(jsonLinesOption());
 }
 
-/** The flags as a restore takes them. */
+/** Neither flag is the default: the plan chooses then. `when`: what their help begins with. */
+export const addAppendOptions = (command: Command, when = ""): Command =>
+  command
+    .option("--append", `${when}publish the lost messages at the end of the stream, and delete nothing`)
+    .option("--no-append", `${when}delete the stream and build it again, also if that renumbers a work queue`);
+
+/** The flags as a restore takes them. Throws USAGE. */
 export function restoreOptionsOf(flags: RestoreFlags): RestoreOptions {
+  if (flags.append !== undefined && flags.ifExists !== "merge") {
+    throw new RelightError("USAGE", "--append and --no-append say how to merge", { hint: "Add --if-exists merge." });
+  }
   const cut = cutSpec(flags);
   return {
     ifExists: flags.ifExists,
+    append: flags.append,
     cut: isEmpty(cut) ? undefined : cut,
     storage: flags.storage,
     replicas: flags.replicas,

@@ -70,6 +70,7 @@ export function restoreEvents(
 }
 
 const toldInJobs: readonly StreamRestoreEvent["kind"][] = [
+  "notice",
   "safety-backup",
   "safety-snapshot",
   "put-back",
@@ -121,6 +122,8 @@ function printStreamEvent(event: StreamRestoreEvent, screen: Screen): void {
 
 function eventText(event: Exclude<StreamRestoreEvent, { kind: "checking" | "sending" | "planned" }>): string {
   switch (event.kind) {
+    case "notice":
+      return event.text;
     case "finishing":
       return "all data is sent; the server builds the stream";
     case "replicating":

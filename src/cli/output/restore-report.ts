@@ -1,5 +1,6 @@
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
+import type { ExecutedRestore } from "../../restore/execute-restore.ts";
 import type { KeysPlan } from "../../restore/plan/keys-plan.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
@@ -24,7 +25,9 @@ export function printRestoreResult(result: StreamRestoreResult): void {
       result.status === "restored" ? mergeResultText(result.done, merge, true) : mergePlanText(result.plan, merge),
     );
     if (result.status === "planned") printText("Nothing was changed.\n");
-    if (result.status === "restored") printRelease(result.done.safetySnapshot);
+    if (result.status !== "restored") return;
+    printWayBack(result.stream, result.done);
+    printRelease(result.done.safetySnapshot);
     return;
   }
   switch (result.status) {
@@ -79,6 +82,13 @@ export function printRestoreWarnings(results: readonly StreamRestoreResult[]): v
       : [],
   );
   printList("Warnings:", warnings);
+}
+
+function printWayBack(stream: string, { safety, safetySnapshot }: ExecutedRestore): void {
+  const command = safetySnapshot
+    ? suggested`relight restore ${safetySnapshot} ${stream} --if-exists replace`
+    : safety && suggested`relight stream restore ${safety} --if-exists replace`;
+  if (command) printText(suggest(hintWith`  To go back to it, without what has come since: ${command}\n`));
 }
 
 function printRelease(snapshot: string | undefined): void {

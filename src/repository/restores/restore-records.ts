@@ -9,6 +9,7 @@ import type { Catalogue } from "../snapshots/catalogue.ts";
 import { isUnreadable, keyOf, lastRuns, mergeEntries } from "../snapshots/latest-entries.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
 import { isInFuture } from "../snapshots/times.ts";
+import type { Appended } from "./appended.ts";
 import { undoneBy } from "./undone-by.ts";
 
 /** A stream as a restore left it. The next backup recognises it by this. */
@@ -27,8 +28,8 @@ export interface RestoredState {
 export interface RestoredStream {
   readonly account: string;
   readonly stream: string;
-  /** `keys`: values of a bucket or an object store were written again. */
-  readonly action: "create" | "replace" | "merge" | "keys";
+  /** `keys`: values of a bucket or an object store were written again. `append`: so were lost messages. */
+  readonly action: "create" | "replace" | "merge" | "keys" | "append";
   /** The `takenAt` of each backup of this stream that it brought back whole: that of its entry, or of its record. */
   readonly backups: readonly string[];
   /** Set if its backups were those of another account, as with `--map-account`. */
@@ -42,6 +43,8 @@ export interface RestoredStream {
   /** The servers that got it: see `siteOf`. */
   readonly site?: readonly string[] | undefined;
   readonly after: RestoredState;
+  /** The lost messages that the stream has under new sequences. No later merge may bring them back again. */
+  readonly appended?: readonly Appended[] | undefined;
   /**
    * A merge has raised the sequences from `first` to `last` by so much, for messages from `since` on (nanoseconds since
    * 1970). Copies in other accounts are merged later, and need to know.
@@ -155,6 +158,10 @@ export function restoresSince(restores: readonly RestoreRecord[]): (last: Looked
   const byStream = Map.groupBy(restores, keyOf);
   return (last) => (byStream.get(keyOf(last)) ?? []).filter(({ at }) => at > judgedAt(last));
 }
+
+/** Whether a restore has only published to the live stream, which changes no earlier message. Pure. */
+export const onlyPublishes = ({ action }: { readonly action: string }): boolean =>
+  action === "keys" || action === "append";
 
 /** The restores whose messages are still in the stream: a creation or a replacement ends all before it. Pure. */
 export const inEffect = (restores: readonly RestoreRecord[]): readonly RestoreRecord[] =>

@@ -8,6 +8,7 @@ export function restoreText({ action, returned, after, source, isElsewhere, stre
     create: `created with ${countText(returned, noun)}`,
     replace: `replaced with ${countText(returned, noun)}`,
     merge: `${countText(returned, noun)} came back, of ${groupDigits(after.messages)} in all`,
+    append: `${countText(returned, noun)} appended`,
     keys: `${countText(returned, noun)} written back`,
   }[action];
   return `${what}${source ? `, from ${source}` : ""}${isElsewhere ? ", on other servers than those backed up" : ""}`;

@@ -48,7 +48,8 @@ function hasAllOf({ live, state }: StreamRecord, { action, after }: Restored): b
     const [earlier, later] = [one, other].map(parseRfc3339);
     return earlier !== undefined && later !== undefined && earlier <= later;
   };
-  if (action === "keys" || live.count === 0 || firstSequence > live.first || lastSequence < live.last) return false;
+  const isPublished = action === "keys" || action === "append";
+  if (isPublished || live.count === 0 || firstSequence > live.first || lastSequence < live.last) return false;
   if (!isInOrder(firstTime, state.first_ts) || !isInOrder(state.last_ts, lastTime)) return false;
   return messages - (live.first - firstSequence) - (lastSequence - live.last) >= live.count;
 }

@@ -28,6 +28,8 @@ export class RepositoryJournal implements SwapJournal {
   readonly #account: string;
   #reports: MergeReport[] = [];
   readonly #restores = new Map<string, RestoreRecord>();
+  /** Each stream as the last restore has made it. An append makes none. */
+  readonly #made = new Map<string, RestoredState>();
   /** By stream, those that have not ended. */
   readonly #notes = new Map<string, MergeNote>();
   /** The names of the reports that were read or written. */
@@ -77,7 +79,7 @@ export class RepositoryJournal implements SwapJournal {
   }
 
   lastRestore(stream: string): RestoredState | undefined {
-    return this.#restores.get(stream)?.after;
+    return this.#made.get(stream);
   }
 
   begin(swaps: readonly BegunSwap[]): Promise<void> {
@@ -134,7 +136,10 @@ export class RepositoryJournal implements SwapJournal {
     const newest = listed.at(-1)?.time.getTime();
     if (newest) this.#readUpTo = reportPrefix + snapshotId(new Date(newest - lateMs));
     this.#reports.push(...reports);
-    for (const one of restores) if (one.account === this.#account) this.#restores.set(one.stream, one);
+    for (const one of restores.filter(({ account }) => account === this.#account)) {
+      this.#restores.set(one.stream, one);
+      if (one.action !== "append") this.#made.set(one.stream, one.after);
+    }
     return { reports, restores };
   }
 

@@ -6,7 +6,7 @@ import type { ApiErrorBody, StreamInfo } from "../../jetstream/api-types.ts";
 import { getMessage } from "../../jetstream/capture/read-by-message-get.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { linkLimit, maxPayloadOf, messageGetBytes } from "../../jetstream/link-limit.ts";
-import { parseAck, permissionDenied } from "../../jetstream/permission-denied.ts";
+import { ackIn, permissionDenied } from "../../jetstream/permission-denied.ts";
 import { timings } from "../../jetstream/timings.ts";
 import type { Context } from "../../system/context.ts";
 import { retry } from "../../system/until.ts";
@@ -96,7 +96,7 @@ export class BucketWriter {
       .catch((error: unknown) => {
         throw this.#explained(requestError(subject, error, connection.isClosed()));
       });
-    const ack = ackIn(answer.string());
+    const ack = ackIn(answer.data);
     if (ack.error) return ack.error;
     // A program that listens to the bucket's subjects may answer first.
     if (ack.stream !== name) throw new RelightError("TIMEOUT", `the answer to ${subject} is not from "${name}"`);
@@ -123,11 +123,3 @@ export class BucketWriter {
 
 const refusalOf = (error: ApiErrorBody | undefined): NotWritten =>
   error && failed(`the server refused it: ${error.description ?? `error ${error.code}`}`);
-
-function ackIn(text: string): { readonly stream?: string; readonly error?: ApiErrorBody } {
-  try {
-    return parseAck(text) ?? {};
-  } catch {
-    return {};
-  }
-}

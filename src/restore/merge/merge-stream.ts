@@ -66,7 +66,7 @@ export async function mergeStream(
   const refusedSeconds = since === undefined ? undefined : (clock.now() - since) / 1000;
   const replicas = await replicaNotes(session, info, { ...context, wait: replicaWait() });
   if (!sent) {
-    const outcome = { mismatches: [], notes: replicas, consumers: [], arrived: 0 };
+    const outcome = { mismatches: [], notes: [...swapped.notes, ...replicas], consumers: [], arrived: 0 };
     return { planned, done: { plan: planned.prepared.plan, info, doubts: [], seconds: 0, outcome } };
   }
   const { merge, notes } = swapSummary(planned, content, swapped);

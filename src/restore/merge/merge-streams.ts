@@ -1,14 +1,20 @@
 import { asRelightError, RelightError } from "../../errors.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { leftoversOf, originOf } from "../../jetstream/restore-leftovers.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { verifyMerge } from "../../source/merge/merge-histories.ts";
-import { uncancelled } from "../../system/context.ts";
+import { clockOf, uncancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
+import { appendMessages } from "../append/append-messages.ts";
+import { EarlierAppends } from "../append/earlier-appends.ts";
+import type { PlannedAppend } from "../append/plan-append.ts";
+import { keptReceiptsNote, readReceipts, removeReceipts } from "../append/receipts.ts";
 import { inOrder, streamTask, type Task } from "../job/schedule.ts";
 import { HostJournal } from "../journal/host-journal.ts";
 import type { PendingRestores } from "../pending/pending-restores.ts";
 import { refusal } from "../plan/prepare-restore.ts";
 import type { RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
+import { roomForSwap, smallRoomBytes } from "../plan/room-needed.ts";
 import type { Ground, RestoreJob, StreamTask, Work } from "../restore-job.ts";
 import { known, type StreamRestoreResult } from "../restore-result.ts";
 import type { RunOptions } from "../run-options.ts";
@@ -17,10 +23,14 @@ import { SafetyBackups } from "../safety/safety-backups.ts";
 import { placeFields } from "../safety/saved-stream.ts";
 import { requireRestorable } from "../swap/may-restore.ts";
 import { leftPlaceholders, withoutStreams } from "../swap/name-keeper.ts";
+import { proveRoom } from "../swap/prove-room.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import { type SwapSafety, safetyInRepository } from "../swap/swap-safety.ts";
+import { releaseConsumers } from "../swap/workers.ts";
+import { withAppendOffer } from "./choose-way.ts";
+import { type LiveHistory, liveHistory } from "./live-history.ts";
 import { mergeStream } from "./merge-stream.ts";
-import { mergedStream } from "./merged-stream.ts";
+import { type MergeEnd, mergedStream } from "./merged-stream.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
 import { RelatedMerges } from "./related-merges.ts";
 
@@ -36,6 +46,7 @@ export class StreamMerges implements Work {
   readonly #target: RestoreTarget;
   readonly #shared: SwapJob & { readonly placeholders: Map<string, string> };
   readonly #related: RelatedMerges;
+  readonly #appends: EarlierAppends;
   /** Those that are not refused, in their order. */
   readonly #planned: readonly PlannedMerge[];
   /** The streams whose merges will be tried. */
@@ -46,7 +57,7 @@ export class StreamMerges implements Work {
     job: RestoreJob,
     target: RestoreTarget,
     shared: SwapJob,
-    related: RelatedMerges,
+    { related, appends }: { readonly related: RelatedMerges; readonly appends: EarlierAppends },
     planned: readonly PlannedMerge[],
   ) {
     const { connections, options } = job;
@@ -55,6 +66,7 @@ export class StreamMerges implements Work {
     this.#restored = options.restored ?? new Map();
     this.#shared = { ...shared, placeholders: new Map(), sending: { connections, restored: this.#restored } };
     this.#related = related;
+    this.#appends = appends;
     this.#planned = planned;
   }
 
@@ -81,7 +93,8 @@ export class StreamMerges implements Work {
       target,
       [...byStream.keys()].flatMap((stream) => temporaryOf(target, stream)),
     );
-    const related = new RelatedMerges(shared, clear, { ...options, cut, journal: shared.journal });
+    const appends = new EarlierAppends(session, options.repository ?? options.recordIn, target);
+    const related = new RelatedMerges(shared, clear, { ...options, cut, journal: shared.journal, appends });
     const planned = await related.planAll(byStream, atOnce.planned, (stream, error) => {
       if (context.signal?.aborted) throw known(error, context.signal);
       job.fail(stream, error);
@@ -96,25 +109,33 @@ export class StreamMerges implements Work {
       else if (options.dryRun) job.settle({ stream, status: "planned", plan, isVerified: false });
     }
     const accepted = options.dryRun ? [] : ordered.filter(({ prepared }) => prepared.plan.action !== "refuse");
-    return new StreamMerges(job, target, shared, related, accepted);
+    return new StreamMerges(job, target, shared, { related, appends }, accepted);
   }
 
   get asked(): readonly RestorePlan[] {
-    return this.#planned.flatMap(({ work, prepared }) => (work === "none" ? [] : prepared.plan));
+    return this.#planned.filter(hasWork).map(({ prepared }) => prepared.plan);
   }
 
   async begin(): Promise<readonly StreamTask[]> {
     await this.#clearTemporary();
-    for (const one of this.#planned.filter(({ work }) => work === "none")) await this.#endWithoutWork(one);
-    const work = this.#planned.filter((one) => one.work !== "none");
+    // A swap that was killed before it blocked anybody leaves only these.
+    for (const { live } of this.#planned.filter(({ work }) => work === "none")) {
+      await releaseConsumers(this.#job.context, this.#job.session.api, live?.reported ?? []);
+    }
+    for (const one of this.#planned.filter((one) => !hasWork(one))) await this.#endWithoutWork(one);
+    const work = this.#planned.filter(hasWork);
+    await this.#proveRoomOfSmallOnes(work);
     await this.#job.log.announce(work.map(({ config }) => config.name));
-    const ready = await this.#prepare(work);
+    const ready = [
+      ...(await this.#prepare(work.filter(({ append }) => !append))),
+      ...work.filter(({ append }) => append),
+    ];
     for (const { config } of ready) this.#ready.add(config.name);
     return ready.map((one) => ({
       ...taskOf(this.#job, one),
       prepared: one.prepared,
       plan: one.prepared.plan,
-      run: () => this.#merge(one),
+      run: () => (one.append ? this.#append(one, one.append) : this.#merge(one)),
     }));
   }
 
@@ -138,14 +159,14 @@ export class StreamMerges implements Work {
   }
 
   async #endWithoutWork(one: PlannedMerge): Promise<void> {
-    const { log, options } = this.#job;
+    const { options } = this.#job;
     const { journal } = this.#shared;
     const { merge, stream } = one.prepared.plan;
     const isWhole = options.endsLoss && merge?.removedAgain.length === 0;
     if (one.unfinished) this.#restored.set(stream, one.merged.lastSequence);
     await this.#related.end(stream, async () => {
       const isRecorded = one.unfinished?.isFinishedElsewhere;
-      if (one.live && !isRecorded && (one.unfinished || isWhole)) log.add(mergedStream(one, one.live, journal));
+      if (one.live && !isRecorded && (one.unfinished || isWhole || one.hasReceipts)) await this.#record(one, one.live);
       // A killed merge may have opened its stream, and not have said so.
       if (one.unfinished) await journal.end(stream);
     });
@@ -167,7 +188,7 @@ export class StreamMerges implements Work {
         await requireRestorable(session, one.prepared);
       } catch (error) {
         ready.delete(one);
-        this.#job.fail(stream, error, one.prepared.plan);
+        this.#job.fail(stream, withAppendOffer(error, one.prepared.plan), one.prepared.plan);
       }
     });
     if (ready.size === 0) return [];
@@ -188,9 +209,10 @@ export class StreamMerges implements Work {
 
   /** `shown`: the plan that people have seen. The stream is planned again where the job has changed what that reads. */
   async #merge(shown: PlannedMerge): Promise<StreamRestoreResult> {
-    const { context, log } = this.#job;
+    const { context } = this.#job;
     const { journal, safety } = this.#shared;
     const { stream } = shown.prepared.plan;
+    await this.#proveRoom(shown);
     const { away, ...ready } = await this.#related.prepare(stream, (name) => this.#ready.has(name));
     const merging = mergeStream(away ? uncancelled(context) : context, this.#shared, ready);
     const { planned, done: made } = await merging.finally(() => safety.forget(stream));
@@ -205,7 +227,7 @@ export class StreamMerges implements Work {
     const notes = [...done.outcome.notes];
     await this.#related
       .end(stream, async () => {
-        log.add(mergedStream(away ? shown : planned, done, journal));
+        notes.push(...(await this.#record(away ? shown : planned, done)));
         await journal.end(stream);
       })
       .catch((error: unknown) =>
@@ -214,7 +236,68 @@ export class StreamMerges implements Work {
     this.#restored.set(stream, done.plan.expected.streamLastSequence);
     return { stream, status: "restored", plan: done.plan, done: { ...done, outcome: { ...done.outcome, notes } } };
   }
+
+  /** None of them is worth a test of its own, but together they may fill a server. */
+  async #proveRoomOfSmallOnes(work: readonly PlannedMerge[]): Promise<void> {
+    const small = work.flatMap(({ live, unfinished, prepared: { plan } }) => {
+      const bytes = plan.merge?.roomBytes ?? 0;
+      return live && !unfinished && bytes < smallRoomBytes ? [{ info: live.info, bytes }] : [];
+    });
+    for (const same of Map.groupBy(small, ({ info }) => info.config.storage).values()) {
+      const grows = same.reduce((sum, { bytes }) => sum + bytes, 0);
+      if (same[0]) await proveRoom(this.#job.context, this.#shared, same[0].info, { grows, stages: 0 });
+    }
+  }
+
+  /** Only now, when the streams before it have taken their room. A swap that has begun has to go on. */
+  async #proveRoom({ live, merged, unfinished, work, prepared: { plan, target } }: PlannedMerge): Promise<void> {
+    if (work !== "swap" || !live || unfinished || this.#related.isAway(plan.stream)) return;
+    const room = roomForSwap(target.version, live.info, merged.description.facts);
+    await proveRoom(this.#job.context, this.#shared, live.info, room).catch(async (error: unknown) => {
+      await this.#shared.journal.withdraw(plan.stream);
+      throw room.stages > 0 ? withAppendOffer(error, plan) : error;
+    });
+  }
+
+  async #append(planned: PlannedMerge, append: PlannedAppend): Promise<StreamRestoreResult> {
+    const { session, context } = this.#job;
+    const { plan } = planned.prepared;
+    const { stream } = plan;
+    const { info: seen } = planned.live as LiveHistory;
+    const clock = clockOf(context);
+    const started = clock.now();
+    await proveRoom(context, this.#shared, seen, { grows: append.bytes, stages: 0 });
+    if (plan.config.max_age !== seen.config.max_age) {
+      await session.api.updateStream({ ...(await session.api.streamInfo(stream)).config, max_age: 0 });
+    }
+    const historyOf = (info: StreamInfo): Promise<LiveHistory> => liveHistory(session, info, context.signal);
+    const job = { session, account: this.#target.account, earlier: this.#appends, historyOf };
+    const { info, notes } = await appendMessages(context, job, append, seen);
+    const all = [...notes];
+    await this.#related.end(stream, async () => {
+      all.push(...(await this.#record({ ...planned, hasReceipts: true }, { info })));
+    });
+    const outcome = { mismatches: [], notes: all, consumers: [], arrived: 0 };
+    const seconds = (clock.now() - started) / 1000;
+    return { stream, status: "restored", plan, done: { plan, info, outcome, doubts: [], seconds, refusedSeconds: 0 } };
+  }
+
+  /** Records a merge, and with it what the receipts of appends say. Returns a note if those have to stay. */
+  async #record(planned: PlannedMerge, done: MergeEnd): Promise<string[]> {
+    const { session, context, log, options } = this.#job;
+    const { name, retention = "limits" } = planned.config;
+    const receipts = planned.hasReceipts ? await readReceipts(uncancelled(context), session, name) : undefined;
+    log.add(mergedStream(planned, { ...done, appended: receipts?.appended }, this.#shared.journal));
+    if (!receipts) return [];
+    // Without a repository, the next merge looks for the appended messages themselves.
+    const isNeedless = !options.repository && !options.recordIn && retention === "limits";
+    if (!isNeedless && !(await log.settled())) return [keptReceiptsNote(name)];
+    await removeReceipts(session, name);
+    return [];
+  }
 }
+
+const hasWork = ({ work, append }: PlannedMerge): boolean => work !== "none" || append !== undefined;
 
 /** In the repository if that can be written, or else in directories with their notes on this host. */
 async function mergeSafety({ session, place, options }: RestoreJob, pending: PendingRestores): Promise<SwapSafety> {
@@ -252,7 +335,8 @@ async function byName(
   );
 }
 
-function weightOf({ prepared: { facts, plan } }: PlannedMerge): number {
+function weightOf({ prepared: { facts, plan }, append }: PlannedMerge): number {
+  if (append) return 1;
   const isAlone = facts.decodedBytes > largeBytes || plan.route === "by-message" || plan.route === "through-mirror";
   return isAlone ? Number.POSITIVE_INFINITY : 1;
 }

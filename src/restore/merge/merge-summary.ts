@@ -1,10 +1,22 @@
+import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
+import { withoutAside } from "../../jetstream/aside.ts";
+import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
+import { overwritesMessages } from "../../jetstream/limit-of.ts";
+import type { ServerVersion } from "../../jetstream/server-version.ts";
+import { hasSnapshots, versionRules } from "../../jetstream/version-rules.ts";
+import type { MergedConsumer } from "../../source/merge/merge-consumers.ts";
 import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
 import { timeText } from "../../text/text.ts";
 import type { UnfinishedMerge } from "../journal/swap-journal.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
+import { isOrdered } from "../plan/plan-consumers.ts";
 import type { MergePlan, MessageSpan, RestoreTarget } from "../plan/restore-plan.ts";
+import { roomForSwap } from "../plan/room-needed.ts";
+import { losesPosition } from "../publish/recreate-consumers.ts";
+import { foreignOriginWarnings } from "../swap/keep-at-origins.ts";
+import { consumersInUse } from "../swap/workers.ts";
 import type { LiveHistory } from "./live-history.ts";
 
 interface Facts {
@@ -27,7 +39,7 @@ export function summaryOf(
     consumed,
     fromCopies,
   }: Facts & Pick<MergePlan, "consumed" | "fromCopies"> & { readonly merged: Merged },
-  { clustered }: Pick<RestoreTarget, "clustered">,
+  { clustered, version }: Pick<RestoreTarget, "clustered" | "version">,
 ): MergePlan {
   const { older, alignment, returning, removed } = merge;
   const { relation, newer: shifts } = alignment;
@@ -41,18 +53,69 @@ export function summaryOf(
   // A stream that continues a backup from after the loss has moved all the same.
   const isMoved = relation === "continued" && shifts.last > 0;
   const reported = new Map(live?.reported.map((one) => [one.name, one]));
+  const { grows = 0, stages = 0 } = live ? roomForSwap(version, live.info, merged.description.facts) : {};
   return {
     found: !live ? "missing" : !isMoved ? relation : shifts.firstMoved === 0 ? "created-anew" : "went-back",
+    way: "swap",
+    mayAppend: false,
     returning: spanOf(returning),
+    deletedSingly: spanOf(live && relation === "continued" ? deletedSingly(merge, live) : new SequenceRanges()),
+    leftOut: merge.leftOut.map(({ why, sequences }) => ({ why, ...spanOf(sequences) })),
     fromCopies,
     staying: live?.sequences.count ?? 0,
     renumbered: moved.count > 0 ? { ...spanOf(shifts.placeAll(moved)), by: shifts.last } : null,
     inNoBackup: hasGap ? Math.max(0, firstNew - 1 - end) : null,
     consumed,
     removedAgain: removed,
-    consumers: merged.outcomes.map((one) => ({ ...one, twice: one.twice + aboveFloor(reported.get(one.name)) })),
+    consumers: toldConsumers(merged, reported, version),
+    waiting: consumersInUse(live?.reported ?? [], 0).flatMap(({ name, num_waiting }) => (num_waiting > 0 ? name : [])),
+    otherSettings: live ? settingsOf(older.description.config, live.info.config) : [],
     refusedSeconds: Math.ceil(rate.seconds + messages / rate.messages + decodedBytes / rate.bytes),
+    roomBytes: grows + stages,
+    isClustered: clustered,
   };
+}
+
+const settingsOf = (backup: StreamConfig, live: StreamConfig): string[] => [
+  ...differingFields(comparedStream(withoutAside(backup)), comparedStream(withoutAside(live))),
+];
+
+function toldConsumers(
+  { outcomes, consumers, sequences, description }: Merged,
+  reported: ReadonlyMap<string, ConsumerInfo>,
+  version: ServerVersion,
+): MergedConsumer[] {
+  const byName = new Map(consumers.map((one) => [one.name, one]));
+  return outcomes.flatMap((one) => {
+    const consumer = byName.get(one.name);
+    const startsAgain = consumer && startsAnew(consumer, description.config, version);
+    const passed = startsAgain ? sequences.upTo(consumer.state?.delivered.stream ?? 0).count : 0;
+    const twice = one.twice + passed + aboveFloor(reported.get(one.name));
+    return consumer && !consumer.config.durable_name && (isOrdered(consumer) || one.gets + twice === 0)
+      ? []
+      : { ...one, twice };
+  });
+}
+
+/** A queue has only what is not acknowledged, and an older server gets the consumers of a stream in memory by request. */
+const startsAnew = ({ config }: ArchivedConsumer, stream: StreamConfig, version: ServerVersion): boolean =>
+  Boolean(config.durable_name) &&
+  stream.retention !== "workqueue" &&
+  hasSnapshots(version, stream) &&
+  losesPosition(config, version);
+
+/** A purge up to a sequence takes more than so many. */
+const fewMessages = 10;
+
+/** Limits and consumers remove single messages too, so only a stream without those shows a deletion. */
+function deletedSingly({ older, alignment, returning }: Merge, live: LiveHistory): SequenceRanges {
+  const { config } = live.info;
+  const first = alignment.newer.place(live.sequences.first);
+  const hasOldOnes = live.sequences.count > 0 && first <= alignment.older.place(older.lastSequence);
+  if (!hasOldOnes || (config.retention ?? "limits") !== "limits" || overwritesMessages(config)) {
+    return new SequenceRanges();
+  }
+  return returning.upTo(first).count <= fewMessages ? returning : returning.above(first);
 }
 
 /** Servers do not say which messages are unacknowledged, so such a consumer goes on at its floor. */
@@ -96,7 +159,12 @@ export function mergeWarnings({
   live,
   config,
   unfinished,
-}: Facts & { readonly config: StreamConfig; readonly unfinished: UnfinishedMerge | undefined }): string[] {
+  version,
+}: Facts & {
+  readonly config: StreamConfig;
+  readonly unfinished: UnfinishedMerge | undefined;
+  readonly version: ServerVersion;
+}): string[] {
   const warnings: string[] = [];
   if (unfinished) warnings.push(`this continues a merge that began at ${timeText(unfinished.since)} and did not end`);
   if (!live) return warnings;
@@ -113,6 +181,11 @@ export function mergeWarnings({
   if (alignment.relation !== "continued" && config.allow_msg_counter === true) {
     warnings.push("counters that began again keep their new totals, without the old ones");
   }
+  const forgetting = live.consumers.filter((one) => startsAnew(one, config, version));
+  if (forgetting.length > 0) {
+    warnings.push(`${consumerNames(forgetting)}: kept in memory, and so started again where the deliver policy says`);
+  }
+  if (versionRules(version).copiesByDurable) warnings.push(...foreignOriginWarnings(config));
   if (config.no_ack === true)
     warnings.push("the stream acknowledges nothing: what is published during the swap is lost");
   return warnings;

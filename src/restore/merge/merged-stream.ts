@@ -1,4 +1,5 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { Appended } from "../../repository/restores/appended.ts";
 import { restoredState } from "../../repository/restores/restore-records.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
 import type { LoggedStream } from "../restore-log.ts";
@@ -8,11 +9,12 @@ import type { PlannedMerge } from "./plan-merge.ts";
 export interface MergeEnd {
   readonly info: StreamInfo;
   readonly safetySnapshot?: string | undefined;
+  readonly appended?: readonly Appended[] | undefined;
 }
 
 /** What a merge did, for the repository. */
 export function mergedStream(
-  { backups, merge, prepared, renumbering }: PlannedMerge,
+  { backups, merge, prepared, renumbering, append }: PlannedMerge,
   done: MergeEnd,
   journal: Pick<SwapJournal, "savedTimes">,
 ): LoggedStream {
@@ -20,8 +22,10 @@ export function mergedStream(
   const whole = prepared.options.cut ? [] : backups.flatMap(({ whole }) => whole ?? []);
   return {
     stream,
-    action: "merge",
-    returned: merge.returning.count,
+    // Without work, it records an append that was killed at its end.
+    action: append || (done.appended && prepared.plan.action === "skip") ? "append" : "merge",
+    returned: (append?.sequences ?? merge.returning).count,
+    appended: done.appended,
     source: backups[0] && sourceText(backups[0], stream),
     backups: whole.map(({ takenAt }) => takenAt),
     backupsOf: whole[0]?.account,

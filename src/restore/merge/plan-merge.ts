@@ -14,6 +14,8 @@ import type { Renumbering } from "../../source/merge/renumbering.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { retry } from "../../system/until.ts";
+import type { EarlierAppends } from "../append/earlier-appends.ts";
+import type { PlannedAppend } from "../append/plan-append.ts";
 import type { BegunSwap, SwapJournal, UnfinishedMerge } from "../journal/swap-journal.ts";
 import type { Elsewhere } from "../plan/elsewhere.ts";
 import type { LiveCopy } from "../plan/live-copies.ts";
@@ -21,14 +23,18 @@ import { type PreparedRestore, prepareRestore } from "../plan/prepare-restore.ts
 import type { MergePlan, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { isDeaf } from "../swap/block-publishers.ts";
 import { findLed, reportedConsumers } from "../swap/find-led.ts";
+import { chooseWay } from "./choose-way.ts";
+import { findLeftOut } from "./left-out.ts";
 import { type LiveHistory, liveHistory, noHistory } from "./live-history.ts";
 import { MergeSteps } from "./merge-steps.ts";
 import { mergeWarnings, summaryOf } from "./merge-summary.ts";
 import type { Relatives } from "./relatives.ts";
+import { blockRefusals, workerWarnings } from "./swap-checks.ts";
 import { unseenAfter, wereConsumed } from "./were-consumed.ts";
 
 export interface PlanMergeOptions extends RestoreOptions, Context {
   readonly journal: SwapJournal;
+  readonly appends: EarlierAppends;
   /** Messages of a work queue or an interest stream come back although its consumers may have acknowledged them all. */
   readonly evenIfConsumed?: boolean | undefined;
   readonly elsewhere?: Elsewhere | undefined;
@@ -38,8 +44,12 @@ export interface PlanMergeOptions extends RestoreOptions, Context {
 export interface PlannedMerge extends BegunSwap {
   /** Its plan is the one that people see. */
   readonly prepared: PreparedRestore;
-  /** `open`: a killed merge has left a complete stream that takes no messages. */
+  /** What the swap has to do. `open`: a killed merge has left a complete stream that takes no messages. */
   readonly work: "none" | "open" | "swap";
+  /** Set if the lost messages are published at the end of the live stream, in place of a swap. */
+  readonly append?: PlannedAppend | undefined;
+  /** An earlier append has left its journal on the server. */
+  readonly hasReceipts: boolean;
   /** Undefined if there is none, or only what a killed merge left half-made. */
   readonly live: LiveHistory | undefined;
   readonly merge: Merge;
@@ -131,8 +141,12 @@ async function planOnce(
   const lastRestore = journal.lastRestore(stream);
   // A cluster gives a restored stream a new creation time.
   const isRestored = live !== undefined && Date.parse(lastRestore?.created ?? "") === Date.parse(live.info.created);
+  const appends = live && (await options.appends.of(options, live.info));
+  const isBegun = appends?.receipts?.isUnfinished ?? false;
   const found = await steps.find(older, newer, "last", {
     select,
+    leaveOut: (older, lacking, alignment) =>
+      findLeftOut(options, session, { older, lacking, alignment, live, appends }),
     limits: { config, now: Date.parse(info?.ts ?? "") || clockOf(options).now() },
     isRestored,
     mayHaveNewTimes,
@@ -150,7 +164,7 @@ async function planOnce(
   // No consumer of the live stream can have had what was gone before a later backup.
   // A blocked stream shows that a killed merge found a loss. Later deliveries must not hide it.
   const wasFound = unfinished ? live && asideStage(live.info.config) === "blocked" : steps.spansLoss && !isRestored;
-  const isKnownLoss = options.evenIfConsumed || wasFound;
+  const isKnownLoss = options.evenIfConsumed || wasFound || isBegun;
   const since = { before, restoredUpTo: (isRestored && lastRestore?.lastSequence) || 0 };
   const isConsumed = live !== undefined && !saved && !isKnownLoss && (await onlyConsumed(session, found, live, since));
   const merge = isComplete || isConsumed ? nothingOf(found) : found;
@@ -170,11 +184,17 @@ async function planOnce(
   );
   const { plan } = prepared;
   const killed = options.elsewhere?.wasTakenAway(stream) ? undefined : unfinished;
-  const warnings = [...mergeWarnings({ merge, live, config, unfinished: killed }), ...steps.warnings, ...plan.warnings];
+  const warnings = [
+    ...mergeWarnings({ merge, live, config, unfinished: killed, version: target.version }),
+    ...(work === "swap" ? await workerWarnings(session.api, stream, summary.waiting) : []),
+    ...steps.warnings,
+    ...plan.warnings,
+  ];
+  const refusals = [...plan.refusals, ...(live ? blockRefusals(live.info.config, target.version) : [])];
   const changes = [...plan.changes, ...(live && follows ? [followsText(own)] : [])];
   const decided: RestorePlan =
     work === "swap"
-      ? { ...plan, changes, warnings, merge: summary }
+      ? { ...plan, changes, warnings, refusals, merge: summary, ...(refusals.length > 0 && { action: "refuse" }) }
       : {
           ...plan,
           action: work === "open" ? "merge" : "skip",
@@ -183,7 +203,8 @@ async function planOnce(
           // A killed merge has brought back what there was room for.
           merge: { ...summary, consumers: [], ...(unfinished && { removedAgain: [] }) },
         };
-  return {
+  const swap: PlannedMerge = {
+    hasReceipts: appends?.receipts !== undefined,
     prepared: { ...prepared, plan: decided },
     config: plan.config,
     backups,
@@ -197,6 +218,7 @@ async function planOnce(
     isSettled: steps.isSettled,
     backupCreated: steps.firstCreated,
   };
+  return await chooseWay(options, swap, { options, target, relatives, isBegun });
 }
 
 /** Only messages before the first one that moves come from other streams, so their sequences are the merged ones. */

@@ -120,12 +120,18 @@ export class RelatedMerges {
     return { ...request, away: away?.deleted[0]?.taken.saved.place, blockedAt: away?.blockedAt };
   }
 
+  /** Whether the stream was deleted ahead of its origin's swap. */
+  isAway(stream: string): boolean {
+    return this.#members.get(stream)?.away !== undefined;
+  }
+
   /** `gone`: the copies that were taken away for its swap. */
   #request(member: Member, planned: PlannedMerge, gone: readonly string[]): MergeRequest {
     return {
       planned: withoutCopies(planned, gone),
       hasCopies: planned.copies.length + member.copies.length > 0,
       planAgain: async (change) => {
+        if (change !== "growth") this.#options.appends.forget();
         if (change !== "growth") member.unfinished = await this.#options.journal.unfinished(member.config.name);
         const away = namesOf(member.copies.filter((copy) => copy.away));
         return withoutCopies(await this.#plan(member), [...gone, ...away]);
@@ -185,7 +191,8 @@ export class RelatedMerges {
       this.#session,
       { config, given, unfinished, plannedConfig: member.planned?.config, relatives },
       this.#target,
-      this.#options,
+      // A swap that is planned again stays a swap.
+      member.planned?.work === "swap" ? { ...this.#options, append: false } : this.#options,
     );
     const isInRing = originNames(config).some(
       (name) => this.#members.has(name) && !member.origins.some((one) => one.config.name === name),

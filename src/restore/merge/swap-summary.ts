@@ -10,7 +10,7 @@ import type { PlannedMerge } from "./plan-merge.ts";
 export function swapSummary(
   planned: PlannedMerge,
   content: Pick<MergedContent, "stepOf">,
-  swapped: Pick<Swapped, "deleted" | "overtaken">,
+  swapped: Pick<Swapped, "deleted" | "overtaken" | "notes">,
 ): { readonly merge: MergePlan; readonly notes: string[] } {
   const { prepared, merge, live } = planned;
   const deleted = swapped.deleted.flatMap(({ taken, consumers }) => {
@@ -20,7 +20,7 @@ export function swapSummary(
   const first = live && deleted[0];
   const others = deleted.filter((one) => one !== first);
   const kept = live && first && { ...live, ...first.history, reported: [] };
-  const { fromCopies = [] } = prepared.plan.merge ?? {};
+  const { fromCopies = [], mayAppend = false, waiting = [], roomBytes = 0 } = prepared.plan.merge ?? {};
   const merged = first?.merged ?? planned.merged;
   const summary = summaryOf({ merge, merged, live: kept, consumed: 0, fromCopies }, prepared.target);
   const repeats = deleted.map((one) => ({
@@ -29,8 +29,12 @@ export function swapSummary(
     outcomes: one === first ? [] : one.merged.outcomes,
   }));
   const late = others.reduce((sum, one) => sum + one.history.sequences.count, 0);
-  const notes = [...(others.length > 0 ? [latecomerNote(late)] : []), ...overtakenNotes(swapped.overtaken)];
-  return { merge: withLateRepeats(summary, repeats), notes };
+  const notes = [
+    ...(others.length > 0 ? [latecomerNote(late)] : []),
+    ...overtakenNotes(swapped.overtaken),
+    ...swapped.notes,
+  ];
+  return { merge: withLateRepeats({ ...summary, mayAppend, waiting, roomBytes }, repeats), notes };
 }
 
 const latecomerNote = (messages: number): string =>

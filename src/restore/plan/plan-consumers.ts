@@ -66,11 +66,8 @@ function howToCreate({ state }: ConsumerFacts): string {
  * Ordered consumers of bucket watchers and readers, which no client will use again. Source: nats.go
  * `jetstream/ordered.go`.
  */
-function isOrdered({ config }: ConsumerFacts): boolean {
-  return (
-    !config.durable_name && config.ack_policy === "none" && config.max_deliver === 1 && config.mem_storage === true
-  );
-}
+export const isOrdered = ({ config }: Pick<ConsumerFacts, "config">): boolean =>
+  !config.durable_name && config.ack_policy === "none" && config.mem_storage === true;
 
 /**
  * Changes the delivery subjects of push consumers if a stream is restored next to its original. Otherwise the programs

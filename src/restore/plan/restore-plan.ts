@@ -6,6 +6,7 @@ import type { RestoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import type { Alignment } from "../../source/merge/align.ts";
 import type { MergedConsumer } from "../../source/merge/merge-consumers.ts";
+import type { LeftOut } from "../../source/merge/merge-histories.ts";
 import type { RemovedAgain } from "../../source/merge/within-limits.ts";
 import type { Cut } from "../../source/read-edited.ts";
 import type { Context } from "../../system/context.ts";
@@ -21,6 +22,11 @@ export interface RestoreOptions extends Pick<Context, "clock"> {
   readonly cluster?: string | undefined;
   readonly tags?: readonly string[] | undefined;
   readonly ifExists: IfExists;
+  /**
+   * A merge publishes the lost messages at the end of a live stream, and does not swap it. Default: only where a swap
+   * would renumber a work queue.
+   */
+  readonly append?: boolean | undefined;
   /** Restore under this name. */
   readonly as?: string | undefined;
   readonly storage?: "file" | "memory" | undefined;
@@ -139,8 +145,16 @@ export interface MergePlan {
    * messages, and may have given their sequences to others.
    */
   readonly found: "missing" | Alignment["relation"];
-  /** The messages that come back. */
+  /** `swap`: the stream is deleted and built again. `append`: the lost messages are published at its end. */
+  readonly way: "swap" | "append";
+  /** False if the stream's settings rule an append out, or there is no live stream. */
+  readonly mayAppend: boolean;
+  /** The messages that come back. An append gives them new sequences, and these are the old ones. */
   readonly returning: MessageSpan;
+  /** Those of them that were deleted while older messages stayed. Somebody may have meant that. */
+  readonly deletedSingly: MessageSpan;
+  /** Messages that the stream lacks, and that do not come back because they were not lost. */
+  readonly leftOut: readonly (MessageSpan & Pick<LeftOut, "why">)[];
   /** Those of them that no backup of the stream has: they come from its mirrors, or from the origin of a mirror. */
   readonly fromCopies: readonly { readonly stream: string; readonly messages: number }[];
   /** How many messages the live stream has. They all stay. */
@@ -152,9 +166,18 @@ export interface MergePlan {
   /** Messages of a work queue or an interest stream that do not come back, because its consumers have had them. */
   readonly consumed: number;
   readonly removedAgain: readonly RemovedAgain[];
+  /** Ephemeral ones that get nothing are left out. */
   readonly consumers: readonly MergedConsumer[];
+  /** The consumers whose clients wait for messages. A swap lets their pulls end before it blocks publishers. */
+  readonly waiting: readonly string[];
+  /** The settings in which the live stream differs from its backup. It keeps them. */
+  readonly otherSettings: readonly string[];
   /** An estimate of how long publishers get errors. */
   readonly refusedSeconds: number;
+  /** About how much more room each of its servers needs, at the most. */
+  readonly roomBytes: number;
+  /** In a cluster, the room on the servers' disks cannot be tested. */
+  readonly isClustered: boolean;
 }
 
 /** Some messages. Both sequences are 0 if there is none. */
@@ -223,4 +246,6 @@ export type StreamRestoreEvent =
   | { readonly kind: "replicating"; readonly stream: string }
   /** A merge: publishers get errors from `blocking` until `opened`. */
   | { readonly kind: "blocking" | "opened" | "putting-back"; readonly stream: string }
+  /** Something that a person should know now, such as why nothing seems to happen. */
+  | { readonly kind: "notice"; readonly stream: string; readonly text: string }
   | { readonly kind: "put-back"; readonly stream: string; readonly directory: string };

@@ -1,10 +1,14 @@
-import { isRelightError } from "../../errors.ts";
+import { ignoring, isRelightError } from "../../errors.ts";
 import type { ArchiveFacts, ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import { adaptConsumer, withFields } from "../../jetstream/adapt-consumer.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
+import { timings } from "../../jetstream/timings.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
+import { retry } from "../../system/until.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
+import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { startWithin } from "./start-within.ts";
 
 /**
@@ -70,5 +74,23 @@ async function createConsumer(api: JetStreamApi, stream: string, name: string, c
       if (attempt === attempts || !isRelightError(error) || error.context.errCode === undefined) throw error;
       await api.request(`CONSUMER.DELETE.${stream}.${name}`).catch(() => Promise.reject(error));
     }
+  }
+}
+
+/** A durable consumer in memory forgets its position in a restore, unless its server can be told where it was. Pure. */
+export const losesPosition = (config: ConsumerFacts["config"], version: ServerVersion): boolean =>
+  config.mem_storage === true &&
+  !(versionRules(version).resetsConsumers && /^(all|by_start_.*)$/.test(String(config.deliver_policy ?? "all")));
+
+/** Sets such consumers to their acknowledgement floors. The comparison names those for which that fails. */
+export async function resetInMemory(api: JetStreamApi, { plan, facts }: PreparedRestore): Promise<void> {
+  for (const { name, config, state } of facts.consumers) {
+    const floor = state?.ack_floor.stream_seq ?? 0;
+    const isWanted = config.durable_name && config.mem_storage === true && plan.expected.consumers.includes(name);
+    if (!isWanted || floor === 0 || losesPosition(config, api.serverVersion)) continue;
+    // In a cluster, nobody listens until the consumer has a leader.
+    const reset = (): Promise<unknown> => api.request(`CONSUMER.RESET.${plan.stream}.${name}`, { seq: floor + 1 });
+    const isPassing = (error: unknown): boolean => isRelightError(error, "TIMEOUT", "JETSTREAM_UNAVAILABLE");
+    await retry({}, timings.assignment, reset, isPassing).catch(ignoring());
   }
 }

@@ -9,11 +9,13 @@ import { withContentNow, withCopiesNow } from "../plan/observe-live.ts";
 import { closed, type PreparedRestore, refusal } from "../plan/prepare-restore.ts";
 import type { WaitBudget } from "../plan/replicas-behind.ts";
 import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
+import { roomForSwap } from "../plan/room-needed.ts";
 import { overtakenNotes } from "../publish/recreate-consumers.ts";
 import { placeFields, placeText, type SavedStream } from "../safety/saved-stream.ts";
 import type { RestoredOrigins } from "../send/restored-origins.ts";
 import { mayBeClosed } from "../swap/closed-config.ts";
 import { requireRestorable, requireWayBack } from "../swap/may-restore.ts";
+import { proveRoom } from "../swap/prove-room.ts";
 import { Swap, type Swapped } from "../swap/swap.ts";
 import { planOutdated } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
@@ -63,6 +65,7 @@ export class Replacement implements SwapContent {
     const started = clockOf(context).now();
     const prepared = await withContentNow(session.api, given, context.signal);
     const live = await requireRestorable(session, prepared);
+    await proveRoom(context, job, live, roomForSwap(session.api.serverVersion, live, prepared.facts));
     const [saved] = await safety.saveAhead(context, [live], prepared.source.location);
     if (saved && !job.isHalfMade(live.config.name)) await requireWayBack(session, saved.source);
     return new Replacement(context, job, prepared, live, started);
@@ -87,6 +90,7 @@ export class Replacement implements SwapContent {
       ...this.#copyNotes,
       ...rivals.map(rivalNote),
       ...overtakenNotes(overtaken),
+      ...swapped.notes,
       ...(await replicaNotes(session, info, { ...this.#context, wait })),
       ...(await wakeCopies(this.#context, session.api, plan.copies ?? [], live.copies)),
     ];

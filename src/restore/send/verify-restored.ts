@@ -57,8 +57,9 @@ export function verifyRestored(
   const archived = new Map(facts.consumers.map(({ name, state }) => [name, state?.delivered]));
   const inexact = new Set(outcomes.filter(({ outcome }) => outcome !== "exact").map(({ name }) => name));
   const overtaken = consumers
-    .filter(({ name, delivered: { consumer_seq, stream_seq } }) => {
-      const was = !anew && inexact.has(name) && archived.get(name);
+    .filter(({ name, config, delivered: { consumer_seq, stream_seq } }) => {
+      // One in memory loses its position in every restore.
+      const was = !anew && !config.mem_storage && inexact.has(name) && archived.get(name);
       return was && (consumer_seq < was.consumer_seq || stream_seq < was.stream_seq);
     })
     .map(({ name }) => name);

@@ -155,8 +155,8 @@ export class SiteRun {
 
   /** The options of the engine for one stream. */
   optionsFor(ifExists: IfExists): RestoreOptions {
-    const { replicas, cluster, tags, storage, liftMaxAge, liftInactiveThreshold } = this.options;
-    return { replicas, cluster, tags, storage, liftMaxAge, liftInactiveThreshold, ifExists, withOrigins: true };
+    const { replicas, cluster, tags, storage, liftMaxAge, liftInactiveThreshold, append } = this.options;
+    return { replicas, cluster, tags, storage, liftMaxAge, liftInactiveThreshold, append, ifExists, withOrigins: true };
   }
 
   hostsOf(account: string): readonly Host[] {

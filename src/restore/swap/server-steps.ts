@@ -1,10 +1,13 @@
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage, withoutAside } from "../../jetstream/aside.ts";
+import { isHeld } from "../../jetstream/held-consumer.ts";
 import { isLed } from "../../jetstream/is-led.ts";
+import { timings } from "../../jetstream/timings.ts";
 import { clockOf, type EventContext, throwIfCancelled, uncancelled } from "../../system/context.ts";
+import type { Patience } from "../../system/until.ts";
 import { executeRestore } from "../execute-restore.ts";
-import { refusal } from "../plan/prepare-restore.ts";
+import { type PreparedRestore, refusal } from "../plan/prepare-restore.ts";
 import { awaitQuorum, replicaLag, replicaWait } from "../plan/replicas-behind.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { addReplicas } from "../send/scale-up.ts";
@@ -13,6 +16,7 @@ import { blockPublishers, openStream } from "./block-publishers.ts";
 import { isUnopened, mayBeClosed } from "./closed-config.ts";
 import { freeIfSilent } from "./contested-name.ts";
 import { reportedConsumers } from "./find-led.ts";
+import { keepAtOrigins, releaseOrigins } from "./keep-at-origins.ts";
 import { findFresh, knownWithoutLook, liveStream } from "./look-at-stream.ts";
 import { NameKeeper } from "./name-keeper.ts";
 import { type LiveStream, mayRestoreAgain, type SwapState, stateOf } from "./next-step.ts";
@@ -23,11 +27,12 @@ import { causeOf, isUnanswered, stillChanging } from "./swap-errors.ts";
 import { allOf, hasDeleted, hasGivenUp, planOf, savedStreams, since } from "./swap-facts.ts";
 import { plannedFact, type ServerFact, type SwapJob, takenStreams } from "./swap-job.ts";
 import type { Latecomer, Sending, SwapContent, SwapOrder, TakenStream } from "./swap-order.ts";
+import { Workers } from "./workers.ts";
 
 type SwapContext = EventContext<StreamRestoreEvent>;
 
 /** The steps of one swap on a real server. Each checks its own ground, because a lock is only a courtesy. */
-export class ServerSteps implements SwapSteps {
+export class ServerSteps implements SwapSteps, Disposable {
   readonly facts: ServerFact[];
   /** The stream as the last look or step has left it. */
   info: StreamInfo | undefined;
@@ -36,6 +41,7 @@ export class ServerSteps implements SwapSteps {
   readonly #job: SwapJob;
   readonly #stream: string;
   readonly #keeper: NameKeeper;
+  readonly #workers: Workers;
 
   constructor(context: SwapContext, job: SwapJob, order: SwapOrder) {
     this.facts = [plannedFact(order)];
@@ -43,6 +49,19 @@ export class ServerSteps implements SwapSteps {
     this.#job = job;
     this.#stream = order.entry.config.name;
     this.#keeper = new NameKeeper(job.session.api, order.entry.config, job.placeholders?.get(this.#stream));
+    this.#workers = new Workers(context, job.session.api, this.#stream);
+    if (order.isContinued) this.#workers.expectHeld();
+  }
+
+  [Symbol.dispose](): void {
+    this.#workers[Symbol.dispose]();
+  }
+
+  /** Call it once the stream is open. Returns what people should know of its clients and its origins. Never throws. */
+  async lookAround(): Promise<string[]> {
+    const { entry, work } = this.order;
+    const kept = work === "create" ? [] : releaseOrigins(this.#context, this.#job.session.api, entry.config);
+    return (await Promise.all([this.#workers.findGone(), kept])).flat();
   }
 
   get order(): SwapOrder {
@@ -62,14 +81,19 @@ export class ServerSteps implements SwapSteps {
     this.facts.push(plannedFact(order));
   }
 
-  async block(): Promise<void> {
+  async block(patience: Patience = timings.pullsEnd): Promise<void> {
     const context = this.#cancellable;
     const { session } = this.#job;
     const found = this.info as StreamInfo;
-    const at = clockOf(context).now();
     throwIfCancelled(context);
+    await keepAtOrigins(session.api, found.config);
+    if (found.state.consumer_count > 0 && (await this.#workers.hold(context, patience))) {
+      // That took long, so the stream may be another one by now.
+      if (stateOf(this.facts, await this.#lookAtOnce()) !== "serving" || this.info?.created !== found.created) return;
+    }
+    const at = clockOf(context).now();
     if (allOf(this.facts, "blocked").length === 0) context.onEvent?.({ kind: "blocking", stream: this.#stream });
-    const info = await blockPublishers(uncancelled(context), session, found).catch((error: unknown) => {
+    const info = await blockPublishers(uncancelled(context), session, this.info ?? found).catch((error: unknown) => {
       if (!this.order.mayGoUnblocked || !isRelightError(error, "API_ERROR", "PERMISSION_DENIED")) throw error;
     });
     const isTight = info !== undefined && asideStage(info.config) === "blocked";
@@ -112,6 +136,7 @@ export class ServerSteps implements SwapSteps {
     };
     let prepared = isPutBack ? await preparePutBack(request, content.target) : await content.prepare(request);
     if (prepared.plan.action === "refuse") throw refusal(prepared);
+    this.#noteHeld(prepared);
     const free = async (): Promise<void> => {
       if (state === "missing" && isContinued) await this.#holdName(false);
       if (state !== "missing") await this.#remove(state);
@@ -144,6 +169,7 @@ export class ServerSteps implements SwapSteps {
     const request: Sending = { taken: [], mayClose: true, isSent: true, findLatecomer: async () => undefined };
     const prepared = await (this.order.content as SwapContent).prepare(request);
     if (prepared.plan.action === "refuse") throw refusal(prepared);
+    this.#noteHeld(prepared);
     try {
       const done = await executeRestore(session, prepared, { ...sending, ...this.#cancellable, isSent: true });
       this.facts.push({ kind: "restored", stream: markOf(done.info), done });
@@ -176,6 +202,7 @@ export class ServerSteps implements SwapSteps {
       hasToOpen && num_replicas > 1 && awaitQuorum(session.api, this.#stream, replicaWait(), this.#context),
       !first && retention !== "limits" && journal.noteComplete(entry, restored),
     ]);
+    await this.#workers.release();
     await this.#keeper.release();
     if (hasToOpen) {
       this.info = await openStream(session, config);
@@ -188,6 +215,7 @@ export class ServerSteps implements SwapSteps {
   async leave(): Promise<void> {
     const { session } = this.#job;
     const found = this.info;
+    if (found) await this.#workers.release();
     await this.#keeper.release();
     if (found && asideStage(found.config) === "blocked") await openStream(session, withoutAside(found.config));
     else if (found && !this.order.live && isUnopened(found.config)) await session.api.deleteStream(this.#stream);
@@ -206,6 +234,11 @@ export class ServerSteps implements SwapSteps {
       kind: "gave-up",
       error: last?.kind === "setback" ? last.error : stillChanging(this.#stream, isBlocked),
     });
+  }
+
+  /** A safety backup has the consumers as the swap has held them. */
+  #noteHeld({ facts }: PreparedRestore): void {
+    if (facts.consumers.some(({ config }) => isHeld(config))) this.#workers.expectHeld();
   }
 
   /** A merge can be cancelled until it deletes. A replacement can be until its end, and then puts the old stream back. */
@@ -278,7 +311,7 @@ export class ServerSteps implements SwapSteps {
       const state = stateOf(this.facts, live);
       if (step === 0 && (state === "missing" || state === "half-made")) return undefined;
       if (state === "saved") return { taken: takenStreams(this.facts), remove: () => this.delete() };
-      if (step === 0 && state === "serving") await this.block();
+      if (step === 0 && state === "serving") await this.block({ withinMs: 0, everyMs: 0 });
       else if (step === 1 && state === "blocked") await this.save();
       else throw stillChanging(this.#stream);
     }

@@ -25,6 +25,8 @@ export interface Swapped {
   readonly blockedAt: number | undefined;
   /** Consumers that somebody else created during a restore, which was then repeated. */
   readonly overtaken: readonly string[];
+  /** What people should know of the stream's clients and origins. */
+  readonly notes: readonly string[];
 }
 
 /**
@@ -62,13 +64,17 @@ export class Swap {
   }
 
   async #reach(aim: SwapAim): Promise<Swapped> {
-    const end = await runSwap(this.#context, this.#steps, aim);
-    if (end !== "done") throw end === "given-up" ? await this.#givenUp() : this.#stopped();
-    const { facts, info } = this.#steps;
+    using steps = this.#steps;
+    const end = await runSwap(this.#context, steps, aim);
+    const isOpen = end === "given-up" || (end === "done" && aim === "swap");
+    const notes = isOpen ? await steps.lookAround() : [];
+    if (end !== "done") throw end === "given-up" ? await this.#givenUp(notes) : this.#stopped();
+    const { facts, info } = steps;
     const deleted = new Map(allOf(facts, "deleting").map(({ taken, consumers }) => [taken, consumers]));
     const overtaken = allOf(facts, "setback").flatMap(({ error }) => asRelightError(error).context.overtaken ?? []);
     return {
       info,
+      notes,
       sent: allOf(since(facts, "planned"), "restored").at(-1)?.done,
       deleted: takenStreams(facts).map((taken) => ({ taken, consumers: deleted.get(taken) ?? [] })),
       blockedAt: allOf(facts, "blocked").find(({ isTight, stream }) => isTight || stream.isMirror)?.at,
@@ -76,7 +82,7 @@ export class Swap {
     };
   }
 
-  async #givenUp(): Promise<RelightError> {
+  async #givenUp(notes: readonly string[]): Promise<RelightError> {
     const { facts, order } = this.#steps;
     const error = allOf(facts, "gave-up")[0]?.error;
     const context = this.#places;
@@ -86,9 +92,8 @@ export class Swap {
         hint: this.#journal.wayBack(order.entry.config.name),
       });
     await this.#journal.withdraw(order.entry.config.name);
-    return withOutcome(error, this.putBack ? "the original stream was put back" : "nothing was changed", {
-      context,
-    });
+    const outcome = this.putBack ? "the original stream was put back" : "nothing was changed";
+    return withOutcome(error, [outcome, ...notes].join("; "), { context });
   }
 
   #stopped(): unknown {

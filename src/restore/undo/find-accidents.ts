@@ -196,7 +196,10 @@ export class Accidents {
     const restored = this.#restores.findLast((one) => keyOf(one) === keyOf(last));
     const isRestored = Date.parse(restored?.after.created ?? "") === Date.parse(info.created);
     const later = { info: exact?.info ?? info, live: exact?.live, consumers, at: now(), isRestored };
-    const kind = lossBetween(known, later, evenSmall) ?? (restored && lossSince(restored, last, later));
+    // After an append, the stream still lacks the old sequences.
+    const isAppended = restored?.action === "append" && isUndone(this.#since(last), last);
+    const kind =
+      (isAppended ? undefined : lossBetween(known, later, evenSmall)) ?? (restored && lossSince(restored, last, later));
     if (kind) return accident(kind, last, await this.#lastStates(last));
     if (!last.record.followed || !(isQueue || evenSmall) || (restored?.at ?? "") > last.record.followed.since)
       return undefined;

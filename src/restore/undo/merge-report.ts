@@ -1,7 +1,10 @@
-import { countText, groupDigits, timeText } from "../../text/text.ts";
+import { isBucketName } from "../../archive/read/bucket-content.ts";
+import { countText, formatBytes, groupDigits, nameList, timeText } from "../../text/text.ts";
 import { formatSeconds, spanText } from "../../time/duration.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
+import { consumerNames } from "../plan/consumer-names.ts";
 import type { MergePlan, MessageSpan, RestorePlan } from "../plan/restore-plan.ts";
+import { smallRoomBytes } from "../plan/room-needed.ts";
 import type { Accident } from "./find-accidents.ts";
 
 /** So many consumers get a line of their own. */
@@ -28,38 +31,85 @@ const verb = (count: number, plural: string): string => (count === 1 ? `${plural
 /** What a merge would do to a stream. */
 export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
   const { stream, action, changes, warnings } = plan;
-  const { returning, found, refusedSeconds } = merge;
+  const { returning, found } = merge;
   if (action === "skip") {
     return block(`Stream "${stream}" is left as it is: nothing comes back.`, leftOutLines(merge));
   }
   const { messages } = returning;
   const isOnlyOpened = found !== "missing" && messages === 0 && !merge.consumers.some(({ from }) => from === "backup");
   if (isOnlyOpened) return block(`Stream "${stream}" is complete, and is opened for its publishers again.`, []);
+  const isAppend = merge.way === "append";
+  const which = messages > 0 ? ` (${isAppend ? "old " : ""}${sequencesText(returning)})` : "";
   return block(`Stream "${stream}"${found === "missing" ? " is created again" : ""}:`, [
-    `${countText(messages, "message")} ${verb(messages, "come")} back${messages > 0 ? ` (${sequencesText(returning)})` : ""}.`,
+    `${countText(messages, "message")} ${verb(messages, "come")} back${which}.`,
     ...takenLines(merge),
-    ...stayingLines(plan, merge),
+    ...(isAppend ? [] : stayingLines(plan, merge)),
     ...leftOutLines(merge),
     ...consumerLines(merge),
-    ...(found === "missing" ? [] : [`Publishers get errors for about ${spanText(refusedSeconds * 1000)}.`]),
+    ...(isAppend ? appendLines : found === "missing" ? [] : swapLines(merge)),
+    ...roomLines(plan, merge),
+    ...(merge.otherSettings.length > 0
+      ? [`The stream keeps its ${nameList(merge.otherSettings)}, which the backup has otherwise.`]
+      : []),
     ...changes.map((change) => `change: ${change}`),
-    ...warnings.map((warning) => `warning: ${warning}`),
+    ...[...generalWarnings(plan, merge), ...warnings].map((warning) => `warning: ${warning}`),
+    ...(merge.mayAppend && !isAppend ? [offer] : []),
   ]);
+}
+
+const appendLines = [
+  "They are published at the end: they get new sequences and times, and follow the newer messages.",
+  "Every consumer and every subscriber of their subjects gets them. Nothing is deleted, and nobody is blocked.",
+];
+
+const offer = "With --append, nothing is deleted or blocked, and they are published at the end.";
+
+const swapLines = ({ refusedSeconds, waiting }: MergePlan): string[] => [
+  "The stream and its consumers are deleted and built again.",
+  `Publishers get errors for about ${spanText(refusedSeconds * 1000)}, and readers wait.`,
+  "A publisher that does not wait for acknowledgements loses what it sends then.",
+  ...(waiting.length > 0
+    ? [
+        `Before that, the pulls of ${consumerNames(waiting.map((name) => ({ name })))} have to end, which can take 30 s.`,
+      ]
+    : []),
+];
+
+function roomLines({ config }: RestorePlan, { roomBytes, isClustered }: MergePlan): string[] {
+  if (roomBytes < smallRoomBytes) return [];
+  const bytes = formatBytes(roomBytes);
+  if (!isClustered) return [`The server needs ${bytes} more room. That is tested first.`];
+  const unknown = config.storage === "memory" ? "" : " Whether their disks have that room is unknown.";
+  return [`Each of its servers needs ${bytes} more room. Their limits are tested first.${unknown}`];
+}
+
+/** What the plan's fields say, and people have to be told. */
+function generalWarnings({ stream }: RestorePlan, { deletedSingly, found, way }: MergePlan): string[] {
+  const { messages } = deletedSingly;
+  const deleted = `${countText(messages, "message")} (${sequencesText(deletedSingly)}) ${messages === 1 ? "was" : "were"}`;
+  const restart = "restart ordered consumers and watchers: one that was ahead of the backup skips new messages";
+  return [
+    ...(messages > 0 ? [`${deleted} deleted one by one or by subject, perhaps on purpose`] : []),
+    ...(way === "swap" && found !== "continued" && !isBucketName(stream) ? [restart] : []),
+  ];
 }
 
 /** What a merge did. `isPlanShown`: what the plan said need not be repeated. */
 export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanShown: boolean): string {
   const { plan, seconds, info, refusedSeconds, outcome, safety, safetySnapshot } = done;
   const { messages } = merge.returning;
+  const isAppend = merge.way === "append";
   const back = `${countText(messages, "message")} ${messages === 1 ? "is" : "are"} back`;
   return block(
     `Merged stream "${plan.stream}" in ${formatSeconds(seconds)}: ${back}, of ${groupDigits(info.state.messages)} in all.`,
     [
       ...takenLines(merge),
-      ...stayingLines(plan, merge),
+      ...(isAppend ? ["They are at its end. Nothing was deleted, and nobody was blocked."] : stayingLines(plan, merge)),
       ...(isPlanShown ? [] : [...leftOutLines(merge), ...consumerLines(merge)]),
-      ...(refusedSeconds === undefined ? [] : [`Publishers got errors for ${formatSeconds(refusedSeconds)}.`]),
-      ...(isPlanShown ? [] : plan.warnings.map((warning) => `warning: ${warning}`)),
+      ...(refusedSeconds === undefined || isAppend
+        ? []
+        : [`Publishers got errors for ${formatSeconds(refusedSeconds)}.`]),
+      ...(isPlanShown ? [] : [...generalWarnings(plan, merge), ...plan.warnings].map((one) => `warning: ${one}`)),
       ...outcome.notes.map((note) => `note: ${note}`),
       ...(safety ? [`The stream as it was is in ${safety}`] : []),
       ...(safetySnapshot ? [`The stream as it was is in the held snapshot ${safetySnapshot}.`] : []),
@@ -83,8 +133,13 @@ function stayingLines({ expected }: RestorePlan, { staying, renumbered, returnin
   ];
 }
 
-function leftOutLines({ removedAgain, inNoBackup, consumed }: MergePlan): string[] {
+function leftOutLines({ removedAgain, inNoBackup, consumed, leftOut }: MergePlan): string[] {
   return [
+    ...leftOut.map((one) =>
+      one.why === "appended"
+        ? `Back already: ${countText(one.messages, "message")} (old ${sequencesText(one)}), at the end of the stream.`
+        : `Left out: ${countText(one.messages, "one-time schedule")} (${sequencesText(one)}) that may have fired.`,
+    ),
     ...removedAgain.map((one) => {
       const limit = one.limit === "ttl" ? "their time to live" : one.limit;
       return `Left out: ${countText(one.messages, "message")} (${sequencesText(one)}) that ${limit} would remove at once.`;

@@ -17,7 +17,7 @@ export async function renumberedMirror(history: History, renumbering: Renumberin
   const [fork, older] = [first.sequence, new Shifts()];
   const newer = older.with(fork, renumbering.by);
   const alignment = { relation: "went-back", fork, older, newer, overlapsInTime: false } as const;
-  const nothing = { returning: new SequenceRanges(), removed: [], comingBack: new Set<string>() };
+  const nothing = { returning: new SequenceRanges(), removed: [], leftOut: [], comingBack: new Set<string>() };
   const unacknowledged = new Map(history.consumers.map(({ name }) => [name, new SequenceRanges()]));
   return applyMerge({ ...nothing, older: history, alignment, unacknowledged }, history);
 }

@@ -127,8 +127,8 @@ function acknowledgedSince(
 }
 
 /** Whether messages may be listed as pending. The server delivers those again at once, and counts that as an attempt. */
-const mayWait = ({ ack_policy, max_deliver, max_ack_pending }: ArchivedConsumer["config"]): boolean =>
-  ack_policy === "explicit" && limitOf(max_deliver) > 2 && max_ack_pending !== 1;
+const mayWait = ({ ack_policy, max_deliver, max_ack_pending, mem_storage }: ArchivedConsumer["config"]): boolean =>
+  ack_policy === "explicit" && limitOf(max_deliver) > 2 && max_ack_pending !== 1 && mem_storage !== true;
 
 const start = { consumer: 0, stream: 0 };
 const fresh: ConsumerState = {

@@ -1,25 +1,19 @@
 import type { ReadOptions } from "../../archive/read/message-source.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { consumerFacts, factsOfSequences } from "../../formats/directory/archive-facts.ts";
-import type { MessageSelection } from "../../formats/edit/message-filter.ts";
-import { MessageFilter } from "../../formats/edit/message-filter.ts";
+import { MessageFilter, type MessageSelection } from "../../formats/edit/message-filter.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import type { BackupDescription, BackupSource } from "../backup-source.ts";
 import { drain } from "../read-edited.ts";
-import type { Alignment, AlignOptions } from "./align.ts";
-import { align } from "./align.ts";
-import type { History } from "./history.ts";
-import { firstSince, readOnly } from "./history.ts";
-import type { MergedConsumer } from "./merge-consumers.ts";
-import { mergeConsumers } from "./merge-consumers.ts";
-import type { Part } from "./read-parts.ts";
-import { readParts } from "./read-parts.ts";
+import { type Alignment, type AlignOptions, align } from "./align.ts";
+import { firstSince, type History, readOnly } from "./history.ts";
+import { type MergedConsumer, mergeConsumers } from "./merge-consumers.ts";
+import { type Part, readParts } from "./read-parts.ts";
 import { unacknowledged } from "./unacknowledged.ts";
-import type { RemovedAgain } from "./within-limits.ts";
-import { withinLimits } from "./within-limits.ts";
+import { type RemovedAgain, withinLimits } from "./within-limits.ts";
 
 /** What a merge takes from the older history. It holds while the newer one goes on. */
 export interface Merge {
@@ -28,6 +22,7 @@ export interface Merge {
   /** The messages that come back. This and all other sets hold merged sequences. */
   readonly returning: SequenceRanges;
   readonly removed: readonly RemovedAgain[];
+  readonly leftOut: readonly LeftOut[];
   /** Consumers that only the older history has, and that come back. */
   readonly comingBack: ReadonlySet<string>;
   readonly unacknowledged: ReadonlyMap<string, SequenceRanges>;
@@ -37,9 +32,18 @@ export interface Merge {
   readonly startsAtFloors?: boolean | undefined;
 }
 
+/** Messages that the newer history lacks, and has not lost. */
+export interface LeftOut {
+  /** `appended`: they are back already, at the end of the stream. `fired`: one-time schedules whose time has come. */
+  readonly why: "appended" | "fired";
+  /** As the older history numbers them. */
+  readonly sequences: SequenceRanges;
+}
+
 export interface MergeOptions extends AlignOptions {
   /** Only these messages come back. */
   readonly select?: MessageSelection | undefined;
+  readonly leaveOut?: (older: History, lacking: SequenceRanges, alignment: Alignment) => Promise<readonly LeftOut[]>;
   /** Messages come back only as far as these limits leave room, at this time in ms since 1970. */
   readonly limits?: { readonly config: StreamConfig; readonly now: number } | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -57,6 +61,10 @@ export async function findMerge(older: History, newer: History, options: MergeOp
   const staying = alignment.newer.placeAll(newer.sequences);
   let lacking = older.sequences.difference(alignment.older.placedIn(staying, older.sequences));
   if (select) lacking = await selected(older, lacking, select, signal);
+  const leftOut = ((await options.leaveOut?.(older, lacking, alignment)) ?? []).filter(
+    (one) => one.sequences.count > 0,
+  );
+  for (const { sequences } of leftOut) lacking = lacking.difference(sequences);
   const all = { older, alignment, returning: alignment.older.placeAll(lacking) };
   const { returning, removed } = limits
     ? await withinLimits({
@@ -86,6 +94,7 @@ export async function findMerge(older: History, newer: History, options: MergeOp
     alignment,
     returning,
     removed,
+    leftOut,
     comingBack: new Set(gone.map(({ name }) => name)),
     startsAtFloors: options.mayHaveNewTimes,
     unacknowledged: new Map([...open].map(([name, sequences]) => [name, alignment.older.placeAll(sequences)])),

@@ -41,6 +41,7 @@ export function jobSteps(plan: RestorePlan, account: string): readonly string[] 
   const reading = `Read the backup of ${plan.stream}, and check it`;
   if (plan.keys) return [reading, "Save the bucket as a held snapshot, and write the old values", "Record the result"];
   if (!plan.merge) return [reading, ...planSteps(plan, account)];
+  if (plan.merge.way === "append") return [reading, "Publish the lost messages", "Record the result"];
   return [
     reading,
     ...(plan.merge.found === "missing" ? [] : ["Hold off publishers, and save the stream as a held snapshot"]),
@@ -59,6 +60,7 @@ export function showEvent(event: StreamRestoreEvent, job: RunningJob): void {
   else if (event.kind === "finishing") job.step(last - 1, "the server builds the stream");
   else if (event.kind === "replicating") job.step(last, "the other replicas catch up");
   else if (event.kind === "opened") job.step(last);
+  else if (event.kind === "notice") job.show({ text: `${event.stream}: ${event.text}.` });
   else if (event.kind === "put-back" || event.kind === "putting-back") {
     job.show({ text: "The restore failed. The stream that was there is put back." });
   }

@@ -1,0 +1,78 @@
+import type { Message } from "../../formats/message-batches.ts";
+import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
+import { isText } from "../../formats/subjects/subject-text.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { asideStage } from "../../jetstream/aside.ts";
+import { limitOf, overwritesMessages } from "../../jetstream/limit-of.ts";
+import { formatBytes, shortNameList } from "../../text/text.ts";
+import type { Refusal } from "../plan/restore-plan.ts";
+import { fieldOf } from "../publish/acted-upon-headers.ts";
+
+const refusal = (text: string, hint = "A swap brings them back: pass --no-append."): Refusal => ({
+  code: "append",
+  text: `the messages cannot be appended: ${text}`,
+  hint,
+});
+
+/** Why no message can be appended to this stream. Pure. */
+export function streamRefusal({ config }: StreamInfo, isBeingSwapped: boolean): Refusal | undefined {
+  if (isBeingSwapped || asideStage(config)) return refusal("a swap has begun", "Finish that: leave out --append.");
+  if (config.mirror) return refusal("a mirror takes messages only from its origin");
+  if (config.sealed) return refusal("the stream is sealed");
+  if (!config.subjects?.length) return refusal("the stream has no subjects");
+  if (config.no_ack === true) return refusal("the stream acknowledges nothing, so nothing would show what it has got");
+  if (config.allow_msg_counter === true) return refusal("a counter would count each of them again");
+  return undefined;
+}
+
+/** Returns a function that says why one message cannot be appended. `bytes`: of its payload and its new headers. Pure. */
+export function messageChecker(
+  config: StreamConfig,
+  maxPayload: number,
+): (message: Message, bytes: number) => Refusal | undefined {
+  const subjects = (config.subjects ?? []).map((text) => new SubjectPattern(text));
+  const { src, dest } = (config.subject_transform ?? {}) as { readonly src?: string; readonly dest?: string };
+  const transformed = dest ? new SubjectPattern(src || ">") : undefined;
+  const most = Math.min(maxPayload, limitOf(config.max_msg_size));
+  const reasonAgainst = ({ subject, headers }: Message, bytes: number): string | undefined => {
+    if (!isText(subject)) return "has a subject that is not UTF-8";
+    if (!subjects.some((one) => one.covers(subject)))
+      return `has the subject ${subject}, which the stream does not take`;
+    if (transformed?.covers(subject)) return `has the subject ${subject}, which subject_transform would change`;
+    if (fieldOf(headers, "Nats-Schedule") !== undefined)
+      return "is a schedule, which would take the place of a newer one";
+    return bytes > most ? `would be larger than ${formatBytes(most)} with its new headers` : undefined;
+  };
+  return (message, bytes) => {
+    const reason = reasonAgainst(message, bytes);
+    return reason === undefined ? undefined : refusal(`message ${message.sequence} ${reason}`);
+  };
+}
+
+/** An interest stream acknowledges such messages, and keeps none. */
+export const unwantedRefusal = (): Refusal =>
+  refusal(
+    "no consumer wants them, so the interest stream would drop them",
+    "Create its consumers, and run this again.",
+  );
+
+interface SetOff {
+  readonly config: StreamConfig;
+  /** The streams that copy from it. */
+  readonly copies: readonly string[];
+  /** Some of the messages have `Nats-Rollup`. */
+  readonly hasRollups: boolean;
+}
+
+/** What else a publish sets off. Pure. */
+export function appendWarnings({ config, copies, hasRollups }: SetOff): string[] {
+  const { dest } = (config.republish ?? {}) as { readonly dest?: string };
+  const names = shortNameList(copies.map((name) => `"${name}"`));
+  return [
+    ...(dest ? [`the stream republishes each of them to ${dest} again`] : []),
+    ...(copies.length > 0 ? [`its copies get them as new messages, also if they have the old ones: ${names}`] : []),
+    ...(overwritesMessages(config) ? ["whoever reads the last message of a subject may get an old one"] : []),
+    ...(hasRollups ? ["they lose their Nats-Rollup headers, which would delete newer messages"] : []),
+    ...(config.max_age ? ["max_age starts again for them"] : []),
+  ];
+}

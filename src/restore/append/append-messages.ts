@@ -1,0 +1,174 @@
+import { asRelightError, isRelightError } from "../../errors.ts";
+import { consumerFacts } from "../../formats/directory/archive-facts.ts";
+import { type Message, messagesOf } from "../../formats/message-batches.ts";
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { AccountInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import { maxPayloadOf } from "../../jetstream/link-limit.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { timings } from "../../jetstream/timings.ts";
+import { type Appended, joinAppended } from "../../repository/restores/appended.ts";
+import { type History, readOnly } from "../../source/merge/history.ts";
+import { type Context, clockOf, type EventContext, throwIfCancelled } from "../../system/context.ts";
+import { pause } from "../../system/until.ts";
+import { serverNow } from "../keys/prepare-keys.ts";
+import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
+import { recreatedConsumer } from "../publish/recreate-consumers.ts";
+import { findLed } from "../swap/find-led.ts";
+import { againHint, planOutdated, withOutcome } from "../swap/swap-errors.ts";
+import { AppendWindow } from "./append-window.ts";
+import { type EarlierAppends, findAppended } from "./earlier-appends.ts";
+import type { PlannedAppend } from "./plan-append.ts";
+import { appendedAt, Receipts } from "./receipts.ts";
+
+export interface AppendJob {
+  readonly session: Session;
+  readonly account: AccountInfo;
+  readonly earlier: EarlierAppends;
+  /** Lists the stream's messages as they are now. */
+  readonly historyOf: (info: StreamInfo) => Promise<History>;
+}
+
+export interface AppendOutcome {
+  readonly info: StreamInfo;
+  readonly notes: readonly string[];
+}
+
+/** So much is on its way at a time. A stream's queue takes that without refusing other publishers. */
+const most = { messages: 1_000, bytes: 4 * 1024 * 1024 };
+/** A step that took longer may be from before a sleep of this process. */
+const freshMs = 250;
+
+/**
+ * Publishes lost messages at the end of the live stream, each once. A try that gets no answer is followed by another,
+ * which finds what is left as a run after a kill does.
+ *
+ * Throws PLAN_OUTDATED, LOCKED, RESTORE_FAILED, PERMISSION_DENIED, TIMEOUT, CANCELLED, and what the source throws.
+ */
+export async function appendMessages(
+  context: EventContext<StreamRestoreEvent>,
+  job: AppendJob,
+  planned: PlannedAppend,
+  seen: StreamInfo,
+): Promise<AppendOutcome> {
+  const { session } = job;
+  const clock = clockOf(context);
+  const stream = seen.config.name;
+  const notes = await createConsumers(session, planned, seen);
+  let [back, movedAt] = [0, clock.monotonic()];
+  const onBack = (count: number): void => {
+    if (count > back) [back, movedAt] = [count, clock.monotonic()];
+    const totalBytes = planned.bytes;
+    const bytes = Math.round((totalBytes * back) / Math.max(1, planned.sequences.count));
+    context.onEvent?.({ kind: "sending", stream, bytes, totalBytes });
+  };
+  for (;;) {
+    try {
+      await appendWhatIsLeft(context, job, planned, { seen, onBack });
+      return { info: (await findLed(session, stream, context)) ?? seen, notes };
+    } catch (error) {
+      const isPassing = isRelightError(
+        error,
+        "TIMEOUT",
+        "JETSTREAM_UNAVAILABLE",
+        "CONNECTION_LOST",
+        "STREAM_NOT_FOUND",
+      );
+      const isOver = clock.monotonic() - movedAt > timings.election.withinMs || session.api.connection.isClosed();
+      if (isRelightError(error, "LOCKED", "PLAN_OUTDATED")) throw error;
+      if (!isPassing || isOver) {
+        const outcome = `at least ${back} of ${planned.sequences.count} messages are back, and nothing was deleted`;
+        throw withOutcome(error, outcome, isRelightError(error, "PERMISSION_DENIED") ? {} : { hint: againHint });
+      }
+      await pause(context, timings.election.longestPauseMs);
+    }
+  }
+}
+
+async function appendWhatIsLeft(
+  context: EventContext<StreamRestoreEvent>,
+  { session, account, earlier, historyOf }: AppendJob,
+  { older, sequences }: PlannedAppend,
+  { seen, onBack }: { readonly seen: StreamInfo; readonly onBack: (count: number) => void },
+): Promise<void> {
+  const clock = clockOf(context);
+  const { config, created } = seen;
+  const stream = config.name;
+  const isQueue = (config.retention ?? "limits") !== "limits";
+  const info = await findLed(session, stream, context);
+  if (info?.created !== created) throw planOutdated(stream);
+  using window = new AppendWindow(context, session.api, stream);
+  const receipts = await Receipts.open(session, config, account, sequences.count);
+  const nothing: Appended = { created, at: [], originals: [] };
+  let [stored, after] = [nothing, info.state.last_seq];
+  await receipts.write({ ...stored, after, isFirst: true });
+  // No other run gets further than its last window now, and the server drops those messages if this run sends them too.
+  earlier.forget();
+  const known = await earlier.of(context, info);
+  const live = await historyOf(info);
+  const left = sequences.difference(await findAppended(context, known, { older, lacking: sequences, live, fork: 1 }));
+  let back = sequences.count - left.count;
+  // A step has to fit into one message.
+  const size = Math.max(1, Math.min(most.messages, Math.floor(maxPayloadOf(session.api) / 100)));
+  const [began, now] = [clock.now(), serverNow(info)];
+  for await (const messages of inWindows(context, older, left, size)) {
+    onBack(back);
+    throwIfCancelled(context);
+    // On a slow link every step is late, so one counts that is about as quick as the one before.
+    for (let [allowedMs, tookMs] = [0, freshMs / 2]; tookMs > allowedMs; ) {
+      const from = clock.now();
+      await receipts.write({ ...stored, after });
+      [allowedMs, tookMs] = [2 * tookMs, clock.now() - from];
+    }
+    const passed = BigInt(Math.round(clock.now() - began)) * 1_000_000n;
+    const to = { stream, token: receipts.token, allowsTtl: config.allow_msg_ttl === true, now: now + passed };
+    const places = await window.send(messages, to);
+    stored = joinAppended(messages.map((one, at) => appendedAt(created, one, places[at] as number)))[0] ?? nothing;
+    // The messages themselves show what a stream with limits has got.
+    if (!isQueue) stored = { ...stored, originals: [] };
+    after = Math.max(after, ...places);
+    back += messages.length;
+  }
+  await receipts.write(stored);
+  onBack(back);
+}
+
+async function* inWindows(
+  { signal }: Context,
+  { source }: History,
+  only: SequenceRanges,
+  size: number,
+): AsyncGenerator<readonly Message[]> {
+  const full: Message[][] = [];
+  let [window, bytes]: [Message[], number] = [[], 0];
+  const reading = readOnly(
+    source,
+    only,
+    (batch) => {
+      for (const message of messagesOf(batch)) {
+        window.push(message);
+        bytes += message.payload.length + message.headers.length;
+        if (window.length < size && bytes < most.bytes) continue;
+        full.push(window);
+        [window, bytes] = [[], 0];
+      }
+    },
+    { signal },
+  );
+  for await (const _part of reading) yield* full.splice(0);
+  yield* full;
+  if (window.length > 0) yield window;
+}
+
+/** Returns a note for each that the server refuses. An application may have made one with the same filter. */
+async function createConsumers({ api }: Session, planned: PlannedAppend, { config }: StreamInfo): Promise<string[]> {
+  const notes: string[] = [];
+  for (const consumer of planned.comingBack) {
+    const made = recreatedConsumer({ ...consumerFacts(consumer), state: undefined }, config, api.serverVersion);
+    await api
+      .request(`CONSUMER.CREATE.${config.name}.${consumer.name}`, { stream_name: config.name, config: made })
+      .catch((error: unknown) =>
+        notes.push(`consumer "${consumer.name}" is not back: ${asRelightError(error).message}`),
+      );
+  }
+  return notes;
+}

@@ -1,0 +1,150 @@
+import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
+import { type Message, messagesOf } from "../../formats/message-batches.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { subjectsOf } from "../../jetstream/consumer-filters.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
+import { type History, readOnly } from "../../source/merge/history.ts";
+import type { MergedConsumer } from "../../source/merge/merge-consumers.ts";
+import type { Merge } from "../../source/merge/merge-histories.ts";
+import type { RemovedAgain } from "../../source/merge/within-limits.ts";
+import { drain } from "../../source/read-edited.ts";
+import type { Context } from "../../system/context.ts";
+import { serverNow } from "../keys/prepare-keys.ts";
+import { limitRefusals } from "../plan/account-limits.ts";
+import { consumerNames } from "../plan/consumer-names.ts";
+import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
+import { fieldOf } from "../publish/acted-upon-headers.ts";
+import { appendWarnings, messageChecker, unwantedRefusal } from "./append-checks.ts";
+import { appendedHeaders } from "./appended-message.ts";
+import { receiptBytes } from "./receipts.ts";
+
+/** A planned append. Nothing has been changed yet. */
+export interface PlannedAppend {
+  readonly older: History;
+  /** The messages that are appended, as `older` numbers them. */
+  readonly sequences: SequenceRanges;
+  /** What the server has to store for them, with their receipts. */
+  readonly bytes: number;
+  /** Those for which `max_bytes` has no room, once they have their new headers. */
+  readonly removed: readonly RemovedAgain[];
+  /** Consumers that went with an earlier queue. They need no position, so they are created again. */
+  readonly comingBack: readonly ArchivedConsumer[];
+  readonly consumers: readonly MergedConsumer[];
+  readonly refusals: readonly Refusal[];
+  readonly warnings: readonly string[];
+}
+
+export interface AppendCase {
+  readonly merge: Merge;
+  readonly live: History & { readonly info: StreamInfo };
+  readonly target: RestoreTarget;
+  /** The streams that copy from it. */
+  readonly copies: readonly string[];
+  /** What a swap would mean for the consumers. */
+  readonly outcomes: readonly MergedConsumer[];
+}
+
+/** What a file store keeps beside the subject, the headers and the payload. */
+const recordBytes = 34;
+
+/** Reads and verifies the lost messages, and no others. Throws what the source throws. */
+export async function planAppend(context: Context, given: AppendCase): Promise<PlannedAppend> {
+  const { merge, live, target, copies } = given;
+  const { older, alignment, returning } = merge;
+  const { config } = live.info;
+  const to = { stream: config.name, token: "0".repeat(9), allowsTtl: true, now: serverNow(live.info) };
+  const read = (only: SequenceRanges, take: (message: Message, bytes: number) => void): Promise<void> =>
+    drain(
+      readOnly(
+        older.source,
+        only,
+        (batch) => {
+          for (const one of messagesOf(batch)) take(one, appendedHeaders(one, to).length + one.payload.length);
+        },
+        { signal: context.signal },
+      ),
+    );
+  const all = alignment.older.placedIn(returning, older.sequences);
+  const tooMany = await overMaxBytes(live.info, (take) => read(all, take));
+  const sequences = all.difference(tooMany);
+
+  const isQueue = (config.retention ?? "limits") !== "limits";
+  const gone = older.consumers.filter(({ name }) => merge.comingBack.has(name));
+  const comingBack = isQueue ? gone : [];
+  const readers = [...live.consumers, ...comingBack].map(({ name, config: own }) => ({
+    name,
+    filters: subjectsOf(own).map((text) => new SubjectPattern(text)),
+    gets: 0,
+  }));
+  const check = messageChecker(config, target.maxPayload);
+  let [bytes, hasRollups, isWanted] = [0, false, false];
+  let against: Refusal | undefined;
+  await read(sequences, (message, size) => {
+    against ??= check(message, size);
+    bytes += storedSize(message, size) + receiptBytes(config.name);
+    hasRollups ||= fieldOf(message.headers, "Nats-Rollup") !== undefined;
+    for (const reader of readers.filter(({ filters }) => filters.some((one) => one.covers(message.subject)))) {
+      reader.gets++;
+      isWanted = true;
+    }
+  });
+  if (config.retention === "interest" && sequences.count > 0 && !isWanted) against ??= unwantedRefusal();
+
+  const outcomes = new Map(given.outcomes.map((one) => [one.name, one]));
+  const consumers = readers.map(({ name, gets }): MergedConsumer => {
+    const { from = "live", gets: owed = 0, twice = 0 } = outcomes.get(name) ?? {};
+    // It gets those too that a swap would know it has acknowledged.
+    return { name, from, gets, twice: from === "live" ? 0 : Math.min(gets, Math.max(0, gets - owed) + twice) };
+  });
+  const { count: messages, first: firstSequence, last: lastSequence } = tooMany;
+  const notBack = `${consumerNames(gone)}: lost with the earlier stream, and only a swap brings that back`;
+  return {
+    older,
+    sequences,
+    bytes,
+    removed: messages > 0 ? [{ limit: "max_bytes", messages, firstSequence, lastSequence }] : [],
+    comingBack,
+    consumers,
+    refusals: against ? [against] : roomRefusals(config, bytes, target),
+    warnings: [
+      ...appendWarnings({ config, copies, hasRollups }),
+      ...(gone.length > comingBack.length ? [notBack] : []),
+    ],
+  };
+}
+
+const storedSize = ({ subject }: Message, bytes: number): number => recordBytes + Buffer.byteLength(subject) + bytes;
+
+/** The oldest messages give way, so that no live one has to. */
+async function overMaxBytes(
+  { config, state }: StreamInfo,
+  read: (take: (message: Message, bytes: number) => void) => Promise<void>,
+): Promise<SequenceRanges> {
+  const found = new SequenceRanges();
+  let excess = state.bytes - limitOf(config.max_bytes);
+  if (!Number.isFinite(excess)) return found;
+  await read((message, bytes) => {
+    excess += storedSize(message, bytes);
+  });
+  if (excess <= 0) return found;
+  await read((message, bytes) => {
+    if (excess > 0) found.append(message.sequence);
+    excess -= storedSize(message, bytes);
+  });
+  return found;
+}
+
+/** The account needs room for the messages, and for one more stream. */
+function roomRefusals(config: StreamConfig, bytes: number, { account }: RestoreTarget): Refusal[] {
+  return limitRefusals(
+    { ...config, max_bytes: -1 },
+    { decodedBytes: bytes, consumers: [] },
+    account,
+    undefined,
+  ).flatMap((one) => {
+    if (one.code === "account-streams") return { ...one, text: `an append needs a temporary stream, but ${one.text}` };
+    return one.code === "account-storage" ? one : [];
+  });
+}

@@ -1,0 +1,119 @@
+import { hintOf, isRelightError, RelightError } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import type { Context } from "../../system/context.ts";
+import { streamRefusal } from "../append/append-checks.ts";
+import { type PlannedAppend, planAppend } from "../append/plan-append.ts";
+import { copyName } from "../plan/live-copies.ts";
+import type { MergePlan, Refusal, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
+import { spanOf } from "./merge-summary.ts";
+import type { PlannedMerge } from "./plan-merge.ts";
+import type { Relatives } from "./relatives.ts";
+
+const appendOffer = "Or pass --append, which deletes nothing and publishes the lost messages at the end.";
+
+const lateAckWarning =
+  "jobs get other sequences, so stop the workers first: a late acknowledgement would remove a job that nobody has done";
+
+interface Choice {
+  readonly options: RestoreOptions;
+  readonly target: RestoreTarget;
+  readonly relatives: Relatives;
+  /** An append to the stream was killed. */
+  readonly isBegun: boolean;
+}
+
+/**
+ * Turns a planned swap into an append, if the user wants that, or if the swap would give a work queue's sequences to
+ * other jobs. Throws what the sources throw.
+ */
+export async function chooseWay(context: Context, swap: PlannedMerge, choice: Choice): Promise<PlannedMerge> {
+  const { options, target, relatives, isBegun } = choice;
+  const { live, merge, unfinished } = swap;
+  const { plan } = swap.prepared;
+  if (!live || swap.work !== "swap") return swap;
+  const impossible = streamRefusal(live.info, unfinished !== undefined);
+  const renumbersJobs =
+    live.info.config.retention === "workqueue" && merge.alignment.newer.last > 0 && live.lastSequence > 0;
+  // Only a swap changes settings, and gives the copies the sequences of their backups.
+  const needsSwap = changesSettings(options) || relatives.copies.length + relatives.backedUp.length > 0;
+  const isWanted = options.append ?? (isBegun || (renumbersJobs && !needsSwap));
+  const copies = [...new Set(relatives.copies.map(copyName))];
+  const outcomes = swap.merged.outcomes;
+  const append =
+    isWanted && !impossible ? await planAppend(context, { merge, live, target, copies, outcomes }) : undefined;
+  const refusals = append?.refusals ?? (impossible ? [impossible] : []);
+  if (append && refusals.length === 0) return withPlan(swap, appendPlan(plan, append, swap, options), append);
+  if (options.append) return withPlan(swap, { ...plan, action: "refuse", warnings: [], refusals });
+  const mayAppend = refusals.length === 0;
+  const offering = (one: Refusal): Refusal => (mayAppend ? { ...one, hint: `${one.hint} ${appendOffer}` } : one);
+  return withPlan(swap, {
+    ...plan,
+    refusals: plan.refusals.map(offering),
+    warnings: [...(renumbersJobs ? [lateAckWarning] : []), ...plan.warnings],
+    merge: plan.merge && { ...plan.merge, mayAppend },
+  });
+}
+
+/** The error of a swap that has changed nothing, with the other way in its hint. Pure. */
+export function withAppendOffer(error: unknown, { merge }: RestorePlan): unknown {
+  if (!merge?.mayAppend || !isRelightError(error, "RESTORE_REFUSED", "PERMISSION_DENIED")) return error;
+  const hint = hintWith`${hintOf(error)} ${appendOffer}`;
+  return new RelightError(error.code, error.message, { cause: error, context: error.context, hint });
+}
+
+const changesSettings = ({ config, replicas, cluster, tags, storage }: RestoreOptions): boolean =>
+  (config ?? replicas ?? cluster ?? tags?.[0] ?? storage) !== undefined;
+
+const withPlan = (swap: PlannedMerge, plan: RestorePlan, append?: PlannedAppend): PlannedMerge => ({
+  ...swap,
+  prepared: { ...swap.prepared, plan },
+  ...(append && { work: "none", renumbering: undefined, append: plan.action === "merge" ? append : undefined }),
+});
+
+function appendPlan(
+  plan: RestorePlan,
+  append: PlannedAppend,
+  { live }: PlannedMerge,
+  options: RestoreOptions,
+): RestorePlan {
+  const { sequences, consumers, removed, comingBack, bytes } = append;
+  const { config, state } = (live as NonNullable<typeof live>).info;
+  const lifts = Boolean(options.liftMaxAge && config.max_age);
+  const summary = plan.merge as MergePlan;
+  const hasWork = sequences.count + comingBack.length > 0;
+  const last = state.last_seq + sequences.count;
+  return {
+    ...plan,
+    action: hasWork ? "merge" : "skip",
+    config: lifts ? { ...config, max_age: 0 } : config,
+    route: "by-message",
+    settleConfig: false,
+    changes: lifts ? ["max_age is removed"] : [],
+    refusals: [],
+    warnings: [
+      ...append.older.description.warnings,
+      ...append.warnings,
+      ...(changesSettings(options) ? ["the live stream keeps its settings"] : []),
+    ],
+    expected: {
+      messages: state.messages + sequences.count,
+      atLeast: 0,
+      firstSequence: state.messages > 0 ? state.first_seq : state.last_seq + 1,
+      lastSequence: last,
+      streamLastSequence: last,
+      consumers: consumers.map(({ name }) => name),
+    },
+    merge: {
+      ...summary,
+      way: "append",
+      mayAppend: true,
+      returning: spanOf(sequences),
+      renumbered: null,
+      removedAgain: [...summary.removedAgain, ...removed],
+      consumers,
+      waiting: [],
+      refusedSeconds: 0,
+      roomBytes: bytes,
+    },
+  };
+}

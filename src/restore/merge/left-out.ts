@@ -1,0 +1,84 @@
+import { ignoring } from "../../errors.ts";
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import { messagesOf } from "../../formats/message-batches.ts";
+import { parseRfc3339 } from "../../formats/rfc3339.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { findMessage } from "../../jetstream/capture/find-message.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { Alignment } from "../../source/merge/align.ts";
+import { type History, readOnly } from "../../source/merge/history.ts";
+import type { LeftOut } from "../../source/merge/merge-histories.ts";
+import { drain } from "../../source/read-edited.ts";
+import { type Context, currentDate } from "../../system/context.ts";
+import { findAppended, type KnownAppends } from "../append/earlier-appends.ts";
+import { nanosecondsOf } from "../keys/plan-keys.ts";
+import { serverNow } from "../keys/prepare-keys.ts";
+import { fieldOf } from "../publish/acted-upon-headers.ts";
+import type { LiveHistory } from "./live-history.ts";
+
+export interface LackingMessages {
+  readonly older: History;
+  /** As `older` numbers them. */
+  readonly lacking: SequenceRanges;
+  readonly alignment: Alignment;
+  readonly live: LiveHistory | undefined;
+  readonly appends: KnownAppends | undefined;
+}
+
+/** Finds the messages that the stream lacks, and has not lost. Throws what reading throws. */
+export async function findLeftOut(context: Context, session: Session, given: LackingMessages): Promise<LeftOut[]> {
+  const { older, lacking, alignment, live, appends } = given;
+  const appended =
+    live && appends
+      ? await findAppended(context, appends, { older, lacking, live, fork: alignment.fork })
+      : new SequenceRanges();
+  return [
+    { why: "appended", sequences: appended },
+    { why: "fired", sequences: await findFired(context, session, given) },
+  ];
+}
+
+/** A server removes a one-time schedule when it fires. One that is due comes back only if it cannot have fired. */
+async function findFired(context: Context, { api }: Session, given: LackingMessages): Promise<SequenceRanges> {
+  const { older, lacking, alignment, live } = given;
+  const fired = new SequenceRanges();
+  if (older.description.config.allow_msg_schedules !== true) return fired;
+  const now = live ? serverNow(live.info) : nanosecondsOf(currentDate(context));
+  const due: { readonly sequence: number; readonly target: string | undefined }[] = [];
+  const take = (batch: EntryBatch): void => {
+    for (const { sequence, headers } of messagesOf(batch)) {
+      const at = parseRfc3339(/^@at\s+(\S+)$/.exec(fieldOf(headers, "Nats-Schedule") ?? "")?.[1] ?? "");
+      if (at !== undefined && at <= now) due.push({ sequence, target: fieldOf(headers, "Nats-Schedule-Target") });
+    }
+  };
+  await drain(readOnly(older.source, lacking, take, { signal: context.signal }));
+  // What it has sent lies after the backup in which it was waiting, and every such message must still be there.
+  const end = older.lastSequence;
+  const isWhole =
+    live && alignment.relation === "continued" && live.sequences.above(end).count === live.lastSequence - end;
+  const mayHaveFired = async (sequence: number, target: string | undefined): Promise<boolean> => {
+    if (!isWhole || target === undefined) return true;
+    const query = { seq: sequence + 1, next_by_subj: target };
+    const sent = await findMessage(api, live.info, query).then((one) => one !== undefined, ignoring());
+    return sent !== false || (await hasSubject(older, lacking.above(sequence), target, context));
+  };
+  for (const { sequence, target } of due) if (await mayHaveFired(sequence, target)) fired.append(sequence);
+  return fired;
+}
+
+/** Several backups together may have both a schedule and what it has sent. */
+async function hasSubject(
+  older: History,
+  only: SequenceRanges,
+  subject: string,
+  { signal }: Context,
+): Promise<boolean> {
+  let isFound = false;
+  const take = (): void => {
+    isFound = true;
+  };
+  for await (const _part of readOnly(older.source, only, take, { signal, select: { subjects: [subject] } })) {
+    if (isFound) break;
+  }
+  return isFound;
+}

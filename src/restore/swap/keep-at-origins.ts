@@ -1,0 +1,84 @@
+import { createHash } from "node:crypto";
+import { asRelightError, ignoring, RelightError } from "../../errors.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { withoutAside } from "../../jetstream/aside.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { timings } from "../../jetstream/timings.ts";
+import type { Context } from "../../system/context.ts";
+import { until } from "../../system/until.ts";
+import { dayMs } from "../../time/duration.ts";
+import { originsOf } from "../plan/copying-rules.ts";
+
+/**
+ * An interest stream drops what no consumer waits for, and a copy's consumer goes with the copy. So a further consumer
+ * keeps the messages while the copy is away. It has one name for each copy, so that the run after a kill finds it.
+ */
+const keeperOf = (copy: string): string =>
+  `relight_keeps_${createHash("sha256").update(copy).digest("hex").slice(0, 12)}`;
+
+/** If nobody finishes a killed swap, the origin must not grow for ever. */
+const keptNs = 7 * dayMs * 1_000_000;
+
+async function interestOrigins(api: JetStreamApi, copy: StreamConfig): Promise<StreamInfo[]> {
+  const names = new Set(originsOf(withoutAside(copy)).flatMap(({ name, external }) => (external ? [] : name)));
+  const found = await Promise.all([...names].map((name) => api.findStream(name).catch(ignoring("STREAM_OFFLINE"))));
+  return found.flatMap((info) => (info?.config.retention === "interest" ? info : []));
+}
+
+/** Call it before the copy stops copying. Throws RESTORE_REFUSED, and what the API throws. */
+export async function keepAtOrigins(api: JetStreamApi, copy: StreamConfig): Promise<void> {
+  for (const { config: origin } of await interestOrigins(api, copy)) {
+    const name = keeperOf(copy.name);
+    const config = {
+      durable_name: name,
+      description: `relight: keeps messages for ${copy.name} during its swap`,
+      ack_policy: "explicit",
+      inactive_threshold: Math.min(keptNs, origin.consumer_limits?.inactive_threshold || keptNs),
+    };
+    await api
+      .request(`CONSUMER.CREATE.${origin.name}.${name}`, { stream_name: origin.name, config })
+      .catch((error: unknown) => {
+        const text = `the interest stream "${origin.name}" would drop messages while "${copy.name}" is away`;
+        throw new RelightError("RESTORE_REFUSED", `${text}, and takes no consumer: ${asRelightError(error).message}`, {
+          context: { stream: copy.name },
+          hint: "Allow this user one more consumer on that stream.",
+        });
+      });
+  }
+}
+
+/** Removes the consumers once the copy has caught up. Returns a note for each that stays. Never throws. */
+export async function releaseOrigins(context: Context, api: JetStreamApi, copy: StreamConfig): Promise<string[]> {
+  const notes: string[] = [];
+  const name = keeperOf(copy.name);
+  for (const { config: origin } of await interestOrigins(api, copy).catch(() => [])) {
+    const ask = (verb: string): Promise<boolean> =>
+      api.request(`CONSUMER.${verb}.${origin.name}.${name}`).then(
+        () => true,
+        () => false,
+      );
+    const hasCaughtUp = async (): Promise<boolean> => {
+      const info = await api.findStream(copy.name).catch(() => undefined);
+      const links = [info?.mirror ?? [], info?.sources ?? []].flat() as { name: string; lag: number; active: number }[];
+      const own = links.filter((link) => link.name === origin.name);
+      return own.length > 0 && own.every(({ lag, active }) => lag === 0 && active >= 0 && active < freshNs);
+    };
+    if (!(await ask("INFO"))) continue;
+    if ((await until(context, timings.reachOrigin, hasCaughtUp).catch(() => false)) && (await ask("DELETE"))) continue;
+    const remove = shellCommand`nats consumer rm ${origin.name} ${name} --force`;
+    notes.push(`"${origin.name}" still keeps its messages for "${copy.name}"; once that has caught up: ${remove}`);
+  }
+  return notes;
+}
+
+/** A link that works has a heartbeat every second. */
+const freshNs = 2_000_000_000;
+
+/** A warning for each origin that this account cannot look at. Pure. */
+export const foreignOriginWarnings = (copy: StreamConfig): string[] =>
+  originsOf(copy).flatMap(({ name, external }) =>
+    external
+      ? `if "${name}" is an interest stream, it drops what arrives during the swap, unless it has another consumer`
+      : [],
+  );
