@@ -4,6 +4,7 @@ import { ExitCode, RelightError } from "../errors.ts";
 import { hintWith } from "../hints/hint.ts";
 import { suggested } from "../hints/shell-command.ts";
 import type { Session } from "../jetstream/session.ts";
+import { newestEntries } from "../repository/log/latest-followed.ts";
 import type { Repository } from "../repository/repository.ts";
 import { keyOf, latestEntries } from "../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
@@ -12,6 +13,7 @@ import { entryWord } from "../restore/plan/keys-plan.ts";
 import type { RestorePlan } from "../restore/plan/restore-plan.ts";
 import { restoreSources } from "../restore/restore-sources.ts";
 import { type Accident, Accidents } from "../restore/undo/find-accidents.ts";
+import { accidentText } from "../restore/undo/merge-report.ts";
 import { exitCodeOf } from "../results/exit-code-of.ts";
 import { type StreamState, statesAt } from "../source/choose-state.ts";
 import type { Context } from "../system/context.ts";
@@ -83,9 +85,29 @@ export async function undoStream(
     accidents,
     results,
     refusal,
-    nextTry: nextTry ?? (skipped && !to ? beforeQueuePurge(entry, skipped) : undefined),
+    nextTry:
+      nextTry ??
+      (skipped && (to ? await beforeAccident(session, repository, entry, to) : beforeQueuePurge(entry, skipped))),
     exitCode: refusal?.exitCode ?? exitCodeOf(errors, results.length),
   };
+}
+
+/** The last accident that may lie before the time that brought nothing back. */
+async function beforeAccident(
+  session: Session,
+  repository: Repository,
+  entry: StreamEntry,
+  to: Date,
+): Promise<NextTry | undefined> {
+  const last = (await newestEntries(repository)).get(keyOf(entry)) ?? entry;
+  const found = await (await Accidents.open(repository, session)).of(last);
+  const accident = found.find(({ kind, backup }) => kind !== "unfinished" && backup < to.toISOString());
+  return (
+    accident && {
+      why: `${accidentText(accident)}. That was before your time, so name an earlier one`,
+      to: accident.backup,
+    }
+  );
 }
 
 /** A server counts a message as acknowledged that is purged after its delivery. */

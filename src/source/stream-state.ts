@@ -11,6 +11,8 @@ export interface StreamState {
   readonly until?: Date | undefined;
   /** New messages must come after this sequence, because the backup of a copy has seen it. */
   readonly continuesAfter?: number | undefined;
+  /** A mass deletion has followed this backup of a bucket, up to this sequence. A merge takes those deletions back. */
+  readonly deletedUpTo?: number | undefined;
   /** Use this configuration instead of the backup's. */
   readonly config?: StreamConfig | undefined;
   /** What a later comparison with the server found in these backups. */

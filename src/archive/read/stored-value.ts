@@ -22,7 +22,7 @@ export async function findValue(
   for await (const messages of copiedMessages(source.read, { select, signal })) found = messages.at(-1) ?? found;
   const what = "name" in wanted ? `"${wanted.name}"` : `message with the sequence ${wanted.sequence}`;
   if (!found) throw new RelightError("MESSAGE_NOT_FOUND", `${source.name} has no ${what}`);
-  if ("name" in wanted && (isKeyMarker(found.headers) || isDeletedObject(found))) {
+  if ("name" in wanted && isDeletion(found)) {
     throw new RelightError("MESSAGE_NOT_FOUND", `${what} was deleted from ${source.name} at ${isoTime(found.time)}`);
   }
   return found;
@@ -50,10 +50,12 @@ export async function* objectContent(
   if (problem) throw new RelightError("ARCHIVE_DAMAGED", `the object in ${name} is not whole: ${problem}`);
 }
 
-const isDeletedObject = (message: ArchivedMessage): boolean =>
-  message.subject.startsWith("$O.") && objectDescription(message)?.deleted === true;
+/** Whether a message marks a key or an object as deleted. Pure. */
+export const isDeletion = (message: ArchivedMessage): boolean =>
+  isKeyMarker(message.headers) || (message.subject.startsWith("$O.") && objectDescription(message)?.deleted === true);
 
-function selectionOf({ name: source, config }: MessageSource, wanted: WantedValue): MessageSelection {
+/** The messages of what was asked for. Throws USAGE for a name where the stream is no bucket. Pure. */
+export function selectionOf({ name: source, config }: MessageSource, wanted: WantedValue): MessageSelection {
   if ("sequence" in wanted) return { firstSequence: wanted.sequence, lastSequence: wanted.sequence };
   const kind = config && bucketKind(config);
   if (!kind) {

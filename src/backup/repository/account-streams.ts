@@ -13,6 +13,7 @@ import { inShard, isInShard, type Shard } from "../../repository/snapshots/shard
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { inParallel } from "../../system/in-parallel.ts";
+import { streamMeant } from "../../text/bucket-names.ts";
 import { noStreams } from "../account/no-streams.ts";
 
 export interface BackupSelection {
@@ -99,8 +100,14 @@ export async function accountStreams(
   // Of several shards, the first one speaks for an empty account.
   const mayBeEmpty = areLost || allowEmpty || Boolean(shard?.index);
   if (streams.length + missing.length + others.length === 0 && !mayBeEmpty) throw await noStreams(session.api);
-  const isMeant = (stream: string): boolean => isSelected({ account, stream }, { streams: wanted, exclude, shard });
   const present = new Set([...streams.map(({ config }) => config.name), ...missing, ...others]);
+  const named = wanted?.map((name) =>
+    streamMeant(
+      name,
+      [...present].map((stream) => ({ stream })),
+    ),
+  );
+  const isMeant = (stream: string): boolean => isSelected({ account, stream }, { streams: named, exclude, shard });
   return {
     streams: streams.filter(({ config }) => isMeant(config.name)).sort(largestFirst),
     silent: missing.filter(isMeant).map((stream) => {

@@ -5,7 +5,7 @@ import type { EarlierStream } from "../../repository/snapshots/stream-record.ts"
 import { timeText } from "../../text/text.ts";
 import type { CheckedBackup, LastBackup } from "./check-backup.ts";
 import { checkRestores, type SeenAfterRestore } from "./check-restores.ts";
-import { findLoss, type Loss, newBranch } from "./find-loss.ts";
+import { findDeletedKeys, findLoss, type Loss, newBranch } from "./find-loss.ts";
 import type { StoreContext } from "./store-context.ts";
 
 /** What has happened to a stream since its last backup, and what follows for that backup. */
@@ -15,7 +15,7 @@ export interface History {
   /** The backups that the server contradicts. */
   readonly difference?: Difference | undefined;
   /** Set if the last backup is kept until it is released. */
-  readonly pinned?: Pick<EarlierStream, "isContinued" | "reason" | "restoredAt"> | undefined;
+  readonly pinned?: Pick<EarlierStream, "isContinued" | "reason" | "restoredAt" | "deletion"> | undefined;
   /** For the new entry. */
   readonly beforeLosses: readonly string[];
 }
@@ -37,7 +37,7 @@ export async function judgeHistory(
 ): Promise<History | undefined> {
   const { entry, record } = last;
   const { checked, isContinued, live } = current;
-  const plain = withoutRestores(context, last, current);
+  const plain = await withoutRestores(context, last, current);
   const isSurprise = plain.notes.length > 0 || !isContinued;
   // A restore may have begun after this run. A backup that overlooks it would hide its record from the next one.
   if (isSurprise || hasOpenLoss(entry)) {
@@ -68,12 +68,23 @@ export async function judgeHistory(
 export const hasOpenLoss = ({ vanishedAt, beforeLosses }: StreamEntry): boolean =>
   vanishedAt !== null || beforeLosses !== undefined;
 
-function withoutRestores(context: Context, { entry, record }: LastBackup, current: JudgedStream): History {
+async function withoutRestores(
+  context: Context,
+  { entry, record }: LastBackup,
+  current: JudgedStream,
+): Promise<History> {
   const { checked, info } = current;
-  const loss =
+  const ofMessages =
     checked?.kind === "diverged" ? newBranch(record, info, checked.reason) : findLoss(record, current, context);
+  // A purge of the stream and deleted keys can come together, and an undo has to know of both.
+  const ofKeys = checked?.kind === "diverged" ? undefined : await findDeletedKeys(context, record, current);
+  const loss = ofMessages ?? ofKeys?.loss;
   const notes: Loss[] = loss ? [loss] : [];
-  let pinned = loss && { isContinued: loss.code === "messages-lost", reason: loss.text };
+  let pinned: History["pinned"] = loss && {
+    isContinued: loss.code === "messages-lost",
+    reason: loss.text,
+    deletion: ofKeys?.deletion,
+  };
   const difference = checked?.kind === "differed" ? checked.difference : undefined;
   if (checked?.kind === "differed") {
     const text = `its earlier backups differ from the server, so it was stored again; ${checked.difference.text}`;

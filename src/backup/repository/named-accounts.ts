@@ -8,6 +8,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { isNamed } from "../../source/select-streams.ts";
+import { streamMeant } from "../../text/bucket-names.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
 import type { AccountStreams, BackupSelection, FailedStream } from "./account-streams.ts";
 
@@ -83,8 +84,9 @@ export function missingStreams(
     const owners = cut < 0 ? accounts.map(({ account }) => account) : [name.slice(0, cut)];
     return !shard || owners.some((account) => isInShard({ account, stream: name.slice(cut + 1) }, shard));
   };
+  const isThere = (name: string): boolean => present.some((one) => isNamed(one, name));
   return wanted
-    .filter((name) => isOwn(name) && !present.some((one) => isNamed(one, name)))
+    .filter((name) => isOwn(name) && !isThere(streamMeant(name, present)))
     .map((stream) => {
       const message = `${where} stream "${stream}"${didYouMean(stream, present)}`;
       const error = new RelightError("STREAM_NOT_FOUND", message, { context: { stream } });

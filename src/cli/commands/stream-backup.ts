@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import type { StreamBackupEvent } from "../../backup/stream/backup-events.ts";
 import type { StreamBackupResult } from "../../backup/stream/backup-stream.ts";
 import { ExitCode } from "../../errors.ts";
+import { byBucketName } from "../../jetstream/by-bucket-name.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { jsonLinesOption, progressOption } from "../options/shared-options.ts";
 import { parseSize, streamName } from "../options/values.ts";
@@ -58,21 +59,13 @@ export function registerStreamBackup(parent: Command): void {
           const { backupStream } = await import("../../backup/stream/backup-stream.ts");
           const { signal, onEvent } = context;
           context.showProgress();
-          const backup = await backupStream(session, {
-            stream,
-            directory,
-            consumers,
-            tool,
-            signal,
-            onEvent,
-            check,
-            chunkSize,
-            windowSize,
-            force,
-          });
+          const request = { directory, consumers, tool, signal, onEvent, check, chunkSize, windowSize, force };
+          const backup = await byBucketName(session.api, stream, (name) =>
+            backupStream(session, { ...request, stream: name }),
+          );
           return {
             ...backup,
-            halfMade: backup.halfMade || pending.found.some(({ restore }) => restore.stream === stream),
+            halfMade: backup.halfMade || pending.found.some(({ restore }) => restore.stream === backup.manifest.stream),
           };
         }),
       // A stream that a killed restore left incomplete makes the backup incomplete too.

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
+import { byBucketName } from "../../jetstream/by-bucket-name.ts";
 import type { StreamList } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { unfinishedRestore, unfinishedRestores } from "../../jetstream/unfinished-restore.ts";
@@ -99,7 +100,7 @@ export function registerStreamInfo(parent: Command): void {
     performCommand(command, {
       call: (context) =>
         withSession(context, {}, async ({ session }) => {
-          const info = await session.api.streamInfo(stream);
+          const info = await byBucketName(session.api, stream, (name) => session.api.streamInfo(name));
           return { ...info, unfinished: await unfinishedRestore(session.api, info.config) };
         }),
       renderer: {

@@ -53,7 +53,10 @@ export function registerUndo(parent: Command): void {
         (one, all: readonly string[] = []) => [...all, one],
       )
       .option("--lift-max-age", "remove the stream's max_age, so that old messages can come back")
-      .option("--safety-dir <dir>", "with --as-of: where to put the safety backup (default: the current directory)")
+      .option(
+        "--safety-dir <dir>",
+        "where to put the safety backup if the repository cannot take it (default with --as-of: the current directory)",
+      )
       .addOption(yesOption())
       .addOption(dryRunOption("show the plan; change nothing"))
       .addOption(progressOption())
@@ -103,7 +106,7 @@ async function undo(context: CommandContext<UndoEvent>, stream: string | undefin
     return await listAccidents(context, use(await openSite(command, signal)), repository);
   }
   // A repository that is opened as it was cannot take the safety backup.
-  const safetyDir = flags.asOf ? (flags.safetyDir ?? process.cwd()) : undefined;
+  const safetyDir = flags.safetyDir ?? (flags.asOf ? process.cwd() : undefined);
   const pending = stream && safetyDir ? pendingIn(safetyDir, command, stream) : undefined;
   let opened: Repository | undefined;
   const restores = async (): Promise<StreamsToRestore> => {
@@ -120,10 +123,10 @@ async function undo(context: CommandContext<UndoEvent>, stream: string | undefin
 
 /** The notes of an undo whose safety backup lies in `directory`. A killed one is finished by the same undo. */
 function pendingIn(directory: string, command: Command, stream: string): PendingRestoresOptions {
-  const { to, key, liftMaxAge } = command.opts<Flags>();
+  const { to, key, liftMaxAge, safetyDir } = command.opts<Flags>();
   const { repository, connection, asOf, site = [] } = whereaboutsOf(command);
   const typed = [
-    ...optionWords({ to: to?.toISOString(), key, liftMaxAge, asOf }),
+    ...optionWords({ to: to?.toISOString(), key, liftMaxAge, asOf, safetyDir }),
     ...repository,
     ...connection,
     ...site,

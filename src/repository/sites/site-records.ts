@@ -3,6 +3,7 @@ import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import type { Site, SiteAccount, SiteServer, SiteSurvey } from "../../jetstream/accounts/site.ts";
 import { currentDate } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
+import { streamMeant } from "../../text/bucket-names.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { isUnreadable } from "../snapshots/latest-entries.ts";
 import { type StreamEntry, snapshotId, timeOf } from "../snapshots/snapshot.ts";
@@ -57,17 +58,19 @@ export async function readAccountNames(repository: Sites): Promise<AccountNames>
 }
 
 /**
- * Puts keys in the place of the accounts' names in "APP/ORDERS". `among`: the streams that can be meant. Default: those
- * that the site had at the last backup. Throws USAGE for a name of several accounts.
+ * Puts keys in the place of the accounts' names in "APP/ORDERS", and streams in the place of buckets. `among`: the streams
+ * that can be meant. Default: those that the site had at the last backup. Throws USAGE for a name of several accounts.
  */
 export async function withAccountKeys(
   repository: Sites,
   streams: readonly string[],
   among?: Iterable<Pick<StreamEntry, "account" | "stream">>,
 ): Promise<readonly string[]> {
-  if (!streams.some((name) => name.includes("/"))) return streams;
+  const known = among && [...among];
+  const meant = known ? streams.map((name) => streamMeant(name, known)) : streams;
+  if (!meant.some((name) => name.includes("/"))) return meant;
   const names = await readAccountNames(repository);
-  return (among ? names.among(among) : names).streamsOf(streams);
+  return (known ? names.among(known) : names).streamsOf(meant);
 }
 
 /** What {@link writeSiteRecord} would record. */

@@ -17,6 +17,8 @@ export interface SegmentOutline {
    * it rolls up "all", and the hash of its subject.
    */
   readonly rollups?: readonly number[];
+  /** How many of its messages mark a key or an object as deleted by a client. */
+  readonly deletions?: number;
 }
 
 interface Outlined extends SegmentOutline {
@@ -49,6 +51,9 @@ const mostSlices = 32;
 /** In a stream of more segments, each segment is a small enough part. */
 const mostSlicedSegments = 128;
 const rollupHeader = Buffer.from("\nNats-Rollup:");
+const keyHeader = Buffer.from("\nKV-Operation:");
+const deletedObject = Buffer.from('"deleted":true');
+const [dollar, space] = [36, 32];
 
 /** Collects the outline of one segment. */
 export class OutlineBuilder {
@@ -58,6 +63,7 @@ export class OutlineBuilder {
   #largest = 0;
   readonly #rollups: number[] = [];
   #lastRollup = 0;
+  #deletions = 0;
 
   add({ kernels: { bytes }, rows }: EntryBatch, from: number, to: number): void {
     const { sequence, timestamp, offset, nameLength, headerLength, payloadLength } = rows;
@@ -77,6 +83,9 @@ export class OutlineBuilder {
       if (headers === 0) continue;
       const subjectEnd = (offset[row] as number) + (nameLength[row] as number);
       const kind = rollupIn(bytes, subjectEnd, subjectEnd + headers);
+      const isOfBucket = bytes[offset[row] as number] === dollar;
+      if (isOfBucket && isDeletion(bytes, subjectEnd, headers, kind ? (payloadLength[row] as number) : 0))
+        this.#deletions++;
       if (kind === undefined) continue;
       const subject = crc32(bytes.subarray(offset[row], subjectEnd)) & 255;
       this.#rollups.push(((sequence[row] as number) - this.#lastRollup) * 512 + (kind === "all" ? 256 : 0) + subject);
@@ -87,7 +96,12 @@ export class OutlineBuilder {
   finish(): SegmentOutline {
     const { first = 0, seconds = 0 } = this.#slices[0] ?? {};
     const slices = this.#slices.flatMap((one) => [one.first - first, one.seconds - seconds, one.bytes]);
-    return { largest: this.#largest, slices, ...(this.#rollups.length > 0 && { rollups: this.#rollups }) };
+    return {
+      largest: this.#largest,
+      slices,
+      ...(this.#rollups.length > 0 && { rollups: this.#rollups }),
+      ...(this.#deletions > 0 && { deletions: this.#deletions }),
+    };
   }
 
   #joinSlices(): void {
@@ -98,18 +112,32 @@ export class OutlineBuilder {
   }
 }
 
-/** This runs for every message with headers, so it makes no strings. */
-function rollupIn(bytes: Uint8Array, from: number, to: number): "sub" | "all" | undefined {
+/** Where the value of a header begins. This runs for every message with headers, so it makes no strings. */
+function fieldAt(bytes: Uint8Array, from: number, to: number, header: Uint8Array): number | undefined {
   // The headers begin with "NATS/1.0\r".
-  for (let at = from + 9; at < to - rollupHeader.length; at++) {
+  for (let at = from + 9; at < to - header.length; at++) {
     if (bytes[at] !== 10) continue;
     let same = 1;
-    while (same < rollupHeader.length && bytes[at + same] === rollupHeader[same]) same++;
-    if (same < rollupHeader.length) continue;
-    while (bytes[at + same] === 32) same++;
-    return "aA".includes(String.fromCharCode(bytes[at + same] as number)) ? "all" : "sub";
+    while (same < header.length && bytes[at + same] === header[same]) same++;
+    if (same < header.length) continue;
+    while (bytes[at + same] === space) same++;
+    return at + same;
   }
   return undefined;
+}
+
+function rollupIn(bytes: Uint8Array, from: number, to: number): "sub" | "all" | undefined {
+  const at = fieldAt(bytes, from, to, rollupHeader);
+  if (at === undefined) return undefined;
+  return "aA".includes(String.fromCharCode(bytes[at] as number)) ? "all" : "sub";
+}
+
+/** A key has a header for that, and an object a field in its description, which has so many bytes. */
+function isDeletion(bytes: Uint8Array, headersAt: number, headers: number, description: number): boolean {
+  const end = headersAt + headers;
+  if (fieldAt(bytes, headersAt, end, keyHeader) !== undefined) return true;
+  const text = Buffer.from(bytes.buffer, bytes.byteOffset + end, description);
+  return text.includes(deletedObject) || text.includes('"deleted": true');
 }
 
 /** A segment without an outline is one slice. */
@@ -139,5 +167,8 @@ export function withNeededOutlines<Segment extends SegmentOutline>(
   if (hasLimits && segments.length <= mostSlicedSegments) return segments;
   if (hasLimits || config.allow_rollup_hdrs)
     return segments.map(({ slices: _slices, ...segment }) => segment as Segment);
-  return segments.map(({ slices: _slices, largest: _largest, rollups: _rollups, ...segment }) => segment as Segment);
+  return segments.map(
+    ({ slices: _slices, largest: _largest, rollups: _rollups, deletions: _deletions, ...segment }) =>
+      segment as Segment,
+  );
 }

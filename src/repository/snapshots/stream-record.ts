@@ -60,6 +60,8 @@ export interface StreamRecord {
   readonly exactThrough?: number | undefined;
   /** The next run recognises the stream by these last messages, because servers can reuse sequences after a crash. */
   readonly marks: readonly MessageMark[];
+  /** A bucket's habit, against which a mass deletion is measured. */
+  readonly usualDeletions?: UsualDeletions | undefined;
   /** The last records before each loss or restore, newest first. They are kept until a person releases them. */
   readonly before: readonly EarlierStream[];
   /**
@@ -67,6 +69,13 @@ export interface StreamRecord {
    * `missed`: new messages that this state may have had, and that were gone before they were read.
    */
   readonly followed?: { readonly came: SequenceRanges; readonly missed: SequenceRanges } | undefined;
+}
+
+/** The most keys or objects that were deleted between two backups lately, without being a loss. */
+export interface UsualDeletions {
+  readonly count: number;
+  /** RFC 3339. */
+  readonly at: string;
 }
 
 /** A list of segments that several records share. */
@@ -103,6 +112,8 @@ export interface EarlierStream {
   readonly reason: string;
   /** Set if a restore has changed the stream, and not an accident: the time of its record; RFC 3339. */
   readonly restoredAt?: string | undefined;
+  /** Set if the loss is a mass deletion of keys or objects: how many, and the last sequence that the next backup saw. */
+  readonly deletion?: { readonly keys: number; readonly upTo: number } | undefined;
 }
 
 /** The backups before the losses that a stream's last backup still lists, newest first, with the times of that list. */

@@ -24,6 +24,8 @@ export class BucketContents {
   readonly newest = new Map<string, BucketEntry>();
   /** The newest entries that are not after the moment. Without a moment, it is `newest`. */
   readonly atMoment: Map<string, BucketEntry>;
+  /** The last value of each key that was deleted since, if the history still has it. */
+  readonly beforeDeletion = new Map<string, BucketEntry>();
   /** The number of chunks, by nuid. */
   readonly chunks = new Map<string, number>();
   /** The nuids of objects that Relight has replaced or deleted. */
@@ -53,6 +55,9 @@ export class BucketContents {
     if (nuid !== undefined && !this.#firstChunks.has(nuid)) this.#firstChunks.set(nuid, message.sequence);
     const entry = entryOf(this.#kind, message);
     if (!entry) return;
+    const before = this.newest.get(entry.name);
+    if (entry.fingerprint === undefined && before?.fingerprint !== undefined)
+      this.beforeDeletion.set(entry.name, before);
     this.newest.set(entry.name, entry);
     if (!isLater) this.atMoment.set(entry.name, entry);
     const replaced = entry.object && fieldOf(message.headers, replacesHeader);

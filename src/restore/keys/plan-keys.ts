@@ -22,6 +22,8 @@ export interface KeysSituation {
   /** Oldest first. */
   readonly backups: readonly BucketContents[];
   readonly to: Date | undefined;
+  /** The sequences between which keys or objects were deleted by accident. */
+  readonly deletions?: readonly { readonly after: number; readonly upTo: number }[] | undefined;
   readonly selection: KeySelection;
   /** The server's clock, in nanoseconds since 1970. */
   readonly now: bigint;
@@ -56,7 +58,12 @@ export const nanosecondsOf = (time: Date): bigint => BigInt(time.getTime()) * 1_
 export function planKeys(situation: KeysSituation): PlannedKeys {
   const { kind, info, live, backups, to, selection } = situation;
   const gap = to && momentGap(backups, live, to);
-  const olds = oldEntries(to ? [...backups, live] : backups);
+  const olds = oldEntries(to ? [...backups, live] : backups, situation);
+  for (const [key, old] of olds) {
+    // The live history may have a later value than the backups.
+    const later = isAccident(live.newest.get(key), situation) ? live.beforeDeletion.get(key) : undefined;
+    if (later && later.time > old.entry.time) olds.set(key, { entry: later, from: live });
+  }
   const all: KeyWrite[] = [];
   const kept = { unchanged: 0, newer: 0 };
   for (const key of new Set([...olds.keys(), ...live.newest.keys()])) {
@@ -89,10 +96,11 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
 }
 
 /** The newest entry of each key. Of the same entry in several places, the first that is whole is taken. */
-function oldEntries(places: readonly BucketContents[]): ReadonlyMap<string, OldEntry> {
+function oldEntries(places: readonly BucketContents[], situation: KeysSituation): Map<string, OldEntry> {
   const olds = new Map<string, OldEntry>();
   for (const from of places) {
     for (const [key, entry] of from.atMoment) {
+      if (isAccident(entry, situation)) continue;
       const other = olds.get(key);
       const isBetter =
         !other ||
@@ -104,6 +112,12 @@ function oldEntries(places: readonly BucketContents[]): ReadonlyMap<string, OldE
   }
   return olds;
 }
+
+/** Whether an entry is one of the deletions that are taken back. */
+const isAccident = (entry: BucketEntry | undefined, { deletions = [] }: KeysSituation): boolean =>
+  entry !== undefined &&
+  entry.fingerprint === undefined &&
+  deletions.some(({ after, upTo }) => entry.sequence > after && entry.sequence <= upTo);
 
 /** Undefined if the key was deleted, or had expired at the moment. */
 function ifPresent(old: OldEntry | undefined, { to, live }: KeysSituation): OldEntry | undefined {
@@ -126,7 +140,7 @@ function actionFor(
   if (now && now.fingerprint === old.entry.fingerprint) {
     // A purge can take the chunks of an object and leave its description.
     if (live.isWhole(now)) return "unchanged";
-  } else if (now && !to) return "newer";
+  } else if (now && !to && !isAccident(now, situation)) return "newer";
   else if (hasValue) return "change-back";
   const end = endOfLife(old.entry, info.config.max_age);
   return end !== undefined && end <= situation.now ? "expired" : "bring-back";

@@ -11,7 +11,7 @@ import type { Refusal } from "../plan/restore-plan.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 import { chunkPrefix, entryPrefix } from "./bucket-entry.ts";
 import { KeySelection } from "./key-selection.ts";
-import { nanosecondsOf, type PlannedKeys, planKeys } from "./plan-keys.ts";
+import { type KeysSituation, nanosecondsOf, type PlannedKeys, planKeys } from "./plan-keys.ts";
 import { type BucketBackup, readBackupContents, readLiveContents } from "./read-contents.ts";
 
 export interface KeysOptions extends Pick<ReadOptions, "select" | "signal" | "onRead"> {
@@ -21,6 +21,8 @@ export interface KeysOptions extends Pick<ReadOptions, "select" | "signal" | "on
   readonly to?: Date | undefined;
   /** Patterns; see {@link KeySelection}. Default: all keys. */
   readonly keys?: readonly string[] | undefined;
+  /** Mass deletions, which are taken back. Any other deletion stays. */
+  readonly deletions?: KeysSituation["deletions"];
   /** Plan as if the bucket had no `max_age`. The caller removes it before the writes. */
   readonly liftMaxAge?: boolean | undefined;
 }
@@ -53,6 +55,7 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
     live,
     backups: [...sources.keys()],
     to,
+    deletions: options.deletions,
     selection,
     now: serverNow(info),
     maxPayload: maxPayloadOf(api),

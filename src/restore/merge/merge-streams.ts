@@ -10,25 +10,22 @@ import { EarlierAppends } from "../append/earlier-appends.ts";
 import type { PlannedAppend } from "../append/plan-append.ts";
 import { keptReceiptsNote, readReceipts, removeReceipts } from "../append/receipts.ts";
 import { inOrder, streamTask, type Task } from "../job/schedule.ts";
-import { HostJournal } from "../journal/host-journal.ts";
-import type { PendingRestores } from "../pending/pending-restores.ts";
 import { refusal } from "../plan/prepare-restore.ts";
 import type { RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { roomForSwap, smallRoomBytes } from "../plan/room-needed.ts";
 import type { Ground, RestoreJob, StreamTask, Work } from "../restore-job.ts";
 import { known, type StreamRestoreResult } from "../restore-result.ts";
 import type { RunOptions } from "../run-options.ts";
-import { inDirectories } from "../safety/in-directories.ts";
-import { SafetyBackups } from "../safety/safety-backups.ts";
 import { placeFields } from "../safety/saved-stream.ts";
 import { requireRestorable } from "../swap/may-restore.ts";
 import { leftPlaceholders, withoutStreams } from "../swap/name-keeper.ts";
 import { proveRoom } from "../swap/prove-room.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
-import { type SwapSafety, safetyInRepository } from "../swap/swap-safety.ts";
+import type { SwapSafety } from "../swap/swap-safety.ts";
 import { releaseConsumers } from "../swap/workers.ts";
 import { withAppendOffer } from "./choose-way.ts";
 import { type LiveHistory, liveHistory } from "./live-history.ts";
+import { withReadOnlyHint } from "./merge-safety.ts";
 import { mergeStream } from "./merge-stream.ts";
 import { type MergeEnd, mergedStream } from "./merged-stream.ts";
 import type { PlannedMerge } from "./plan-merge.ts";
@@ -76,8 +73,8 @@ export class StreamMerges implements Work {
    */
   static async plan(
     job: RestoreJob,
-    { sources, target, pending }: Ground,
-    cut: RunOptions["cut"],
+    { sources, target }: Ground,
+    { cut, safety }: Pick<RunOptions, "cut"> & { readonly safety: () => Promise<SwapSafety> },
   ): Promise<StreamMerges> {
     const { session, context, options, lock } = job;
     if (options.as !== undefined || cut?.subjectRules?.length) {
@@ -87,7 +84,7 @@ export class StreamMerges implements Work {
     }
     const byStream = await byName(sources, (stream, error) => job.fail(stream, error));
     await lock?.take([...byStream.keys()]);
-    const shared = { ...(options.mergeSafety ?? (await mergeSafety(job, pending))), session, lock };
+    const shared = { ...(await safety()), session, lock };
     // A killed merge can leave temporary streams, which may hold the subjects.
     const clear = withoutStreams(
       target,
@@ -202,7 +199,7 @@ export class StreamMerges implements Work {
       );
     } catch (error) {
       for (const { config, unfinished } of ready) if (!unfinished) await journal.withdraw(config.name);
-      throw known(error, context.signal);
+      throw withReadOnlyHint(known(error, context.signal));
     }
     return [...ready];
   }
@@ -298,13 +295,6 @@ export class StreamMerges implements Work {
 }
 
 const hasWork = ({ work, append }: PlannedMerge): boolean => work !== "none" || append !== undefined;
-
-/** In the repository if that can be written, or else in directories with their notes on this host. */
-async function mergeSafety({ session, place, options }: RestoreJob, pending: PendingRestores): Promise<SwapSafety> {
-  const { repository, tool } = options;
-  if (repository && !repository.store.asOf) return await safetyInRepository(session, repository, tool);
-  return { journal: new HostJournal(pending), safety: new SafetyBackups([inDirectories(session, { tool, place })]) };
-}
 
 const temporaryOf = ({ streams }: RestoreTarget, stream: string): readonly string[] =>
   leftoversOf(streams, stream).flatMap(({ kind, name }) => (kind === "origin" ? name : []));

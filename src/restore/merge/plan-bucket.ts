@@ -35,7 +35,11 @@ export async function planBucket(session: Session, bucket: LiveBucket, options: 
   const described = await Array.fromAsync(backups, ({ source }) => source.describe(signal));
   const totalBytes = described.reduce((most, { storedBytes }) => Math.max(most, storedBytes), 0);
   const onRead = (bytes: number): void => onEvent?.({ kind: "checking", stream, bytes, totalBytes });
-  const wanted = { backups: followsOrigin ? [] : backups, to, keys: patterns, select: options.cut?.select };
+  const deletions = sources.flatMap((source) => {
+    const { entry, deletedUpTo } = source instanceof RepositorySource ? source.state : {};
+    return entry && deletedUpTo ? [{ after: entry.lastSequence, upTo: deletedUpTo }] : [];
+  });
+  const wanted = { backups: followsOrigin ? [] : backups, to, keys: patterns, select: options.cut?.select, deletions };
   const keys = await prepareKeys(session.api, stream, { ...wanted, liftMaxAge, signal, onRead });
   const { config, state } = keys.info;
   const action = keys.refusals.length > 0 ? "refuse" : keys.writes.length > 0 ? "merge" : "skip";

@@ -1,3 +1,4 @@
+import { bucketKind } from "../../archive/read/bucket-content.ts";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { type ConsumerFacts, consumerFacts } from "../../formats/directory/archive-facts.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
@@ -29,7 +30,7 @@ import { type LiveHistory, liveHistory, noHistory } from "./live-history.ts";
 import { MergeSteps } from "./merge-steps.ts";
 import { mergeWarnings, summaryOf } from "./merge-summary.ts";
 import type { Relatives } from "./relatives.ts";
-import { blockRefusals, workerWarnings } from "./swap-checks.ts";
+import { blockRefusals, withSuccessorHint, workerWarnings } from "./swap-checks.ts";
 import { unseenAfter, wereConsumed } from "./were-consumed.ts";
 
 export interface PlanMergeOptions extends RestoreOptions, Context {
@@ -167,7 +168,8 @@ async function planOnce(
   const isKnownLoss = options.evenIfConsumed || wasFound || isBegun;
   const since = { before, restoredUpTo: (isRestored && lastRestore?.lastSequence) || 0 };
   const isConsumed = live !== undefined && !saved && !isKnownLoss && (await onlyConsumed(session, found, live, since));
-  const merge = isComplete || isConsumed ? nothingOf(found) : found;
+  const isBucketGone = !live && !saved && !own.mirror && bucketKind(own) !== undefined;
+  const merge = isComplete || isConsumed ? nothingOf(found) : isBucketGone ? withGap(found, mayHaveNewTimes) : found;
   const merged = applyMerge(merge, newer);
 
   const description = { ...merged.description, config: own };
@@ -190,7 +192,10 @@ async function planOnce(
     ...steps.warnings,
     ...plan.warnings,
   ];
-  const refusals = [...plan.refusals, ...(live ? blockRefusals(live.info.config, target.version) : [])];
+  const refusals = [
+    ...plan.refusals.map((one) => withSuccessorHint(one, stream, last)),
+    ...(live ? blockRefusals(live.info.config, target.version) : []),
+  ];
   const changes = [...plan.changes, ...(live && follows ? [followsText(own)] : [])];
   const decided: RestorePlan =
     work === "swap"
@@ -268,4 +273,13 @@ const nothingOf = (merge: Merge): Merge => ({
   returning: new SequenceRanges(),
   comingBack: new Set<string>(),
   unacknowledged: new Map(),
+});
+
+/**
+ * A running watcher goes on after the last revision that it saw, so it would skip as many writes as were lost. A stream
+ * that is restored by publishing needs a message for each sequence of a gap, and so gets a smaller one.
+ */
+const withGap = (merge: Merge, isPublished: boolean): Merge => ({
+  ...merge,
+  continuesAfter: Math.max(merge.continuesAfter ?? 0, merge.older.lastSequence + (isPublished ? 10_000 : 1_000_000)),
 });

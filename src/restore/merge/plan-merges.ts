@@ -8,6 +8,8 @@ import { targetStreams } from "../plan/target-streams.ts";
 import type { Ground, RestoreJob, Work } from "../restore-job.ts";
 import { known, type StreamRestoreResult } from "../restore-result.ts";
 import { findLed } from "../swap/find-led.ts";
+import type { SwapSafety } from "../swap/swap-safety.ts";
+import { mergeSafety, safetyRepository } from "./merge-safety.ts";
 import { StreamMerges } from "./merge-streams.ts";
 import { type LiveBucket, type PlannedBucket, planBucket } from "./plan-bucket.ts";
 import { BucketWrites, writtenBucket } from "./write-buckets.ts";
@@ -39,10 +41,12 @@ export async function planMerges(job: RestoreJob, ground: Ground): Promise<Work[
     }
     return [];
   };
-  const writes = new BucketWrites(job, (await Array.fromAsync(readAhead(buckets, atOnce, plan))).flat());
+  const repository = await safetyRepository(job, ground);
+  const writes = new BucketWrites(job, (await Array.fromAsync(readAhead(buckets, atOnce, plan))).flat(), repository);
   if (sources.length === 0) return [writes];
   const cut = keys?.length ? { select: { subjects: await subjectsOfKeys(sources, keys, signal) } } : options.cut;
-  return [writes, await StreamMerges.plan(job, { ...ground, sources }, cut)];
+  const safety = (): Promise<SwapSafety> => mergeSafety(job, ground, repository);
+  return [writes, await StreamMerges.plan(job, { ...ground, sources }, { cut, safety })];
 }
 
 async function liveBuckets(

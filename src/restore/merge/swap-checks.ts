@@ -1,10 +1,13 @@
 import { ignoring, isRelightError } from "../../errors.ts";
 import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { setAside, withoutAside } from "../../jetstream/aside.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import { RepositorySource } from "../../source/repository-source.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { pullSubject } from "../swap/workers.ts";
@@ -44,4 +47,15 @@ export async function workerWarnings(api: JetStreamApi, stream: string, waiting:
   return mayListen
     ? []
     : [`${whose} return up to 30 s late, because this user may not subscribe to ${pullSubject(stream)}`];
+}
+
+/** A merge cannot take another name or other subjects, so the usual hint would not work. Pure. */
+export function withSuccessorHint(refusal: Refusal, stream: string, last: BackupSource | undefined): Refusal {
+  if (refusal.code !== "subjects") return refusal;
+  const as = `${stream}_OLD`;
+  const how =
+    last instanceof RepositorySource
+      ? shellCommand`relight restore ${last.state.until?.toISOString() ?? last.state.entry.takenAt} ${stream} --as ${as}`
+      : `pass ${shellCommand`--as ${as}`} in place of --if-exists merge`;
+  return { ...refusal, hint: `Restore its messages beside that stream, without subjects: ${how}` };
 }

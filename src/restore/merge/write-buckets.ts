@@ -1,5 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { Repository } from "../../repository/repository.ts";
 import { restoredState } from "../../repository/restores/restore-records.ts";
 import { holdSnapshot } from "../../repository/retention/holds.ts";
 import { clockOf } from "../../system/context.ts";
@@ -12,7 +13,10 @@ import type { LoggedStream } from "../restore-log.ts";
 import { known, type StreamRestoreResult } from "../restore-result.ts";
 import { sourceText } from "../restored-stream.ts";
 import type { RunOptions } from "../run-options.ts";
+import { inDirectories } from "../safety/in-directories.ts";
 import { backUpRestored, takeSafetySnapshot } from "../safety/safety-snapshot.ts";
+import { placeFields, type SavedPlace } from "../safety/saved-stream.ts";
+import { withReadOnlyHint } from "./merge-safety.ts";
 import type { PlannedBucket } from "./plan-bucket.ts";
 
 /** The writes of a job into live buckets. */
@@ -20,9 +24,14 @@ export class BucketWrites implements Work {
   readonly capacity = 4;
   readonly #job: RestoreJob;
   readonly #buckets: readonly PlannedBucket[];
+  readonly #repository: Repository | undefined;
   #snapshot: string | undefined;
+  /** By bucket: its safety backup, if the repository cannot take that. */
+  readonly #directories = new Map<string, SavedPlace>();
 
-  constructor(job: RestoreJob, buckets: readonly PlannedBucket[]) {
+  /** `repository`: the one that takes safety backups. */
+  constructor(job: RestoreJob, buckets: readonly PlannedBucket[], repository: Repository | undefined) {
+    this.#repository = repository;
     this.#job = job;
     this.#buckets = buckets;
   }
@@ -33,11 +42,17 @@ export class BucketWrites implements Work {
 
   /** Saves the buckets if there is a repository. That comes after the plans, so it has every value that a write replaces. */
   async begin(): Promise<readonly StreamTask[]> {
-    const { session, options } = this.#job;
-    const { repository, tool, signal } = options;
+    const { session, context, options, place } = this.#job;
+    const { tool, signal } = options;
+    const repository = this.#repository;
     if (repository && this.#buckets.length > 0) {
-      const { id } = await takeSafetySnapshot(repository, session, await this.#live(), { tool, signal });
+      const saving = takeSafetySnapshot(repository, session, await this.#live(), { tool, signal });
+      const { id } = await saving.catch((error: unknown) => Promise.reject(withReadOnlyHint(known(error, signal))));
       this.#snapshot = await holdSnapshot(repository, id);
+    } else if (options.repository) {
+      for (const saved of await inDirectories(session, { tool, place }).save(context, await this.#live(), {})) {
+        this.#directories.set(saved.source.stream, saved.place);
+      }
     }
     return this.#buckets.map((bucket) => ({
       key: bucket.plan.stream,
@@ -67,9 +82,11 @@ export class BucketWrites implements Work {
   async #write(bucket: PlannedBucket): Promise<StreamRestoreResult> {
     const { plan } = bucket;
     const { stream } = plan;
-    const done = await writeBucket(this.#job, bucket, this.#snapshot).catch((thrown: unknown) => {
+    const written = await writeBucket(this.#job, bucket, this.#snapshot).catch((thrown: unknown) => {
       throw withSnapshot(known(thrown, this.#job.context.signal), this.#snapshot);
     });
+    const place = this.#directories.get(stream);
+    const done = { ...written, ...(place && placeFields(place)) };
     const error = keysShortfall(bucket.keys.plan, done.keys.left);
     return error ? { stream, status: "failed", plan, done, error } : { stream, status: "restored", plan, done };
   }

@@ -1,5 +1,6 @@
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
@@ -75,6 +76,13 @@ function rename(
   const name = restoreName(original, target, options);
   if (name === original) return;
   config.name = name;
+  const [prefix] = /^(?:KV|OBJ)_/.exec(original) ?? [];
+  if (prefix && !name.startsWith(prefix)) {
+    const kind = prefix === "KV_" ? "bucket" : "object store";
+    warnings.push(
+      `"${name}" is a plain stream, and no ${kind}; for the ${kind} "${name}", pass --as ${shellCommand`${prefix + name}`}`,
+    );
+  }
   changes.push(`renamed from ${original} to ${name}`);
   const subjects = (config.subjects ?? []) as readonly string[];
   const clash = target.streams.find(

@@ -51,7 +51,7 @@ export async function proveRoom(
     if (isEnough !== false) return;
     throw new RelightError("RESTORE_REFUSED", `${needs}, and there is no room for that; nothing was changed`, {
       context: { stream, bytes },
-      hint: "Make room on the server, or bring back only a part: relight restore with --subject or --from-seq.",
+      hint: "Make room on the server, or raise its limit. A restore with --subject or --from-seq brings back only a part.",
     });
   };
   const within = `within the server's ${limit}`;

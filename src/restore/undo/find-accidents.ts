@@ -1,6 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
+import { isBucketName } from "../../archive/read/bucket-content.ts";
 import { compareStates, type LossKind } from "../../backup/loss/compare-states.ts";
+import { findMassDeletion } from "../../backup/loss/mass-deletion.ts";
 import { exactState } from "../../backup/repository/live-messages.ts";
+import { ignoring } from "../../errors.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -24,7 +27,11 @@ import {
 import { exactEntries, keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { backupsBeforeLosses } from "../../repository/snapshots/stream-record.ts";
+import {
+  backupsBeforeLosses,
+  type EarlierStream,
+  type StreamRecord,
+} from "../../repository/snapshots/stream-record.ts";
 import { earlierStreams, type StreamState, statesAt } from "../../source/choose-state.ts";
 import { currentDate } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
@@ -46,6 +53,8 @@ export interface Accident {
   readonly backup: string;
   /** How many messages that backup has. */
   readonly messages: number;
+  /** Set for a mass deletion in a bucket: how many keys or objects it took. */
+  readonly deleted?: number | undefined;
 }
 
 /** The words that users and the JSON of an undo have for a loss. */
@@ -200,11 +209,30 @@ export class Accidents {
     const isAppended = restored?.action === "append" && isUndone(this.#since(last), last);
     const kind =
       (isAppended ? undefined : lossBetween(known, later, evenSmall)) ?? (restored && lossSince(restored, last, later));
-    if (kind) return accident(kind, last, await this.#lastStates(last));
+    const keys = await this.#deletedKeys(last, known, info, kind);
+    if (kind || keys) {
+      const base = keys && last.record.followed ? [{ entry: (await this.#snapshotOf(last)).entry }] : [];
+      const states = inTimeOrder([...base, ...(await this.#lastStates(last))]);
+      return withDeletion(accident(kind ?? "messages-lost", base[0]?.entry ?? last, states), keys);
+    }
     if (!last.record.followed || !(isQueue || evenSmall) || (restored?.at ?? "") > last.record.followed.since)
       return undefined;
     // The follower has gone on after such a loss, so its last state does not show it.
     return await this.#within({ ...(await this.#snapshotOf(last)), later }, true);
+  }
+
+  /** A follower has the deletions too, so they are counted from the backup that it builds on. */
+  async #deletedKeys(
+    last: StreamEntry,
+    known: StreamRecord,
+    info: StreamInfo,
+    loss: LossKind | undefined,
+  ): Promise<EarlierStream["deletion"]> {
+    if (!isBucketName(last.stream) || (loss && loss !== "messages-lost") || isUndone(this.#since(last), last))
+      return undefined;
+    const record = last.record.followed ? (await this.#snapshotOf(last)).record : known;
+    const found = await findMassDeletion({}, this.#session.api, record, info).catch(ignoring("PERMISSION_DENIED"));
+    return found && { keys: found.deleted, upTo: info.state.last_seq };
   }
 
   /** The backup that a followed state builds on. */
@@ -268,13 +296,8 @@ export class Accidents {
         const small = kind === "messages-lost" && at === 0 ? await this.#log.statesBefore(span) : [];
         const isEnd = end?.record.pack === entry.record.pack && end.record.offset === entry.record.offset;
         const states = [entry, ...small.filter((one) => one.takenAt !== end?.takenAt), ...(isEnd ? [end] : [])];
-        found.push(
-          accident(
-            kind,
-            states.at(-1) ?? entry,
-            states.map((one) => ({ entry: one })),
-          ),
-        );
+        const sources = states.map((one) => ({ entry: one }));
+        found.push(withDeletion(accident(kind, states.at(-1) ?? entry, sources), before[at]?.deletion));
       }
       laterCreated = known.created;
     }
@@ -329,6 +352,13 @@ export const isBetweenBackups = (found: Accident | undefined, last: StreamEntry)
 function accident(kind: LossKind | "unfinished", entry: StreamEntry, states: readonly StreamState[]): FoundAccident {
   const { account, stream, takenAt: backup, messages } = (kind === "unfinished" && states.at(-1)?.entry) || entry;
   return { account, stream, kind: accidentKinds[kind], backup, messages, states };
+}
+
+/** The deletions lie after the oldest of its states. */
+function withDeletion(found: FoundAccident, deletion: EarlierStream["deletion"]): FoundAccident {
+  const [first, ...later] = found.states;
+  if (!deletion || !first) return found;
+  return { ...found, deleted: deletion.keys, states: [{ ...first, deletedUpTo: deletion.upTo }, ...later] };
 }
 
 /** A loss after a restore that no backup has followed. */

@@ -58,6 +58,7 @@ export function keysResultText(plan: KeysPlan, outcome: KeysOutcome, done: Execu
     ...(left.length > 0 ? [`${said(plan, left.length, ["was", "were"])} left alone:`] : []),
     ...keyLines(left, ({ reason }) => reason),
     ...done.outcome.notes.map((note) => `note: ${note}`),
+    ...(done.safety ? [`What it had before is in ${done.safety}`] : []),
     ...(done.safetySnapshot ? [`What it had before is in the held snapshot ${done.safetySnapshot}.`] : []),
   ]);
 }

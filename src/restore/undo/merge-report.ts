@@ -19,8 +19,8 @@ const happened: Readonly<Record<Accident["kind"], string>> = {
 };
 
 /** "ORDERS was deleted after its backup of ...". */
-export const accidentText = ({ stream, kind, backup }: Accident): string =>
-  `${stream} ${happened[kind]}${kind === "unfinished" ? "" : ` after its backup of ${timeText(backup)}`}`;
+export const accidentText = ({ stream, kind, backup, deleted }: Accident): string =>
+  `${stream} ${deleted ? `had ${countText(deleted, stream.startsWith("OBJ_") ? "object" : "key")} deleted` : happened[kind]}${kind === "unfinished" ? "" : ` after its backup of ${timeText(backup)}`}`;
 
 const sequencesText = ({ firstSequence: first, lastSequence: last }: MessageSpan): string =>
   first === last ? `sequence ${groupDigits(first)}` : `sequences ${groupDigits(first)} to ${groupDigits(last)}`;

@@ -200,6 +200,14 @@ export interface MessageDocument {
   readonly bytes: number;
 }
 
+/** What the backups have of one key or object. */
+export interface ValuesDocument {
+  /** Newest first. */
+  readonly values: readonly (MessageDocument & { readonly isDeleted: boolean })[];
+  /** The time of the oldest backup that was searched, if there are older ones. */
+  readonly searchedSince: string | null;
+}
+
 export interface RestoreRequest {
   readonly account: string;
   readonly stream: string;
@@ -213,14 +221,23 @@ export interface RestoreRequest {
   readonly replace: boolean;
   /** Add what the stream that is there lacks. It keeps its own messages. */
   readonly merge?: boolean | undefined;
+  /** A merge publishes the lost messages at the end, or swaps the stream. Default: the plan chooses. */
+  readonly append?: boolean | undefined;
 }
 
 /** Asks for the plan to undo a stream's last loss. */
-export type UndoRequest = Pick<RestoreRequest, "account" | "stream">;
+export interface UndoRequest extends Pick<RestoreRequest, "account" | "stream" | "append"> {
+  /** A bucket goes back to this moment instead; RFC 3339. */
+  readonly to?: string | undefined;
+  /** Only this key or object. It is a name, and no pattern. */
+  readonly key?: string | undefined;
+}
 
 export interface RestorePlanDocument {
   /** Of an undo: the losses that it has found, the last one first. */
   readonly found?: readonly string[] | undefined;
+  /** Of a merge into a live stream that can go both ways: whether this plan appends. */
+  readonly appends?: boolean | undefined;
   /** What will happen, a line each. */
   readonly steps: readonly string[];
   readonly warnings: readonly string[];

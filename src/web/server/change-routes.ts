@@ -25,8 +25,18 @@ function planRestore({ body, services, signal }: Ask): Promise<RestorePlanDocume
 }
 
 function planUndo({ body, services, signal }: Ask): Promise<RestorePlanDocument> {
-  const request = restoreRequest({ account: body.account, stream: body.stream, at: null, merge: true });
-  return services.restore.plan({ ...request, isUndo: true }, signal);
+  const { account, stream, append, to: at = null } = body;
+  const key = body.key === undefined ? undefined : text(body, "key");
+  // The engine takes patterns, in which these would stand for other names too.
+  if (key?.includes("*") || (key?.includes(">") && String(stream).startsWith("KV_"))) {
+    throw new RelightError("USAGE", `"${key}" has a wildcard, so it cannot be named alone`, {
+      hint: "Use relight undo with --key, and read its plan.",
+    });
+  }
+  return services.restore.plan(
+    { ...restoreRequest({ account, stream, at, append, merge: true }), isUndo: true, key },
+    signal,
+  );
 }
 
 async function restore({ body, services, session }: Ask): Promise<JobDocument> {
@@ -84,7 +94,9 @@ function restoreRequest(body: Ask["body"]): RestoreRequest {
   }
   // nats-server 2.9 does not tell the name of an account, so it may be empty.
   const account = body.account === "" ? "" : text(body, "account");
-  return { account, stream: text(body, "stream"), others, at, as, replace: replace === true, merge: merge === true };
+  const append = merge === true && typeof body.append === "boolean" ? body.append : undefined;
+  const ways = { replace: replace === true, merge: merge === true, append };
+  return { account, stream: text(body, "stream"), others, at, as, ...ways };
 }
 
 function text(body: Ask["body"], name: string): string {

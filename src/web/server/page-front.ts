@@ -6,7 +6,7 @@ import type { AccessSettings } from "./access/access-settings.ts";
 import { Door } from "./access/door.ts";
 import type { ErrorDocument, SessionDocument } from "./api.ts";
 import { EventHub } from "./http/event-hub.ts";
-import { type Answer, readJson, respond } from "./http/respond.ts";
+import { type Answer, Download, readJson, respond, sendDownload } from "./http/respond.ts";
 
 /** A request for a document, from somebody who may see the page. */
 export interface DocumentRequest {
@@ -61,6 +61,7 @@ export class PageFront implements Disposable {
     response.once("close", () => left.abort());
     const body: DocumentRequest["body"] = async () => (method === "GET" ? {} : await readJson(request));
     const document = await this.#documents({ method, url, session, body, signal: left.signal });
+    if (document instanceof Download) return await sendDownload(response, document);
     if (document !== undefined) return await this.#json(request, response, document);
     const content: ErrorDocument = { code: "USAGE", message: `there is no ${method} ${pathname}`, hint: "" };
     await this.#json(request, response, content, { status: 404 });

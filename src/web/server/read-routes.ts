@@ -14,10 +14,13 @@ import type {
   OverviewDocument,
   SessionDocument,
   StreamDocument,
+  ValuesDocument,
 } from "./api.ts";
 import { drillDocument, drillRow } from "./documents/drills-document.ts";
 import { messagesDocument } from "./documents/messages-document.ts";
 import { streamDocument } from "./documents/stream-document.ts";
+import { valueDownload, valuesDocument, type WantedValues } from "./documents/values-document.ts";
+import type { Download } from "./http/respond.ts";
 import type { Route } from "./http/routes.ts";
 import type { PageView } from "./page-view.ts";
 import type { Services } from "./services.ts";
@@ -42,6 +45,8 @@ export const readRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
   { method: "GET", path: "/api/overview", answer: overview },
   { method: "GET", path: "/api/streams/:account/:stream", answer: stream },
   { method: "GET", path: "/api/streams/:account/:stream/messages", answer: messages },
+  { method: "GET", path: "/api/streams/:account/:stream/values", answer: values },
+  { method: "GET", path: "/api/streams/:account/:stream/download", answer: download },
   { method: "GET", path: "/api/backups", answer: backups },
   { method: "GET", path: "/api/agent", answer: agentDocument },
   { method: "GET", path: "/api/drills", answer: drills },
@@ -93,6 +98,29 @@ async function messages({ words, query, view, signal }: Ask): Promise<MessagesDo
     before: number("before", Number.MAX_SAFE_INTEGER),
     limit: Math.min(number("limit", 50), mostMessages),
   });
+}
+
+function wantedValues({ words, query, signal }: Ask): WantedValues {
+  const name = query.get("name");
+  if (!name) throw new RelightError("USAGE", '"name" is missing');
+  return { stream: words.join("/"), name, signal };
+}
+
+async function values(ask: Ask): Promise<ValuesDocument> {
+  const { view } = ask;
+  const wanted = wantedValues(ask);
+  await view.refresh();
+  return await valuesDocument(view.repository, wanted, view.histories.pointsOf(wanted.stream));
+}
+
+async function download(ask: Ask): Promise<Download> {
+  const typed = ask.query.get("at");
+  await ask.view.repository.checkPlace();
+  return await valueDownload(
+    ask.view.repository,
+    wantedValues(ask),
+    typed === null ? undefined : requireMoment(typed).time,
+  );
 }
 
 async function backups({ query, view }: Ask): Promise<BackupsDocument> {

@@ -10,6 +10,7 @@ import type { JobDocument } from "./api.ts";
 import { changeRoutes } from "./change-routes.ts";
 import type { Servers } from "./changes/servers.ts";
 import { withNames } from "./documents/with-names.ts";
+import { Download } from "./http/respond.ts";
 import { findRoute } from "./http/routes.ts";
 import { type DocumentRequest, PageFront } from "./page-front.ts";
 import { PageView } from "./page-view.ts";
@@ -78,7 +79,7 @@ export class WebPage implements AsyncDisposable {
         const { message, hint } = withNames({ message: error.message, hint: error.hint }, this.#view.facts.site?.names);
         throw new RelightError(error.code, message, { hint, context: error.context, cause: error });
       });
-    return withNames(document, this.#view.facts.site?.names);
+    return document instanceof Download ? document : withNames(document, this.#view.facts.site?.names);
   }
 
   async #look(clock: Clock): Promise<void> {

@@ -32,6 +32,8 @@ import { severalPlan, severalResult, showResult, showStream } from "./several-st
 interface Request extends RestoreRequest {
   /** Merge the backup from before the stream's last loss. */
   readonly isUndo?: boolean | undefined;
+  /** An undo of one key or object. */
+  readonly key?: string | undefined;
 }
 
 /** A plan that can still be ordered. */
@@ -84,7 +86,7 @@ export class RestoreService implements AsyncDisposable {
     if (confirm !== document.confirm)
       throw new RelightError("USAGE", `"${document.confirm}" has to be typed to confirm it`);
     this.#open = undefined;
-    const what = request.isUndo ? "Undo of the loss" : request.merge ? "Merge" : "Restore";
+    const what = request.isUndo ? (request.at ? "Undo" : "Undo of the loss") : request.merge ? "Merge" : "Restore";
     const order: JobOrder = {
       user,
       steps: open.steps,
@@ -191,13 +193,15 @@ export class RestoreService implements AsyncDisposable {
       tool: this.#servers.tool,
       ifExists: ifExistsOf(request) ?? "fail",
       as: request.as ?? undefined,
+      append: request.append,
     };
   }
 
   #commandOf(request: Request): string {
-    const { account, stream, at, as, isUndo } = request;
-    const typed = [...this.#servers.repositoryOptions, ...this.#servers.connectionOptions({ account })];
-    if (isUndo) return shellCommand`relight undo ${account}/${stream} ${{ typed }}`;
+    const { account, stream, at, as, isUndo, key, append } = request;
+    const way = append === undefined ? [] : [append ? "--append" : "--no-append"];
+    const typed = [...way, ...this.#servers.repositoryOptions, ...this.#servers.connectionOptions({ account })];
+    if (isUndo) return shellCommand`relight undo ${account}/${stream} --to ${at} --key ${key} ${{ typed }}`;
     const ifExists = ifExistsOf(request);
     return shellCommand`relight restore latest ${keysOf(request)} --at ${at} --as ${as} --if-exists ${ifExists} ${{ typed }}`;
   }
@@ -211,6 +215,7 @@ const backupRequestOf = (request: Request): BackupRequest => ({
   snapshot: "latest",
   at: request.at === null ? undefined : new Date(request.at),
   streams: keysOf(request),
+  keys: request.key === undefined ? undefined : [request.key],
 });
 
 const foundTexts = ({ accidents }: ChosenBackups): readonly string[] =>
@@ -223,7 +228,7 @@ function plannedOf(
   results: readonly StreamRestoreResult[],
   request: Request,
   chosen: ChosenBackups,
-): Pick<RestorePlanDocument, "steps" | "warnings" | "refusals"> & { readonly jobSteps: readonly string[] } {
+): Pick<RestorePlanDocument, "steps" | "warnings" | "refusals" | "appends"> & { readonly jobSteps: readonly string[] } {
   const { account, stream } = request;
   const names = namesOf(request);
   if (names.length > 1) return { ...severalPlan(results, account), jobSteps: names };
@@ -232,6 +237,7 @@ function plannedOf(
   if (!plan)
     throw result && "error" in result ? result.error : new RelightError("INTERNAL", `there is no plan for ${stream}`);
   return {
+    appends: plan.merge?.mayAppend || request.append ? (request.append ?? plan.merge?.way === "append") : undefined,
     refusals: refusalsOf(plan, chosen),
     warnings: planWarnings(plan),
     steps: planSteps(plan, account),
@@ -248,6 +254,9 @@ function refusalsOf(plan: RestorePlan, chosen: ChosenBackups): RestorePlanDocume
   if (limits.length > 0) {
     const hint = `Raise ${nameList(limits)}, or restore the backup under another name.`;
     return [{ text: `The limits of ${plan.stream} leave no room for what it has lost`, hint }];
+  }
+  if (plan.keys && chosen.request.at) {
+    return [{ text: "Nothing differs from what was there at that moment", hint: "Pick an earlier moment or value." }];
   }
   const hint = "Pick an earlier moment or backup, and restore that into the stream.";
   const kept = plan.merge?.removedAgain.length ? " that its limits allow" : "";

@@ -16,7 +16,9 @@ export function planSteps(plan: RestorePlan, account: string): readonly string[]
     );
   if (merge) {
     // The page shows changes and warnings apart from the steps, and has the stream's name in its title.
-    const [head = "", ...lines] = linesOf(mergePlanText({ ...plan, changes: [], warnings: [] }, merge));
+    const [head = "", ...lines] = linesOf(
+      mergePlanText({ ...plan, changes: [], warnings: [] }, { ...merge, mayAppend: false }),
+    );
     return head === `Stream "${stream}":` ? lines : [head.replace(/:$/, "."), ...lines];
   }
   const { messages, consumers } = expected;

@@ -97,7 +97,7 @@ async function presentValues(
 /** Longer texts are cut. */
 const mostText = 4096;
 
-function messageDocument(message: ArchivedMessage, kind: BucketKind | undefined): MessageDocument {
+export function messageDocument(message: ArchivedMessage, kind: BucketKind | undefined): MessageDocument {
   const { sequence, time, subject, headers, payload } = message;
   const object = kind === "objects" ? objectDescription(message) : undefined;
   const name = object ? object.name : kind && subject.split(".").slice(2).join(".");

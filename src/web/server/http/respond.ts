@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { RelightError } from "../../../errors.ts";
@@ -43,6 +44,31 @@ export async function respond(
     ...(isSmaller ? { "content-encoding": "gzip" } : {}),
   });
   response.end(request.method === "HEAD" ? undefined : sent);
+}
+
+/** An answer that is a file, and no document. */
+export class Download {
+  readonly name: string;
+  readonly content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
+  constructor(name: string, content: Download["content"]) {
+    this.name = name;
+    this.content = content;
+  }
+}
+
+/** No browser shows it, whatever it holds. If its content throws, the answer breaks off, so that nobody keeps a part. */
+export async function sendDownload(response: ServerResponse, { name, content }: Download): Promise<void> {
+  const encoded = encodeURIComponent(name.toWellFormed()).replace(
+    /['()*]/g,
+    (sign) => `%${sign.charCodeAt(0).toString(16)}`,
+  );
+  response.writeHead(200, {
+    ...safeHeaders,
+    "content-type": "application/octet-stream",
+    "content-disposition": `attachment; filename*=UTF-8''${encoded}`,
+  });
+  await pipeline(content, response);
 }
 
 /** Begins an answer that goes on for long. */

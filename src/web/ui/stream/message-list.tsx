@@ -1,13 +1,13 @@
+import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { formatBytes } from "../../../text/text.ts";
 import type { MessageDocument, MessagesDocument, StreamDocument } from "../../server/api.ts";
 import { Time, TroubleNote } from "../parts/mark.tsx";
 import { ask } from "../server.ts";
 import { useAction } from "../use-document.ts";
+import { type BucketPlace, KeyActions } from "./key-actions.tsx";
 
-interface Props {
-  /** Of the stream on the server. */
-  readonly path: string;
+interface Props extends BucketPlace {
   readonly kind: StreamDocument["kind"];
   readonly at: string;
   readonly isNewest: boolean;
@@ -16,7 +16,8 @@ interface Props {
 const things = { stream: "Messages", bucket: "Keys", objects: "Objects" } as const;
 
 /** What the stream held at a moment, newest first. */
-export function MessageList({ path, kind, at, isNewest }: Props) {
+export function MessageList({ kind, at, isNewest, ...place }: Props) {
+  const { path } = place;
   const [typed, setTyped] = useState("");
   const [wanted, setWanted] = useState("");
   const [shown, setShown] = useState<MessagesDocument>({ at, messages: [], warnings: [], next: null });
@@ -62,7 +63,11 @@ export function MessageList({ path, kind, at, isNewest }: Props) {
       ))}
       <ul class="contents" aria-busy={isRunning}>
         {messages.map((message) => (
-          <Message key={message.sequence} message={message} />
+          <Message key={message.sequence} message={message}>
+            {message.name !== null && (
+              <KeyActions {...place} name={message.name} at={isNewest ? null : at} newest={shown.at} />
+            )}
+          </Message>
         ))}
       </ul>
       <p role="status" class="soft">
@@ -79,8 +84,10 @@ export function MessageList({ path, kind, at, isNewest }: Props) {
 
 function Message({
   message: { sequence, time, subject, name, headers, text, bytes },
+  children,
 }: {
   readonly message: MessageDocument;
+  readonly children: ComponentChildren;
 }) {
   return (
     <li>
@@ -107,6 +114,7 @@ function Message({
           </dl>
         )}
         {text !== null && <pre>{text}</pre>}
+        {children}
       </details>
     </li>
   );

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import type { RestorePlanDocument, RestoreRequest, StreamRow } from "../../server/api.ts";
+import type { RestorePlanDocument, RestoreRequest, StreamDocument, StreamRow, UndoRequest } from "../../server/api.ts";
 import { Time, TroubleNote } from "../parts/mark.tsx";
 import { ask } from "../server.ts";
 import { useAction } from "../use-document.ts";
@@ -7,15 +7,16 @@ import { RestorePlan } from "./restore-plan.tsx";
 
 interface Props {
   readonly row: StreamRow;
+  readonly kind: StreamDocument["kind"];
   readonly at: string;
   readonly isNewest: boolean;
   readonly mayRestore: boolean;
 }
 
 /** Asks for the plan of a restore. Any other request makes the plan void. */
-export function RestoreForm({ row: { account, stream, vanishedAt }, at, isNewest, mayRestore }: Props) {
+export function RestoreForm({ row: { account, stream, vanishedAt }, kind, at, isNewest, mayRestore }: Props) {
   const isGone = vanishedAt !== null;
-  const [way, setWay] = useState<"renamed" | "merge" | "own">(isGone ? "own" : "renamed");
+  const [way, setWay] = useState<"renamed" | "back" | "merge" | "own">(isGone ? "own" : "renamed");
   const isRenamed = way === "renamed";
   const [name, setName] = useState(`${stream}_RESTORED`);
   // A plan keeps its moment, even if a newer backup arrives while the person reads it.
@@ -26,16 +27,19 @@ export function RestoreForm({ row: { account, stream, vanishedAt }, at, isNewest
     setPlan(undefined);
     setWay("renamed");
   };
-  const makePlan = async (): Promise<void> => {
+  const makePlan = async (append?: boolean): Promise<void> => {
+    setPlan(undefined);
     const request: RestoreRequest = {
       account,
       stream,
       at: isNewest ? null : at,
       as: isRenamed ? name : null,
       replace: way === "own" && !isGone,
-      ...(way === "merge" && { merge: true }),
+      ...(way === "merge" && { merge: true, append }),
     };
-    setPlan({ ...(await ask<RestorePlanDocument>("restore/plan", { method: "POST", body: request })), at });
+    const back: UndoRequest = { account, stream, to: at };
+    const [path, body] = way === "back" ? ["undo/plan", back] : ["restore/plan", request];
+    setPlan({ ...(await ask<RestorePlanDocument>(path, { method: "POST", body })), at });
   };
   return (
     <section aria-labelledby="restore">
@@ -45,7 +49,7 @@ export function RestoreForm({ row: { account, stream, vanishedAt }, at, isNewest
         onChange={() => setPlan(undefined)}
         onSubmit={(event) => {
           event.preventDefault();
-          void run(makePlan);
+          void run(() => makePlan());
         }}
       >
         <p>
@@ -71,6 +75,12 @@ export function RestoreForm({ row: { account, stream, vanishedAt }, at, isNewest
               }}
             />
           )}
+          {!isGone && kind !== "stream" && (
+            <label>
+              <input type="radio" name="as" checked={way === "back"} onChange={() => setWay("back")} />
+              take every {kind === "bucket" ? "key" : "object"} back to that moment, as a new revision
+            </label>
+          )}
           {!isGone && (
             <label>
               <input type="radio" name="as" checked={way === "merge"} onChange={() => setWay("merge")} />
@@ -87,7 +97,15 @@ export function RestoreForm({ row: { account, stream, vanishedAt }, at, isNewest
         </button>
         <TroubleNote trouble={trouble} />
       </form>
-      {plan && <RestorePlan plan={plan} mayRestore={mayRestore} isMerge={way === "merge"} onBegun={disarm} />}
+      {plan && (
+        <RestorePlan
+          plan={plan}
+          mayRestore={mayRestore}
+          isMerge={way === "merge" || way === "back"}
+          onAppend={(append) => run(() => makePlan(append))}
+          onBegun={disarm}
+        />
+      )}
     </section>
   );
 }

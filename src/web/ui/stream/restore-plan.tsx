@@ -13,12 +13,14 @@ interface Props {
   /** The lines of a merge are facts, and have no order. */
   readonly isMerge: boolean;
   readonly action?: "Restore" | "Undo";
+  /** Asks for the plan of the other way to merge. */
+  readonly onAppend?: (append: boolean) => void;
   /** The plan is used up then. */
   readonly onBegun?: () => void;
 }
 
 /** What a restore would do. It begins when somebody has typed what it is about. */
-export function RestorePlan({ plan, mayRestore, isMerge, action = "Restore", onBegun }: Props) {
+export function RestorePlan({ plan, mayRestore, isMerge, action = "Restore", onAppend, onBegun }: Props) {
   const { steps, warnings, refusals, command, confirm } = plan;
   // Where no server was reached there is a command, and no plan.
   const canBegin = mayRestore && plan.plan !== "";
@@ -55,6 +57,13 @@ export function RestorePlan({ plan, mayRestore, isMerge, action = "Restore", onB
           {inOwnZone(warning)}
         </p>
       ))}
+      {onAppend && plan.appends !== undefined && (
+        <p>
+          <button type="button" onClick={() => onAppend(!plan.appends)}>
+            {plan.appends ? "Keep the old sequences instead" : "Append instead, and delete nothing"}
+          </button>
+        </p>
+      )}
       {refusals.length === 0 && (
         <>
           {canBegin && <Confirmation words={[confirm]} action={action} onConfirm={begin} />}

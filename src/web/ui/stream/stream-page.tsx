@@ -68,8 +68,23 @@ export function StreamPage({ account, stream, alarms, mayRestore }: Props) {
       </section>
       <ConsumerTable consumers={consumers} />
       <div class="sides">
-        <MessageList key={`${path} ${chosen} ${restored}`} path={path} kind={kind} at={at} isNewest={chosen === null} />
-        <RestoreForm key={`${path} ${chosen}`} row={row} at={at} mayRestore={mayRestore} isNewest={chosen === null} />
+        <MessageList
+          key={`${path} ${chosen} ${restored}`}
+          path={path}
+          row={row}
+          mayRestore={mayRestore}
+          kind={kind}
+          at={at}
+          isNewest={chosen === null}
+        />
+        <RestoreForm
+          key={`${path} ${chosen}`}
+          row={row}
+          kind={kind}
+          at={at}
+          mayRestore={mayRestore}
+          isNewest={chosen === null}
+        />
       </div>
     </>
   );

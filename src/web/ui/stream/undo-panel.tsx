@@ -7,7 +7,7 @@ import { inOwnZone } from "../texts.ts";
 import { useAction } from "../use-document.ts";
 import { RestorePlan } from "./restore-plan.tsx";
 
-interface Props extends UndoRequest {
+interface Props extends Pick<UndoRequest, "account" | "stream"> {
   readonly mayRestore: boolean;
 }
 
@@ -15,10 +15,12 @@ interface Props extends UndoRequest {
 export function UndoPanel({ account, stream, mayRestore }: Props) {
   const [plan, setPlan] = useState<RestorePlanDocument>();
   const { run, trouble } = useAction();
-  useEffect(() => {
-    const body: UndoRequest = { account, stream };
+  const makePlan = (append?: boolean): void => {
+    const body: UndoRequest = { account, stream, append };
+    setPlan(undefined);
     void run(async () => setPlan(await ask<RestorePlanDocument>("undo/plan", { method: "POST", body })));
-  }, []);
+  };
+  useEffect(() => makePlan(), []);
   return (
     <section class="undo" aria-labelledby="undo">
       <header>
@@ -32,7 +34,7 @@ export function UndoPanel({ account, stream, mayRestore }: Props) {
       {plan?.found?.map((text) => (
         <p key={text}>{inOwnZone(text)}</p>
       ))}
-      {plan && <RestorePlan plan={plan} mayRestore={mayRestore} action="Undo" isMerge />}
+      {plan && <RestorePlan plan={plan} mayRestore={mayRestore} action="Undo" isMerge onAppend={makePlan} />}
     </section>
   );
 }

@@ -1,0 +1,55 @@
+import { isRelightError, RelightError } from "../../errors.ts";
+import { ifWritable, listReports } from "../../repository/reports/reports.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { readMergeReports, unfinishedMerges, writeMergeNotes } from "../../repository/restores/merge-notes.ts";
+import { readRestores } from "../../repository/restores/restore-records.ts";
+import { HostJournal } from "../journal/host-journal.ts";
+import type { Ground, RestoreJob } from "../restore-job.ts";
+import { inDirectories } from "../safety/in-directories.ts";
+import { SafetyBackups } from "../safety/safety-backups.ts";
+import { type SwapSafety, safetyInRepository } from "../swap/swap-safety.ts";
+
+/**
+ * The repository that takes the safety backups of a job's merges. Undefined: they go into directories, because there is
+ * none, or it cannot be written and the user has named a directory. Throws the repository's read errors.
+ */
+export async function safetyRepository({ options }: RestoreJob, { sources }: Ground): Promise<Repository | undefined> {
+  const { repository, safetyDirectory, dryRun } = options;
+  if (!repository || repository.store.asOf) return undefined;
+  if (safetyDirectory === undefined || dryRun) return repository;
+  const removed = writeMergeNotes(repository, []).then(({ name }) => repository.store.delete(name).catch(() => {}));
+  if (await ifWritable(removed)) return repository;
+  const reports = await listReports(repository);
+  const notes = unfinishedMerges(
+    await readMergeReports(repository, reports),
+    await readRestores(repository, { reports }),
+  );
+  // Only the repository's journal knows what such a merge has saved.
+  const isBegun = [...notes.values()].some(({ stream }) => sources.some((source) => source.stream === stream));
+  return isBegun ? repository : undefined;
+}
+
+/** In the repository, or else in directories with their notes on this host. Throws the repository's read errors. */
+export async function mergeSafety(
+  job: RestoreJob,
+  ground: Ground,
+  repository: Repository | undefined,
+): Promise<SwapSafety> {
+  const { session, place, options } = job;
+  const { tool } = options;
+  if (options.mergeSafety) return options.mergeSafety;
+  if (repository) return await safetyInRepository(session, repository, tool);
+  const safety = new SafetyBackups([inDirectories(session, { tool, place })]);
+  return { journal: new HostJournal(ground.pending), safety };
+}
+
+/** For the first write of a merge. Pure. */
+export function withReadOnlyHint(error: RelightError): RelightError {
+  if (!isRelightError(error, "STORE_DENIED", "FILE_SYSTEM")) return error;
+  const hint = "If the repository may only be read, pass --safety-dir with a directory for the safety backup.";
+  return new RelightError(error.code, `${error.message}; nothing was changed`, {
+    cause: error,
+    context: error.context,
+    hint,
+  });
+}

@@ -1,0 +1,71 @@
+import { bucketKind } from "../../../archive/read/bucket-content.ts";
+import { type ArchivedMessage, copiedMessages } from "../../../archive/read/message-source.ts";
+import { readValue } from "../../../archive/read/read-value.ts";
+import { isDeletion, selectionOf } from "../../../archive/read/stored-value.ts";
+import { ignoring, RelightError } from "../../../errors.ts";
+import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
+import type { Repository } from "../../../repository/repository.ts";
+import { sourceOf } from "../../../source/repository-source.ts";
+import { findStreams } from "../../../source/select-streams.ts";
+import { StreamReader } from "../../../source/stream-reader.ts";
+import type { BackupPoint, ValuesDocument } from "../api.ts";
+import { Download } from "../http/respond.ts";
+import { messageDocument } from "./messages-document.ts";
+
+export interface WantedValues {
+  /** "APP/KV_conf". */
+  readonly stream: string;
+  /** Of a key or an object. */
+  readonly name: string;
+  readonly signal: AbortSignal;
+}
+
+/** So many backups in which the bucket differs are searched. */
+const mostBackups = 50;
+
+/**
+ * The values that the backups have of one key or object, the newest first. Each message is read once. `points`: oldest
+ * first. Throws USAGE if the stream is no bucket, and what reading throws.
+ */
+export async function valuesDocument(
+  repository: Repository,
+  { stream, name, signal }: WantedValues,
+  points: readonly BackupPoint[],
+): Promise<ValuesDocument> {
+  const changed = points.filter((one, at) => one.lastSequence !== points[at + 1]?.lastSequence).toReversed();
+  const searched = changed.slice(0, mostBackups);
+  const found = new Map<bigint, ValuesDocument["values"][number]>();
+  let read = { created: "", sequences: new SequenceRanges() };
+  for (const at of [undefined, ...searched.map((one) => new Date(one.at))]) {
+    const reader = await openAt(repository, stream, at).catch(ignoring("STREAM_NOT_FOUND"));
+    if (!reader) continue;
+    const { config, created } = reader.record;
+    if (created !== read.created) read = { created, sequences: new SequenceRanges() };
+    const unread = (await reader.sequences()).difference(read.sequences);
+    read.sequences = read.sequences.union(unread);
+    const source = sourceOf(reader, unread);
+    const add = (message: ArchivedMessage): unknown =>
+      found.set(message.time, { ...messageDocument(message, bucketKind(config)), isDeleted: isDeletion(message) });
+    for await (const some of copiedMessages(source.read, { select: selectionOf(source, { name }), signal })) {
+      for (const message of some) if (!found.has(message.time)) add(message);
+    }
+  }
+  const values = [...found].sort(([one], [other]) => (one < other ? 1 : -1)).map(([, value]) => value);
+  return { values, searchedSince: changed.length > searched.length ? (searched.at(-1)?.at ?? null) : null };
+}
+
+/** An object or the value of a key, as it was at a moment. Throws MESSAGE_NOT_FOUND, and what reading throws. */
+export async function valueDownload(
+  repository: Repository,
+  { stream, name, signal }: WantedValues,
+  at: Date | undefined,
+): Promise<Download> {
+  const { content } = await readValue({ signal }, sourceOf(await openAt(repository, stream, at)), { name });
+  return new Download(name.split("/").at(-1) || "object", content);
+}
+
+async function openAt(repository: Repository, stream: string, at: Date | undefined): Promise<StreamReader> {
+  const [state] = await findStreams(repository, { snapshot: "latest", at, streams: [stream] });
+  if (!state) throw new RelightError("STREAM_NOT_FOUND", `the repository has no stream ${stream}`);
+  return await StreamReader.open(repository, state);
+}
