@@ -40,24 +40,21 @@ export const deletionsAfter = (segments: readonly Segment[], live: SequenceRange
     return sum + (largest === undefined ? fresh : Math.min(fresh, deletions));
   }, 0);
 
-/** The bucket's habit, after an interval with so many deletions that were no loss. Pure. */
-export function withDeletions(
-  usual: UsualDeletions | undefined,
-  count: number,
-  at: string,
+/** The bucket's habit, with the deletions of a backup that were no loss. `known`: the backup before it. Pure. */
+export function habitOf(
+  known: StreamRecord | undefined,
+  { segments, takenAt: at }: Pick<StreamRecord, "segments" | "takenAt">,
 ): UsualDeletions | undefined {
+  const sum = (some: readonly Segment[]): number => some.reduce((all, { deletions = 0 }) => all + deletions, 0);
+  // A first backup shows those of the last day. Older ones have piled up for any time.
+  const fresh = segments.filter(({ last, firstTime }) =>
+    known ? last > known.through : Date.parse(at) - firstTime * 1_000 < dayMs,
+  );
+  // A small last segment is written again together with the new messages.
+  const count = sum(fresh) - sum(known?.segments.filter(({ first }) => first >= (fresh[0]?.first ?? Number.NaN)) ?? []);
+  const usual = known?.usualDeletions;
   const isKept = usual !== undefined && usual.count > count && Date.parse(at) - Date.parse(usual.at) < rememberedMs;
   return isKept ? usual : count > 0 ? { count, at } : undefined;
-}
-
-/** What a first backup shows of the habit: the deletions of the last day. Older ones have piled up for any time. Pure. */
-export function firstHabit(segments: readonly Segment[], at: string): UsualDeletions | undefined {
-  const recent = segments.filter(({ firstTime }) => Date.parse(at) - firstTime * 1_000 < dayMs);
-  return withDeletions(
-    undefined,
-    recent.reduce((sum, { deletions = 0 }) => sum + deletions, 0),
-    at,
-  );
 }
 
 /**

@@ -7,8 +7,8 @@ import { markDifference } from "../../repository/reports/differences.ts";
 import { ifWritable } from "../../repository/reports/reports.ts";
 import { storedBytesOf, storeRecord } from "../../repository/snapshots/record-index.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
-import { packsOfRecord, type StreamRecord, type UsualDeletions } from "../../repository/snapshots/stream-record.ts";
-import { deletionsAfter, firstHabit, withDeletions } from "../loss/mass-deletion.ts";
+import { packsOfRecord, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { habitOf } from "../loss/mass-deletion.ts";
 import { type CheckedBackup, checkBackup, type LastBackup } from "./check-backup.ts";
 import { compactSegments } from "./compact-segments.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
@@ -105,7 +105,7 @@ export async function storeStream(
     segments: merged.segments,
     pages: known?.pages,
     before: earlier,
-    usualDeletions: isBucketName(name) ? habitOf(known, stored, pinned?.deletion !== undefined) : undefined,
+    usualDeletions: isBucketName(name) && !pinned?.deletion ? habitOf(known, stored) : known?.usualDeletions,
   };
   const addedBytes = storedBytesOf(stored.segments.filter(({ pack }) => !context.run.isUsable(pack)));
   const written = await storeRecord(context.run, record, addedBytes);
@@ -126,13 +126,6 @@ export async function storeStream(
   };
   context.progress.finish(entry);
   return { entry, how, unexpected };
-}
-
-function habitOf(known: StreamRecord | undefined, stored: StoredMessages, isLoss: boolean): UsualDeletions | undefined {
-  const { segments, live, takenAt } = stored;
-  if (!known) return firstHabit(segments, takenAt);
-  const outlined = segments.filter(({ largest }) => largest !== undefined);
-  return withDeletions(known.usualDeletions, isLoss ? 0 : deletionsAfter(outlined, live, known.through), takenAt);
 }
 
 /** The record's `live` field holds the same information more compactly. */

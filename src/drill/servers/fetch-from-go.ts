@@ -25,16 +25,21 @@ export function goInstall(pkg: string, name: string, target: string, env: NodeJS
 
 function build(pkg: string, name: string, target: string, env: NodeJS.ProcessEnv): Promise<void> {
   return inScratch(async (directory) => {
-    const go = await findGo(env);
+    await runGo(["install", pkg], directory, { ...env, GOBIN: directory });
+    await writeFile(target, await readFile(join(directory, name)), { mode: 0o755 });
+  });
+}
+
+/** Runs `go` in a directory. Rejects with its error. */
+export function runGo(args: readonly string[], cwd: string, env: NodeJS.ProcessEnv): Promise<string> {
+  return inScratch(async (directory) => {
     const settings: NodeJS.ProcessEnv = {
       ...env,
-      GOBIN: directory,
       // Without a home directory Go builds in the temporary one, which must stay removable.
       HOME: env.HOME || directory,
       GOFLAGS: env.HOME ? env.GOFLAGS : `${env.GOFLAGS ?? ""} -modcacherw`.trim(),
     };
-    await runProgram(go, ["install", pkg], { timeoutMs: 1_800_000, env: settings, cwd: directory });
-    await writeFile(target, await readFile(join(directory, name)), { mode: 0o755 });
+    return await runProgram(await findGo(env), args, { timeoutMs: 1_800_000, env: settings, cwd });
   });
 }
 

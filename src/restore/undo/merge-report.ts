@@ -1,5 +1,5 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
-import { countText, formatBytes, groupDigits, nameList, timeText } from "../../text/text.ts";
+import { countText, formatBytes, groupDigits, timeText } from "../../text/text.ts";
 import { formatSeconds, spanText } from "../../time/duration.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
@@ -49,7 +49,7 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
     ...(isAppend ? appendLines : found === "missing" ? [] : swapLines(merge)),
     ...roomLines(plan, merge),
     ...(merge.otherSettings.length > 0
-      ? [`The stream keeps its ${nameList(merge.otherSettings)}, which the backup has otherwise.`]
+      ? [`Settings that differ from the backup's stay: ${merge.otherSettings.join(", ")}.`]
       : []),
     ...changes.map((change) => `change: ${change}`),
     ...[...generalWarnings(plan, merge), ...warnings].map((warning) => `warning: ${warning}`),
@@ -58,11 +58,12 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
 }
 
 const appendLines = [
-  "They are published at the end: they get new sequences and times, and follow the newer messages.",
-  "Every consumer and every subscriber of their subjects gets them. Nothing is deleted, and nobody is blocked.",
+  "They are published after the newer ones, with new sequences and times.",
+  "Every consumer and every subscriber of their subjects gets them.",
+  "Nothing is deleted, and nobody is blocked.",
 ];
 
-const offer = "With --append, nothing is deleted or blocked, and they are published at the end.";
+const offer = "With --append, they are published at the end, and nothing is deleted.";
 
 const swapLines = ({ refusedSeconds, waiting }: MergePlan): string[] => [
   "The stream and its consumers are deleted and built again.",

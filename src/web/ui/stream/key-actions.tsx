@@ -43,7 +43,7 @@ export function KeyActions({ path, row: { account, stream }, mayRestore, name, a
     </>
   );
   return (
-    <div class="key">
+    <div class="key-actions">
       <p class="actions">
         {choices(at)}
         {!history && (
@@ -65,7 +65,9 @@ export function KeyActions({ path, row: { account, stream }, mayRestore, name, a
                 <span class="soft">deleted</span>
               ) : (
                 <>
-                  <code>{subject.startsWith("$O.") || text === null ? formatBytes(bytes) : text.slice(0, 200)}</code>
+                  <code class="value">
+                    {subject.startsWith("$O.") || text === null ? formatBytes(bytes) : text.slice(0, 200)}
+                  </code>
                   {choices(justAfter(time))}
                 </>
               )}

@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import { RawBucket, RawObjectStore } from "../support/bucket-clients.ts";
+import { UndoStage } from "../support/undo-stage.ts";
+
+const names = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
+const valuesOf = (keys: readonly string[]): Record<string, string> =>
+  Object.fromEntries(keys.map((key) => [key, `of ${key}`]));
+
+describe("MG-44: a clean-up script deletes the keys of a bucket", () => {
+  let stage: UndoStage;
+  before(async () => {
+    stage = await UndoStage.start({ version: "2.15" });
+  });
+  after(() => stage[Symbol.asyncDispose]());
+
+  it("is listed and undone before any backup has seen it, with the latest values of the history", async () => {
+    const bucket = await RawBucket.create(stage.nc, "conf", { max_msgs_per_subject: 5 });
+    const keys = names("k", 20);
+    await bucket.putAll({ ...valuesOf(keys), retired: "long ago" });
+    await bucket.delete("retired");
+    await stage.expect(0, "backup", "conf");
+    await bucket.put("k0", "after the backup");
+    for (const key of keys) await bucket.delete(key);
+    await bucket.put("k1", "after the accident");
+    assert.match(await stage.expect(0, "undo"), /KV_conf had 19 keys deleted after its backup/);
+    await stage.expect(0, "undo", "conf", "--yes");
+    assert.deepEqual(await bucket.values(), { ...valuesOf(keys), k0: "after the backup", k1: "after the accident" });
+    assert.doesNotMatch(await stage.expect(0, "undo"), /KV_conf/);
+    await stage.expect(0, "backup", "conf");
+  });
+
+  it("is a loss for the next backup, and a merge takes back only those deletions", async () => {
+    const [bucket, store] = [await RawBucket.create(stage.nc, "users"), await RawObjectStore.create(stage.nc, "docs")];
+    const keys = names("k", 20);
+    await bucket.putAll({ ...valuesOf(keys), later: "stays for now" });
+    for (const key of keys) await store.put(key, `of ${key}`);
+    await stage.expect(0, "backup", "users", "docs");
+    for (const key of keys) await Promise.all([bucket.purge(key), store.delete(key)]);
+    const said = await stage.expect(16, "backup", "users", "docs");
+    assert.match(said, /20 of its 21 keys were deleted/);
+    assert.match(said, /20 of its 20 objects were deleted/);
+    await bucket.delete("later");
+    await stage.expect(0, "restore", "latest", "users", "docs", "--if-exists", "merge", "--yes");
+    assert.deepEqual([await bucket.values(), await store.contents()], [valuesOf(keys), valuesOf(keys)]);
+    await stage.expect(0, "backup", "users", "docs");
+  });
+
+  it("is no loss where keys come and go, until far more go than usual", async () => {
+    const bucket = await RawBucket.create(stage.nc, "sessions");
+    await bucket.putAll(valuesOf(names("user", 100)));
+    await stage.expect(0, "backup", "sessions");
+    let open: string[] = [];
+    for (const round of ["a", "b", "c"]) {
+      const [brief, next] = [names(`brief-${round}`, 12), names(round, 30)];
+      await bucket.putAll(valuesOf([...brief, ...next]));
+      for (const key of [...brief, ...open]) await bucket.delete(key);
+      open = next;
+      assert.doesNotMatch(await stage.expect(0, "undo"), /sessions/);
+      await stage.expect(0, "backup", "sessions");
+    }
+    for (const key of names("user", 100)) await bucket.delete(key);
+    assert.match(await stage.expect(16, "backup", "sessions"), /100 of its 130 keys were deleted/);
+  });
+
+  it("commands take the name of a bucket where it means one stream", async () => {
+    await (await RawBucket.create(stage.nc, "named")).put("a", "1");
+    assert.match(await stage.expect(0, "stream", "info", "named"), /KV_named/);
+    await stage.expect(0, "stream", "backup", "named", stage.path("named"));
+    await stage.expect(0, "backup", "named");
+    assert.match(await stage.expect(0, "restore", "latest", "named", "--as", "named2"), /no bucket.*--as KV_named2/);
+    await RawObjectStore.create(stage.nc, "named");
+    await stage.expect(0, "backup", "OBJ_named");
+    assert.match(await stage.expect(1, "undo", "named"), /has no stream named/);
+  });
+});

@@ -1,0 +1,103 @@
+import { type ChildProcess, spawn } from "node:child_process";
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { existsSync } from "node:fs";
+import { mkdir, readFile, rename, rm } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { createInterface } from "node:readline";
+import { runGo } from "../../../src/drill/servers/fetch-from-go.ts";
+import { runProgram } from "../../../src/drill/servers/run-program.ts";
+import { serverCache } from "../../../src/drill/servers/server-cache.ts";
+
+/** The official clients, each in a small program that uses its default options. */
+export const clientKinds = [
+  "go consume",
+  "go fetch",
+  "go ordered",
+  "js consume",
+  "js ordered",
+  "py pull",
+  "py push",
+] as const;
+export type ClientKind = (typeof clientKinds)[number] | "go watch";
+
+const natsPy = "nats-py==2.17.0";
+const here = import.meta.dirname;
+
+/** A program that reads a stream, and is never restarted. */
+export class RealClient implements Disposable {
+  readonly kind: ClientKind;
+  /** The payloads that it has got, in their order. */
+  readonly got: string[] = [];
+  #said = "";
+  readonly #child: ChildProcess;
+
+  private constructor(kind: ClientKind, child: ChildProcess) {
+    this.kind = kind;
+    this.#child = child;
+    child.stderr?.on("data", (text) => {
+      this.#said += text;
+    });
+  }
+
+  /** Builds or installs the client at its first use. Its durable consumer is {@link consumerOf} its kind. */
+  static async start(kind: ClientKind, url: string, stream: string): Promise<RealClient> {
+    const [language, way = ""] = kind.split(" ");
+    const { command, env } = await programOf(language);
+    const args = [...command.slice(1), url, way, stream, consumerOf(kind)];
+    const child = spawn(command[0] as string, args, { env: { ...process.env, ...env } });
+    const client = new RealClient(kind, child);
+    const ready = Promise.withResolvers<void>();
+    createInterface(child.stdout).on("line", (line) => (line === "ready" ? ready.resolve() : client.got.push(line)));
+    once(child, "close").then(() => ready.reject(new Error(`${kind} has ended: ${client.#said}`)), ready.reject);
+    await ready.promise;
+    return client;
+  }
+
+  /** What it has written to stderr. */
+  get said(): string {
+    return this.#said;
+  }
+
+  [Symbol.dispose](): void {
+    this.#child.kill("SIGKILL");
+  }
+}
+
+export const consumerOf = (kind: ClientKind): string => kind.replace(" ", "_");
+
+async function programOf(language: string | undefined): Promise<{ command: string[]; env?: NodeJS.ProcessEnv }> {
+  if (language === "js") {
+    return { command: [process.execPath, "--disable-warning=ExperimentalWarning", join(here, "client.ts")] };
+  }
+  if (language === "py") {
+    const install = (target: string): Promise<unknown> =>
+      runProgram("python3", ["-m", "pip", "install", "--quiet", "--target", target, natsPy], { timeoutMs: 600_000 });
+    return { command: ["python3", join(here, "client.py")], env: { PYTHONPATH: await cached(natsPy, install) } };
+  }
+  const source = join(here, "go");
+  const hash = createHash("sha256");
+  for (const file of ["main.go", "go.mod"]) hash.update(await readFile(join(source, file)));
+  const build = (target: string): Promise<unknown> =>
+    runGo(["build", "-buildvcs=false", "-o", target, "."], source, process.env);
+  return { command: [await cached(`go-${hash.digest("hex").slice(0, 12)}`, build)] };
+}
+
+const making = new Map<string, Promise<string>>();
+
+/** Makes a file or a directory in the project's cache, unless it is there. */
+function cached(name: string, make: (target: string) => Promise<unknown>): Promise<string> {
+  const provide = async (): Promise<string> => {
+    const path = join(dirname(await serverCache(process.env)), "clients", name);
+    if (existsSync(path)) return path;
+    const partial = `${path}.${process.pid}.partial`;
+    await mkdir(dirname(path), { recursive: true });
+    await make(partial);
+    // Another test may have been quicker.
+    await rename(partial, path).catch(() => rm(partial, { recursive: true, force: true }));
+    return path;
+  };
+  const made = making.get(name) ?? provide();
+  making.set(name, made);
+  return made;
+}
