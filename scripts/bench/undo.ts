@@ -1,7 +1,7 @@
 // npm run bench -- undo [--size 100MB] [--message-size 1000] [--server-version 2.15] [--servers 1|3] [--rounds 3]
-// [--requests]: purges a stream and undoes that while a publisher runs. It prints how long the publisher got no
-// acknowledgement. `--requests` lists what the command asked the server in that time. Servers and repository lie in
-// TMPDIR.
+// [--requests] [--append]: purges a stream and undoes that while a publisher runs. It prints how long the publisher got no
+// acknowledgement. `--requests` lists what the command asked the server in that time. With `--append`, the stream loses
+// 1,000 messages, and --size may be repeated to compare the times. Servers and repository lie in TMPDIR.
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -20,7 +20,8 @@ import { type Measured, measure, median } from "./measure-command.ts";
 
 const { values } = parseArgs({
   options: {
-    size: { type: "string", default: "100MB" },
+    size: { type: "string", multiple: true, default: ["100MB"] },
+    append: { type: "boolean", default: false },
     "message-size": { type: "string", default: "1000" },
     "server-version": { type: "string", default: "2.15" },
     servers: { type: "string" },
@@ -28,12 +29,14 @@ const { values } = parseArgs({
     requests: { type: "boolean", default: false },
   },
 });
-const [, amount, unit = ""] = /^([\d.]+) ?([KMG])B$/i.exec(values.size) ?? [];
 const size = Number(values["message-size"]);
-const messages = Math.round((Number(amount) * 1000 ** ("KMG".indexOf(unit.toUpperCase()) + 1)) / size);
+const counts = values.size.map((text) => {
+  const [, amount, unit = ""] = /^([\d.]+) ?([KMG])B$/i.exec(text) ?? [];
+  return Math.round((Number(amount) * 1000 ** ("KMG".indexOf(unit.toUpperCase()) + 1)) / size);
+});
 const rounds = Number(values.rounds);
 const topologies = ([1, 3] as const).filter((count) => String(count) === (values.servers ?? String(count)));
-if (![size, messages, rounds, topologies.length].every((count) => Number.isSafeInteger(count) && count > 0)) {
+if (![size, ...counts, rounds, topologies.length].every((count) => Number.isSafeInteger(count) && count > 0)) {
   console.error(
     "--size takes 100MB or 5GB, --message-size and --rounds take whole numbers, and --servers takes 1 or 3",
   );
@@ -42,12 +45,42 @@ if (![size, messages, rounds, topologies.length].every((count) => Number.isSafeI
 
 type Relight = (...words: readonly string[]) => Promise<Measured>;
 
-/** Returns the seconds without an acknowledgement. Throws if a message is missing afterwards. */
-async function undoPurge(nc: NatsConnection, relight: Relight, stream: string, replicas: number): Promise<number> {
-  await createStream(nc, { name: stream, subjects: [`${stream}.>`] }, { replicas });
+async function fillAndBackUp(nc: NatsConnection, relight: Relight, stream: string, messages: number): Promise<void> {
+  await createStream(nc, { name: stream, subjects: [`${stream}.>`] }, { replicas: nc.info?.cluster ? 3 : 1 });
   await createConsumer(nc, stream, { durable_name: "billing" });
   await fillStream(nc, stream, { messages, size, kind: "json", subjects: [`${stream}.old`] });
   await relight("backup", stream);
+}
+
+const lost = 1_000;
+
+/** Returns the median seconds of the command. Throws if a publisher is refused, or a message is missing afterwards. */
+async function appendLost(nc: NatsConnection, relight: Relight, stream: string, messages: number): Promise<number> {
+  await fillAndBackUp(nc, relight, stream, messages);
+  const publisher = new Publisher(nc, { name: "new", subjectOf: () => `${stream}.new`, timeoutMs: 60_000 });
+  publisher.pauseMs = 5;
+  const seconds: number[] = [];
+  try {
+    await publisher.start().acknowledged(10);
+    for (let round = 1; round <= rounds; round++) {
+      await jsRequest(nc, `STREAM.PURGE.${stream}`, { seq: round * lost + 1 }, { timeout: 120_000 });
+      seconds.push((await relight("undo", stream, "--append", "--yes")).seconds);
+    }
+  } finally {
+    await publisher.stop();
+  }
+  assert.deepEqual(
+    publisher.sent.filter(({ seq }) => seq === 0),
+    [],
+  );
+  const { state } = await jsRequest<StreamFacts>(nc, `STREAM.INFO.${stream}`);
+  assert.equal(state.messages, messages + publisher.sent.length);
+  return median(seconds);
+}
+
+/** Returns the seconds without an acknowledgement. Throws if a message is missing afterwards. */
+async function undoPurge(nc: NatsConnection, relight: Relight, stream: string, messages: number): Promise<number> {
+  await fillAndBackUp(nc, relight, stream, messages);
   await jsRequest(nc, `STREAM.PURGE.${stream}`, undefined, { timeout: 120_000 });
   const publisher = new Publisher(nc, { name: "new", subjectOf: () => `${stream}.new`, retries: true, timeoutMs: 250 });
   publisher.pauseMs = 5;
@@ -78,20 +111,28 @@ for (const servers of topologies) {
   await using started = await (servers === 1 ? LocalServer : LocalCluster).start({ version: values["server-version"] });
   await using nc = await connect({ servers: started.url.split(",") });
   const where = `${started.version} ${servers === 1 ? "single" : "R3"}`;
-  console.log(`${where}: ${messages.toLocaleString("en")} messages of ${size} bytes`);
-  const refused: number[] = [];
-  for (let round = 1; round <= rounds; round++) {
-    await inTemporaryDirectory(async (home) => {
-      const own = { RELIGHT_REPOSITORY: join(home, "repository"), RELIGHT_PASSWORD: "bench", NATS_URL: started.url };
-      const relight: Relight = async (...words) => {
-        const run = await measure([process.execPath, builtRelight, ...words], { env: { HOME: home, ...own } });
-        assert.equal(run.code, 0, run.said);
-        return run;
-      };
-      await relight("init");
-      refused.push(await undoPurge(nc, relight, `ORDERS${round}`, servers));
-    });
-    await jsRequest(nc, `STREAM.DELETE.ORDERS${round}`, undefined, { timeout: 120_000 });
+  let first: number | undefined;
+  for (const [at, messages] of counts.entries()) {
+    console.log(`${where}: ${messages.toLocaleString("en")} messages of ${size} bytes`);
+    const seconds: number[] = [];
+    for (let round = 1; round <= (values.append ? 1 : rounds); round++) {
+      await inTemporaryDirectory(async (home) => {
+        const own = { RELIGHT_REPOSITORY: join(home, "repository"), RELIGHT_PASSWORD: "bench", NATS_URL: started.url };
+        const relight: Relight = async (...words) => {
+          const run = await measure([process.execPath, builtRelight, ...words], { env: { HOME: home, ...own } });
+          assert.equal(run.code, 0, run.said);
+          return run;
+        };
+        await relight("init");
+        seconds.push(await (values.append ? appendLost : undoPurge)(nc, relight, `ORDERS${round}`, messages));
+      });
+      await jsRequest(nc, `STREAM.DELETE.ORDERS${round}`, undefined, { timeout: 120_000 });
+    }
+    const took = median(seconds);
+    first ??= took;
+    const appended = `appending took ${took.toFixed(2)} s, ${(took / first).toFixed(2)} times the first, and refused nobody`;
+    console.log(
+      `${where}, ${values.size[at]}: ${values.append ? appended : `publishers were refused for ${took.toFixed(2)} s`}`,
+    );
   }
-  console.log(`${where}, ${values.size}: publishers were refused for ${median(refused).toFixed(2)} s`);
 }

@@ -90,7 +90,7 @@ describe("a suggested command works when it is pasted", () => {
     await paste((await paste(release))[0]);
     assert.equal(await count("TWO_BEFORE"), 20);
     const listed = await typed(0, "undo");
-    const [held, earlier] = await paste(undo);
+    const [_wayBack, held, earlier] = await paste(undo);
     await paste(held);
     assert.deepEqual([await count("TWO"), earlier], [40, listed[1]]);
     assert.deepEqual(await typed(16, "backup", "--fail-until-released"), [undo, release]);

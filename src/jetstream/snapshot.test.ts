@@ -8,7 +8,8 @@ import { answerMs } from "../../test/support/js-request.ts";
 import { testedVersions } from "../../test/support/tested-versions.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import { isRelightError, type RelightError } from "../errors.ts";
-import { JetStreamApi, restoreStream, type StreamConfig, snapshotStream } from "./index.ts";
+import type { StreamConfig } from "./api-types.ts";
+import { JetStreamApi, restoreStream, snapshotStream } from "./index.ts";
 
 const config: StreamConfig = { name: "S", subjects: ["s.>"], storage: "file" };
 
@@ -31,7 +32,10 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.12", "2.14")) {
     async function archive(): Promise<{ config: StreamConfig; bytes: Uint8Array; progress: number }> {
       const connection = await dedicated();
       let progress = 0;
-      const snapshot = await snapshotStream(connection, "S", { onProgress: ({ bytes }) => (progress = bytes) });
+      // The server may not have noticed yet that the snapshot of the test before was given up.
+      const snapshot = await eventually(() =>
+        snapshotStream(connection, "S", { onProgress: ({ bytes }) => (progress = bytes) }),
+      );
       const pieces: Uint8Array[] = [];
       for await (const piece of snapshot.chunks) pieces.push(piece);
       const end = await snapshot.ended;

@@ -7,7 +7,7 @@ const names = (prefix: string, count: number): string[] => Array.from({ length: 
 const valuesOf = (keys: readonly string[]): Record<string, string> =>
   Object.fromEntries(keys.map((key) => [key, `of ${key}`]));
 
-describe("MG-44: a clean-up script deletes the keys of a bucket", () => {
+describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
   let stage: UndoStage;
   before(async () => {
     stage = await UndoStage.start({ version: "2.15" });

@@ -6,7 +6,7 @@ import { type PlannedAppend, planAppend } from "../append/plan-append.ts";
 import { copyName } from "../plan/live-copies.ts";
 import type { MergePlan, Refusal, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { spanOf } from "./merge-summary.ts";
-import type { PlannedMerge } from "./plan-merge.ts";
+import type { PlannedMerge } from "./planned-merge.ts";
 import type { Relatives } from "./relatives.ts";
 
 const appendOffer = "Or pass --append, which deletes nothing and publishes the lost messages at the end.";

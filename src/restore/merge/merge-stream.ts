@@ -10,7 +10,7 @@ import { planOutdated } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import type { Change, SwapOrder } from "../swap/swap-order.ts";
 import { MergedContent } from "./merged-content.ts";
-import type { PlannedMerge } from "./plan-merge.ts";
+import type { PlannedMerge } from "./planned-merge.ts";
 import { swapSummary } from "./swap-summary.ts";
 
 /** What became of one planned merge. */

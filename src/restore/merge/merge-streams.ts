@@ -28,7 +28,7 @@ import { type LiveHistory, liveHistory } from "./live-history.ts";
 import { withReadOnlyHint } from "./merge-safety.ts";
 import { mergeStream } from "./merge-stream.ts";
 import { type MergeEnd, mergedStream } from "./merged-stream.ts";
-import type { PlannedMerge } from "./plan-merge.ts";
+import type { PlannedMerge } from "./planned-merge.ts";
 import { RelatedMerges } from "./related-merges.ts";
 
 /** Streams that are planned at once, and streams that are merged at once. */

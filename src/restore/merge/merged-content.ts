@@ -13,7 +13,7 @@ import type { Sending, SwapContent, TakenStream } from "../swap/swap-order.ts";
 import { withLatecomers } from "./latecomers.ts";
 import { noHistory } from "./live-history.ts";
 import { MergedCopies } from "./merged-copies.ts";
-import type { PlannedMerge } from "./plan-merge.ts";
+import type { PlannedMerge } from "./planned-merge.ts";
 
 /** A stream that has left, and the merged stream with it. */
 export interface MergedStep {

@@ -7,7 +7,7 @@ import { setCopyStarts, wakeCopies } from "../copies/continue-copies.ts";
 import { copiesNow, copyName, type LiveCopy } from "../plan/live-copies.ts";
 import { copyText, keepsCreated, planCopies } from "../plan/plan-copies.ts";
 import type { PlannedCopy, RestorePlan } from "../plan/restore-plan.ts";
-import type { PlannedMerge } from "./plan-merge.ts";
+import type { PlannedMerge } from "./planned-merge.ts";
 
 /** The live copies of a stream during its swap. */
 export class MergedCopies {

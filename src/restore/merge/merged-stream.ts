@@ -4,7 +4,7 @@ import { restoredState } from "../../repository/restores/restore-records.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
 import type { LoggedStream } from "../restore-log.ts";
 import { sourceText } from "../restored-stream.ts";
-import type { PlannedMerge } from "./plan-merge.ts";
+import type { PlannedMerge } from "./planned-merge.ts";
 
 export interface MergeEnd {
   readonly info: StreamInfo;

@@ -10,17 +10,14 @@ import { timings } from "../../jetstream/timings.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { type History, openHistory } from "../../source/merge/history.ts";
-import { applyMerge, type Merge, type Merged, mergeHistories } from "../../source/merge/merge-histories.ts";
-import type { Renumbering } from "../../source/merge/renumbering.ts";
+import { applyMerge, type Merge, mergeHistories } from "../../source/merge/merge-histories.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { retry } from "../../system/until.ts";
 import type { EarlierAppends } from "../append/earlier-appends.ts";
-import type { PlannedAppend } from "../append/plan-append.ts";
-import type { BegunSwap, SwapJournal, UnfinishedMerge } from "../journal/swap-journal.ts";
+import type { SwapJournal, UnfinishedMerge } from "../journal/swap-journal.ts";
 import type { Elsewhere } from "../plan/elsewhere.ts";
-import type { LiveCopy } from "../plan/live-copies.ts";
-import { type PreparedRestore, prepareRestore } from "../plan/prepare-restore.ts";
+import { prepareRestore } from "../plan/prepare-restore.ts";
 import type { MergePlan, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { isDeaf } from "../swap/block-publishers.ts";
 import { findLed, reportedConsumers } from "../swap/find-led.ts";
@@ -29,6 +26,7 @@ import { findLeftOut } from "./left-out.ts";
 import { type LiveHistory, liveHistory, noHistory } from "./live-history.ts";
 import { MergeSteps } from "./merge-steps.ts";
 import { mergeWarnings, summaryOf } from "./merge-summary.ts";
+import type { PlannedMerge } from "./planned-merge.ts";
 import type { Relatives } from "./relatives.ts";
 import { blockRefusals, withSuccessorHint, workerWarnings } from "./swap-checks.ts";
 import { unseenAfter, wereConsumed } from "./were-consumed.ts";
@@ -39,30 +37,6 @@ export interface PlanMergeOptions extends RestoreOptions, Context {
   /** Messages of a work queue or an interest stream come back although its consumers may have acknowledged them all. */
   readonly evenIfConsumed?: boolean | undefined;
   readonly elsewhere?: Elsewhere | undefined;
-}
-
-/** A planned merge. Nothing has been changed yet. */
-export interface PlannedMerge extends BegunSwap {
-  /** Its plan is the one that people see. */
-  readonly prepared: PreparedRestore;
-  /** What the swap has to do. `open`: a killed merge has left a complete stream that takes no messages. */
-  readonly work: "none" | "open" | "swap";
-  /** Set if the lost messages are published at the end of the live stream, in place of a swap. */
-  readonly append?: PlannedAppend | undefined;
-  /** An earlier append has left its journal on the server. */
-  readonly hasReceipts: boolean;
-  /** Undefined if there is none, or only what a killed merge left half-made. */
-  readonly live: LiveHistory | undefined;
-  readonly merge: Merge;
-  readonly merged: Merged;
-  readonly unfinished: UnfinishedMerge | undefined;
-  /** The live streams that copy from it. */
-  readonly copies: readonly LiveCopy[];
-  readonly renumbering: Renumbering | undefined;
-  /** See {@link MergeSteps.isSettled}. */
-  readonly isSettled: boolean;
-  /** The creation time in its first backup. */
-  readonly backupCreated: string | undefined;
 }
 
 /** One stream, and what the run has of it. */

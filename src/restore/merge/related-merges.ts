@@ -19,7 +19,8 @@ import type { SwapJob } from "../swap/swap-job.ts";
 import { takeCopyAway } from "../swap/take-away.ts";
 import type { MergeRequest } from "./merge-stream.ts";
 import { MergedCopies } from "./merged-copies.ts";
-import { type PlanMergeOptions, type PlannedMerge, planMerge } from "./plan-merge.ts";
+import { type PlanMergeOptions, planMerge } from "./plan-merge.ts";
+import type { PlannedMerge } from "./planned-merge.ts";
 import type { MergedOrigin, Relatives } from "./relatives.ts";
 
 /** One stream of the run. */

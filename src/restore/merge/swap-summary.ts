@@ -4,7 +4,7 @@ import { overtakenNotes } from "../publish/recreate-consumers.ts";
 import type { Swapped } from "../swap/swap.ts";
 import { summaryOf, withLateRepeats } from "./merge-summary.ts";
 import type { MergedContent } from "./merged-content.ts";
-import type { PlannedMerge } from "./plan-merge.ts";
+import type { PlannedMerge } from "./planned-merge.ts";
 
 /** What the swap of a merge has done. Pure. */
 export function swapSummary(

@@ -80,7 +80,7 @@ function rename(
   if (prefix && !name.startsWith(prefix)) {
     const kind = prefix === "KV_" ? "bucket" : "object store";
     warnings.push(
-      `"${name}" is a plain stream, and no ${kind}; for the ${kind} "${name}", pass --as ${shellCommand`${prefix + name}`}`,
+      `"${name}" is a plain stream, and no ${kind}; for the ${kind} "${name}", pass ${shellCommand`--as ${prefix + name}`}`,
     );
   }
   changes.push(`renamed from ${original} to ${name}`);

@@ -71,8 +71,8 @@ export async function playRound(
 
     const words =
       round.command === "restore"
-        ? ["restore", "latest", "--if-exists", "merge"]
-        : ["undo", stream, ...(bucket ? ["--to", moment, "--key", "db.*"] : [])];
+        ? ["restore", "latest", "--if-exists", "merge", "--no-append"]
+        : ["undo", stream, "--no-append", ...(bucket ? ["--to", moment, "--key", "db.*"] : [])];
     const floors = round.accident === "filtered purge" ? await application.floors() : undefined;
     application.resume("undo");
     const uncounted: [number, number, Excuse][] = [];
@@ -91,7 +91,7 @@ export async function playRound(
     const isQueuePurge = "retention" in round.config && round.accident.endsWith("purge");
     if (isQueuePurge && !hasRestored && !operator.hasPlanned) {
       excused.add("needed --to");
-      await operator.undo(["undo", stream, "--to", moment]);
+      await operator.undo(["undo", stream, "--no-append", "--to", moment]);
     }
     const undoEnded = performance.now();
     await goOn();

@@ -48,7 +48,7 @@ describe("a recovery during which more goes wrong", () => {
           showEvent(event);
           if (event.kind !== "step-ended" || event.step.state !== "done") return;
           const { id } = event.step;
-          if (id === "delete-stub:APP/ONE") trouble.push(on.session.api.createStream(rival));
+          if (id === "delete-stub:APP/ONE") trouble.push(eventually(() => on.session.api.createStream(rival)));
           if (id === "delete-stub:APP/TWO")
             trouble.push(Promise.all(trouble).then(() => on.cluster.node(second).kill()));
           if (id === "restore:APP/TWO") trouble.push(on.cluster.node(second).launch());

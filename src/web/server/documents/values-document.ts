@@ -5,6 +5,7 @@ import { isDeletion, selectionOf } from "../../../archive/read/stored-value.ts";
 import { ignoring, RelightError } from "../../../errors.ts";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import type { Repository } from "../../../repository/repository.ts";
+import type { Moment } from "../../../source/choose-state.ts";
 import { sourceOf } from "../../../source/repository-source.ts";
 import { findStreams } from "../../../source/select-streams.ts";
 import { StreamReader } from "../../../source/stream-reader.ts";
@@ -36,8 +37,10 @@ export async function valuesDocument(
   const searched = changed.slice(0, mostBackups);
   const found = new Map<bigint, ValuesDocument["values"][number]>();
   let read = { created: "", sequences: new SequenceRanges() };
-  for (const at of [undefined, ...searched.map((one) => new Date(one.at))]) {
-    const reader = await openAt(repository, stream, at).catch(ignoring("STREAM_NOT_FOUND"));
+  for (const snapshot of ["latest", ...searched.map((one) => one.snapshot)]) {
+    const reader = await openAt(repository, stream, { snapshot }).catch(
+      ignoring("STREAM_NOT_FOUND", "SNAPSHOT_NOT_FOUND"),
+    );
     if (!reader) continue;
     const { config, created } = reader.record;
     if (created !== read.created) read = { created, sequences: new SequenceRanges() };
@@ -60,12 +63,16 @@ export async function valueDownload(
   { stream, name, signal }: WantedValues,
   at: Date | undefined,
 ): Promise<Download> {
-  const { content } = await readValue({ signal }, sourceOf(await openAt(repository, stream, at)), { name });
+  const { content } = await readValue(
+    { signal },
+    sourceOf(await openAt(repository, stream, { snapshot: "latest", at })),
+    { name },
+  );
   return new Download(name.split("/").at(-1) || "object", content);
 }
 
-async function openAt(repository: Repository, stream: string, at: Date | undefined): Promise<StreamReader> {
-  const [state] = await findStreams(repository, { snapshot: "latest", at, streams: [stream] });
+async function openAt(repository: Repository, stream: string, moment: Moment): Promise<StreamReader> {
+  const [state] = await findStreams(repository, { ...moment, streams: [stream] });
   if (!state) throw new RelightError("STREAM_NOT_FOUND", `the repository has no stream ${stream}`);
   return await StreamReader.open(repository, state);
 }

@@ -1,0 +1,31 @@
+import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
+import type { Renumbering } from "../../source/merge/renumbering.ts";
+import type { PlannedAppend } from "../append/plan-append.ts";
+import type { BegunSwap, UnfinishedMerge } from "../journal/swap-journal.ts";
+import type { LiveCopy } from "../plan/live-copies.ts";
+import type { PreparedRestore } from "../plan/prepare-restore.ts";
+import type { LiveHistory } from "./live-history.ts";
+
+/** A planned merge. Nothing has been changed yet. */
+export interface PlannedMerge extends BegunSwap {
+  /** Its plan is the one that people see. */
+  readonly prepared: PreparedRestore;
+  /** What the swap has to do. `open`: a killed merge has left a complete stream that takes no messages. */
+  readonly work: "none" | "open" | "swap";
+  /** Set if the lost messages are published at the end of the live stream, in place of a swap. */
+  readonly append?: PlannedAppend | undefined;
+  /** An earlier append has left its journal on the server. */
+  readonly hasReceipts: boolean;
+  /** Undefined if there is none, or only what a killed merge left half-made. */
+  readonly live: LiveHistory | undefined;
+  readonly merge: Merge;
+  readonly merged: Merged;
+  readonly unfinished: UnfinishedMerge | undefined;
+  /** The live streams that copy from it. */
+  readonly copies: readonly LiveCopy[];
+  readonly renumbering: Renumbering | undefined;
+  /** False: the stream is still copying what its backup has, so the plan is outdated once it has copied more. */
+  readonly isSettled: boolean;
+  /** The creation time in its first backup. */
+  readonly backupCreated: string | undefined;
+}
