@@ -104,6 +104,12 @@ export class PageView {
     });
   }
 
+  /** Refreshes, and waits until `histories` has all snapshots. Throws what {@link refresh} throws. */
+  async refreshHistories(): Promise<void> {
+    await this.refresh();
+    await this.#growing;
+  }
+
   async #grow(): Promise<void> {
     // What fails here is tried again with the next refresh, which tells it.
     const isNew = await this.histories.update(this.#signal).catch(() => false);

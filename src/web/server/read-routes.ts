@@ -109,7 +109,7 @@ function wantedValues({ words, query, signal }: Ask): WantedValues {
 async function values(ask: Ask): Promise<ValuesDocument> {
   const { view } = ask;
   const wanted = wantedValues(ask);
-  await view.refresh();
+  await view.refreshHistories();
   return await valuesDocument(view.repository, wanted, view.histories.pointsOf(wanted.stream));
 }
 
