@@ -63,7 +63,8 @@ export async function workersGoOn(setting: Setting, kinds: readonly ClientKind[]
     const isPast = client.kind.includes("ordered") && setting.way === "swap";
     await expectAll(client, [...(isPast ? [] : old), ...acknowledged(publisher)]);
   }
-  assert.doesNotMatch(said, /have not returned|reset consumer/);
+  // After a change of its consumer's leader, nats.js waits for a missed heartbeat, and is named.
+  assert.doesNotMatch(said, /go_consume.* have not returned|reset consumer/);
   assert.equal(said.match(/all data is sent/g)?.length ?? 0, setting.way === "swap" ? 1 : 0, said);
   for (const kind of pulling) {
     const { config } = await jsRequest<ConsumerInfo>(stage.nc, `CONSUMER.INFO.ORDERS.${consumerOf(kind)}`);
@@ -159,7 +160,7 @@ async function fullDisk(setting: Setting): Promise<boolean> {
   // An older server needs the room twice for a swap.
   const isStaged = minorOf(setting) < 12 && setting.way === "swap";
   await purged(stage, isStaged ? 100 : 1_000, 1_200);
-  await expectRefusal(stage, setting, /on the server's disk, and there is no room/);
+  await expectRefusal(stage, setting, /on the server's disk, .*there is no room/);
   return true;
 }
 

@@ -62,7 +62,8 @@ export async function proveRoom(
   }
   await require(room.grows, within, () => mayReserve(api, config, room.grows));
   // The disk comes first: a stream that meets a full disk stops JetStream, and a restore only fails.
-  await require(onDisk, "on the server's disk", () => mayUnpack(context, job, stream, room));
+  const where = room.stages > 0 ? `on the server's disk, and ${within}` : "on the server's disk";
+  await require(onDisk, where, () => mayUnpack(context, job, stream, room));
   await require(room.grows, within, () => mayStore(context, api, config, room.grows));
 }
 
@@ -140,13 +141,17 @@ async function mayUnpack({ signal }: Context, { session, lock }: Job, stream: st
   const connection = await session.dedicate();
   const passTurn = await lock?.turn();
   try {
-    await restoreStream(connection, { ...session.apiOptions, config, archive, signal });
+    // A server that unpacks as it receives says why it stops only to the chunk that it was reading.
+    const inFlight = room.stages > 0 ? undefined : 1;
+    await restoreStream(connection, { ...session.apiOptions, config, archive, inFlight, signal });
     return true;
   } catch (error) {
     if (!isRelightError(error, "RESTORE_FAILED")) throw error;
     // All failures of a restore have one code, so only the words of the server's system tell a full disk.
     if (/no space left|not enough space|disk quota|storage failure/i.test(error.message)) return false;
-    if (hasErrCode(ApiErrorCode.insufficientResources)(error)) return false;
+    // One that stages the archive stops early, or answers in plain text, only if it has no room.
+    const hasStopped = room.stages > 0 && (error.context.noReceiver === true || error.cause instanceof SyntaxError);
+    if (hasStopped || hasErrCode(ApiErrorCode.insufficientResources)(error)) return false;
     if (!hasErrCode(ApiErrorCode.streamRestoreFailed)(error)) throw error;
     return true;
   } finally {
