@@ -41,6 +41,8 @@ export class RepositoryJournal implements SwapJournal {
   #readUpTo = "";
   /** A reading must not take this process's own report for news, so they take turns. */
   #lastRead: Promise<unknown> = Promise.resolve();
+  /** A reading that has not begun yet. All swaps that ask until then share it. */
+  #nextRead: Promise<unknown> | undefined;
   readonly #writing = new Set<Promise<unknown>>();
 
   private constructor(repository: Repository, account: string) {
@@ -72,9 +74,14 @@ export class RepositoryJournal implements SwapJournal {
   }
 
   async hasNews(stream: string): Promise<boolean> {
-    // A store that fails must not keep a stream closed. The server still shows what others have done.
-    this.#lastRead = this.#lastRead.then(() => this.#readNews()).catch(() => {});
-    await this.#lastRead;
+    const read = (): Promise<void> => {
+      this.#nextRead = undefined;
+      // A store that fails must not keep a stream closed. The server still shows what others have done.
+      return this.#readNews().catch(() => {});
+    };
+    this.#nextRead ??= this.#lastRead.then(read);
+    this.#lastRead = this.#nextRead;
+    await this.#nextRead;
     return this.#news.delete(stream);
   }
 
