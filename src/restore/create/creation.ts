@@ -19,6 +19,7 @@ import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts"
 import { PlanChanged } from "../send/send-backup.ts";
 import { isDeaf } from "../swap/block-publishers.ts";
 import { isClosedLeftover } from "../swap/closed-config.ts";
+import { releaseOrigins } from "../swap/keep-at-origins.ts";
 import type { LiveStream } from "../swap/next-step.ts";
 import { Swap } from "../swap/swap.ts";
 import { planOutdated } from "../swap/swap-errors.ts";
@@ -78,6 +79,9 @@ export async function createStream(
     const notes = [
       ...done.outcome.notes,
       ...content.copyNotes,
+      ...swapped.notes,
+      // A killed replacement may have had its origins keep their messages.
+      ...(pending.noted.has(stream) ? await releaseOrigins(context, session.api, given.plan.config) : []),
       ...(await replicaNotes(session, info, { ...context, wait })),
       ...(await wakeCopies(context, session.api, done.plan.copies ?? [], content.copies)),
     ];

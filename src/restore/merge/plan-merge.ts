@@ -250,10 +250,12 @@ const nothingOf = (merge: Merge): Merge => ({
 });
 
 /**
- * A running watcher goes on after the last revision that it saw, so it would skip as many writes as were lost. A stream
- * that is restored by publishing needs a message for each sequence of a gap, and so gets a smaller one.
+ * A running watcher goes on after the last revision that it saw, so it would skip as many writes as were lost. A gap makes
+ * every later backup list more deleted sequences, so only a busy bucket gets a large one. A stream that is restored by
+ * publishing needs a message for each sequence of it.
  */
-const withGap = (merge: Merge, isPublished: boolean): Merge => ({
-  ...merge,
-  continuesAfter: Math.max(merge.continuesAfter ?? 0, merge.older.lastSequence + (isPublished ? 10_000 : 1_000_000)),
-});
+function withGap(merge: Merge, isPublished: boolean): Merge {
+  const { lastSequence } = merge.older;
+  const gap = isPublished ? 10_000 : Math.min(Math.max(100_000, lastSequence), 10_000_000);
+  return { ...merge, continuesAfter: Math.max(merge.continuesAfter ?? 0, lastSequence + gap) };
+}

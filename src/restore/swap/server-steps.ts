@@ -60,7 +60,8 @@ export class ServerSteps implements SwapSteps, Disposable {
   /** Call it once the stream is open. Returns what people should know of its clients and its origins. Never throws. */
   async lookAround(): Promise<string[]> {
     const { entry, work } = this.order;
-    const kept = work === "create" ? [] : releaseOrigins(this.#context, this.#job.session.api, entry.config);
+    const kept =
+      work === "create" ? [] : releaseOrigins(uncancelled(this.#context), this.#job.session.api, entry.config);
     return (await Promise.all([this.#workers.findGone(), kept])).flat();
   }
 

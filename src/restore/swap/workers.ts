@@ -39,18 +39,29 @@ export const consumersInUse = (consumers: readonly ConsumerInfo[], now: number):
 export const pullSubject = (stream: string, consumer = "*"): string =>
   `$JS.API.CONSUMER.MSG.NEXT.${stream}.${consumer}`;
 
-/** Gives held consumers their own settings back. Throws what the API throws. */
+/** Gives held consumers their own settings back. Returns a note for each that the server refuses. Throws TIMEOUT. */
 export async function releaseConsumers(
   context: Context,
   api: JetStreamApi,
   consumers: readonly ConsumerInfo[],
-): Promise<void> {
+): Promise<string[]> {
+  const notes: string[] = [];
   const isPassing = (error: unknown): boolean => isRelightError(error, "TIMEOUT", "JETSTREAM_UNAVAILABLE");
+  const release = (one: ConsumerInfo): Promise<void> =>
+    retry(context, timings.election, () => update(api, one, withoutHold(one.config)), isPassing).catch(
+      (error: unknown) => {
+        if (!isRelightError(error, "API_ERROR", "PERMISSION_DENIED")) throw error;
+        notes.push(
+          `consumer "${one.name}" refuses pulls until it gets the max_expires of its description: ${error.message}`,
+        );
+      },
+    );
   await inParallel(
     consumers.filter(({ config }) => isHeld(config)),
     atOnce,
-    (one) => retry(context, timings.election, () => update(api, one, withoutHold(one.config)), isPassing),
+    release,
   );
+  return notes;
 }
 
 async function update(api: JetStreamApi, { stream_name, name }: ConsumerInfo, config: ConsumerConfig): Promise<void> {
@@ -72,6 +83,7 @@ export class Workers implements Disposable {
   readonly #used = new Set<string>();
   #subscription: Subscription | undefined;
   #mayBeHeld = false;
+  #notes: readonly string[] = [];
   /** The deliveries of each consumer when it was released. */
   #released = new Map<string, number>();
 
@@ -128,7 +140,7 @@ export class Workers implements Disposable {
     const ask = (): ReturnType<JetStreamApi["consumers"]> => this.#api.consumers(this.#stream);
     const { consumers } = await until(context, timings.election, ask, ({ missing }) => missing.length === 0);
     this.#released = new Map(consumers.map(({ name, delivered }) => [name, delivered.consumer_seq]));
-    await releaseConsumers(context, this.#api, consumers);
+    this.#notes = await releaseConsumers(context, this.#api, consumers);
     this[Symbol.dispose]();
     const now = clockOf(context).monotonic();
     for (const [reply, { pull, at }] of this.#pulls) {
@@ -138,7 +150,7 @@ export class Workers implements Disposable {
     this.#pulls.clear();
   }
 
-  /** Looks at the open stream. Returns a note that names the consumers whose clients have not returned. Never throws. */
+  /** Looks at the open stream. Returns notes on the consumers that are still held, or whose clients have not returned. Never throws. */
   async findGone(): Promise<string[]> {
     const gone = new Set(this.#used);
     const areBack = async (): Promise<boolean> => {
@@ -148,9 +160,12 @@ export class Workers implements Disposable {
       }
       return gone.size === 0;
     };
-    if (await until(uncancelled(this.#context), timings.clientsReturn, areBack)) return [];
+    if (await until(uncancelled(this.#context), timings.clientsReturn, areBack)) return [...this.#notes];
     const names = consumerNames([...gone].sort().map((name) => ({ name })));
-    return [`the clients of ${names} have not returned; restart those that take no messages within a minute`];
+    return [
+      ...this.#notes,
+      `the clients of ${names} have not returned; restart those that take no messages within a minute`,
+    ];
   }
 
   [Symbol.dispose](): void {

@@ -231,7 +231,7 @@ export class Accidents {
     if (!isBucketName(last.stream) || (loss && loss !== "messages-lost") || isUndone(this.#since(last), last))
       return undefined;
     const record = last.record.followed ? (await this.#snapshotOf(last)).record : known;
-    const found = await findMassDeletion({}, this.#session.api, record, info).catch(ignoring("PERMISSION_DENIED"));
+    const found = await findMassDeletion({}, this.#session.api, record, info).catch(ignoring());
     return found && { keys: found.deleted, upTo: info.state.last_seq };
   }
 
