@@ -22,6 +22,8 @@ export class Jobs {
   readonly #context: JobContext;
   readonly #running = new Map<string, Promise<void>>();
   readonly #notBefore = new Map<string, number>();
+  /** The jobs that ended since the repository was last asked what is due. Its answer may not show their work. */
+  readonly #justEnded = new Set<string>();
   readonly againAfterMs: number;
   readonly failures: WorkFailures = {};
 
@@ -44,6 +46,12 @@ export class Jobs {
     this.#notBefore.delete(job);
   }
 
+  /** Reads the repository to learn what is due. Throws what it throws. */
+  async readWhatIsDue(): Promise<void> {
+    this.#justEnded.clear();
+    await this.#context.view.refresh();
+  }
+
   /** Never rejects. */
   async settled(): Promise<void> {
     await Promise.all(this.#running.values());
@@ -55,6 +63,8 @@ export class Jobs {
     if (this.#running.has(called) || clock.monotonic() < (this.#notBefore.get(called) ?? 0)) return;
     const began = clock.monotonic();
     const isBackup = job === "backup" || job === "first-backup";
+    // A backup may be asked for at any time, and one too many costs little.
+    if (!isBackup && this.#justEnded.has(called)) return;
     const running = repository
       .checkPlace()
       .then(work)
@@ -72,6 +82,7 @@ export class Jobs {
       })
       .then((ok) => {
         this.#running.delete(called);
+        this.#justEnded.add(called);
         onEnd?.(ok);
         view.outdate();
         // Collect garbage now. Otherwise the buffers of several jobs pile up.

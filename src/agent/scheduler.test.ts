@@ -14,6 +14,7 @@ import { AgentAccounts } from "./agent-accounts.ts";
 import { Backups } from "./backups.ts";
 import { readSettings } from "./configuration/settings.ts";
 import type { JobContext } from "./job-context.ts";
+import { Jobs } from "./jobs.ts";
 import { RepositoryView } from "./repository-view.ts";
 import { Scheduler } from "./scheduler.ts";
 
@@ -188,5 +189,25 @@ describe("a scheduler of the agent", { concurrency: true }, () => {
     await createStream(story.server.nc, { name: "OTHER" });
     await story.server.session.api.deleteStream("ORDERS");
     assert.equal(await beatsAfter(""), 1);
+  });
+});
+
+describe("the jobs of an agent", () => {
+  it("does not repeat a job that ended while the repository was read", async () => {
+    await using story = await startStory();
+    await using agent = await prepareScheduler(story, "");
+    const jobs = new Jobs(agent.context);
+    let runs = 0;
+    const copy = async (): Promise<void> => {
+      jobs.begin({ job: "copy", signal: agent.context.signal }, async () => ++runs > 0);
+      await jobs.settled();
+    };
+    await Promise.all([jobs.readWhatIsDue(), copy()]);
+    await copy();
+    assert.equal(runs, 1);
+
+    await jobs.readWhatIsDue();
+    await copy();
+    assert.equal(runs, 2);
   });
 });
