@@ -40,7 +40,7 @@ describe("relight agent --check", () => {
   it("finds a mistyped stream name, and a subject that the user may not publish to", async () => {
     await using story = await RepositoryStory.start("2.15", { encrypted: false });
     const users = '[{user: app, password: secret, permissions: {publish: {deny: "alarms"}}}]';
-    const config = `no_auth_user: app\nauthorization: {users: ${users}}`;
+    const config = `no_auth_user: app\nauthorization: {timeout: 60, users: ${users}}`;
     await using strict = await LocalServer.start({ version: "2.15", config });
     await using session = await openTestSession(strict.url);
     await createStream(session.api.connection, { name: "ORDERS" });
@@ -55,7 +55,7 @@ describe("relight agent --check", () => {
   it("makes the checks of relight check, for the streams that the file covers", async () => {
     await using story = await RepositoryStory.start("2.15", { encrypted: false });
     const users = '[{user: app, password: secret, permissions: {publish: {deny: "$JS.API.CONSUMER.LIST.SECRET"}}}]';
-    const config = `no_auth_user: app\nauthorization: {users: ${users}}`;
+    const config = `no_auth_user: app\nauthorization: {timeout: 60, users: ${users}}`;
     await using strict = await LocalServer.start({ version: "2.15", config });
     await using session = await openTestSession(strict.url);
     for (const name of ["ORDERS", "SECRET"]) await createStream(session.api.connection, { name });

@@ -29,7 +29,10 @@ function assertHidden(output: string): void {
 
 describe("a marked secret in every place that takes one", () => {
   it("is in no error of a configuration that is wrong", async () => {
-    await using server = await LocalServer.start({ version: "2.15", config: "authorization: {token: right}" });
+    await using server = await LocalServer.start({
+      version: "2.15",
+      config: "authorization: {timeout: 60, token: right}",
+    });
     await using hooks = await startHooks();
     hooks.status = 403;
     const [nats, web] = [new URL(server.url).host, new URL(hooks.url).host];
@@ -73,7 +76,7 @@ describe("a marked secret in every place that takes one", () => {
   });
 
   it("is in no log, alarm, page, metric or report of an agent in trouble", async () => {
-    const config = `authorization: {user: ops, password: ${mark}}`;
+    const config = `authorization: {timeout: 60, user: ops, password: ${mark}}`;
     await using server = await LocalServer.start({ version: "2.15", config });
     await using hooks = await startHooks();
     const withUser = (url: string): string => url.replace("//", `//ops:${mark}@`);

@@ -22,7 +22,7 @@ describe("a stream with the mark of a restore", () => {
     const users = '[{user: app, password: x}, {user: narrow, password: x, permissions: {publish: "$JS.API.>"}}]';
     server = await LocalServer.start({
       version: "2.15",
-      config: `no_auth_user: app\nauthorization: {users: ${users}}`,
+      config: `no_auth_user: app\nauthorization: {timeout: 60, users: ${users}}`,
     });
     viewer = await openTestSession(server.url);
   });

@@ -109,7 +109,7 @@ describe("a restore that is killed while it creates a stream", { concurrency: tr
 
   it("restores the stream open for a user who may not update it", async () => {
     const users = '[{user: app, password: x, permissions: {publish: {deny: "$JS.API.STREAM.UPDATE.*"}}}]';
-    const config = `no_auth_user: app\nauthorization: {users: ${users}}`;
+    const config = `no_auth_user: app\nauthorization: {timeout: 60, users: ${users}}`;
     await using server = await LocalServer.start({ version: "2.15", config });
     await using session = await openTestSession(server.url);
     const { connection: nc } = session.api;
