@@ -58,8 +58,8 @@ export function habitOf(
 }
 
 /**
- * Asks the server whether the keys or objects of a backup were deleted in bulk. It reads the headers of the new messages,
- * and those of the whole bucket only if many are deletions. Throws what reading a stream throws.
+ * Asks the server whether the keys or objects of a backup were deleted in bulk. Reads the headers of the new messages.
+ * If many are deletions, it reads those of the whole bucket too. Throws what reading a stream throws.
  */
 export async function findMassDeletion(
   context: Context,
