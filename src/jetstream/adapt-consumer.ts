@@ -1,6 +1,7 @@
 import { subjectsOverlap } from "../formats/subjects/subject-pattern.ts";
 import type { AccountLimits, StreamConfig } from "./api-types.ts";
 import { unknownConsumerFields } from "./config-fields.ts";
+import { removesAcknowledged } from "./limit-of.ts";
 import { isAtLeast, type ServerVersion } from "./server-version.ts";
 
 type Fields = { readonly [key: string]: unknown };
@@ -149,7 +150,7 @@ const rules: readonly ConsumerRule[] = [
   {
     broken: ({ num_replicas }, { stream }) => {
       const most = stream.num_replicas ?? 1;
-      const asMany = (stream.retention ?? "limits") !== "limits";
+      const asMany = removesAcknowledged(stream);
       return number(num_replicas) > most || (asMany && number(num_replicas) > 0 && number(num_replicas) !== most);
     },
     text: ({ num_replicas }, { stream }) =>

@@ -8,6 +8,10 @@ export const limitOf = (value: unknown): number => (Number(value) > 0 ? Number(v
 export const overwritesMessages = (config: StreamConfig): boolean =>
   Number.isFinite(limitOf(config.max_msgs_per_subject)) || config.allow_rollup_hdrs === true;
 
+/** Whether it is a work queue or an interest stream. */
+export const removesAcknowledged = (config: { readonly retention?: unknown }): boolean =>
+  (config.retention ?? "limits") !== "limits";
+
 /** How a server counts a message. Source: nats-server `fileStoreMsgSize` and `memStoreMsgSize`. */
 export function storedBytes({ rows }: EntryBatch, row: number, { storage }: Pick<StreamConfig, "storage">): number {
   const headers = rows.headerLength[row] as number;

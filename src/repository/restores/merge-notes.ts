@@ -1,5 +1,6 @@
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { listReports, type ReportName, readReport, writeReport } from "../reports/reports.ts";
@@ -128,7 +129,7 @@ function sortNotes(
   const origins = new Set(notes.flatMap(({ note, wasOpen }) => (wasOpen ? [] : originNames(note.config))));
   // Only its note tells that a queue has had its old messages, once consumers have taken them.
   const queues = new Set(
-    notes.flatMap(({ note }) => (note.complete && (note.config.retention ?? "limits") !== "limits" ? keyOf(note) : [])),
+    notes.flatMap(({ note }) => (note.complete && removesAcknowledged(note.config) ? keyOf(note) : [])),
   );
   const isEnded = ({ note, wasOpen }: (typeof notes)[number]): boolean =>
     wasOpen === true && !origins.has(note.stream) && !queues.has(keyOf(note));

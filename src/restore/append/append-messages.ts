@@ -3,6 +3,7 @@ import { consumerFacts } from "../../formats/directory/archive-facts.ts";
 import { type Message, messagesOf } from "../../formats/message-batches.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { AccountInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { maxPayloadOf } from "../../jetstream/link-limit.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
@@ -93,7 +94,7 @@ async function appendWhatIsLeft(
   const clock = clockOf(context);
   const { config, created } = seen;
   const stream = config.name;
-  const isQueue = (config.retention ?? "limits") !== "limits";
+  const isQueue = removesAcknowledged(config);
   const info = await findLed(session, stream, context);
   if (info?.created !== created) throw planOutdated(stream);
   using window = new AppendWindow(context, session.api, stream);

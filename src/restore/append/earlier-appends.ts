@@ -2,6 +2,7 @@ import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { messagesOf } from "../../formats/message-batches.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -66,7 +67,7 @@ export class EarlierAppends {
       if (action === "merge") got = got.map((one) => ({ ...one, created: after.created }));
     }
     add(receipts?.appended);
-    const isQueue = (config.retention ?? "limits") !== "limits";
+    const isQueue = removesAcknowledged(config);
     const own = got.filter((one) => isQueue && Date.parse(one.created) === Date.parse(created));
     const originals = joinAppended(own.map((one) => ({ ...one, created }))).flatMap((one) => one.originals);
     return { spans: this.#repository || receipts || isQueue ? spans : undefined, originals, receipts };

@@ -4,7 +4,7 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { subjectsOf } from "../../jetstream/consumer-filters.ts";
-import { limitOf } from "../../jetstream/limit-of.ts";
+import { limitOf, removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { type History, readOnly } from "../../source/merge/history.ts";
 import type { MergedConsumer } from "../../source/merge/merge-consumers.ts";
 import type { Merge } from "../../source/merge/merge-histories.ts";
@@ -70,7 +70,7 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
   const tooMany = await overMaxBytes(live.info, (take) => read(all, take));
   const sequences = all.difference(tooMany);
 
-  const isQueue = (config.retention ?? "limits") !== "limits";
+  const isQueue = removesAcknowledged(config);
   const gone = older.consumers.filter(({ name }) => merge.comingBack.has(name));
   const comingBack = isQueue ? gone : [];
   const readers = [...live.consumers, ...comingBack].map(({ name, config: own }) => ({

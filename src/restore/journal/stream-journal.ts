@@ -2,6 +2,7 @@ import { ignoring } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { creationMark } from "../../jetstream/aside.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
@@ -131,7 +132,7 @@ export class StreamJournal {
     // Only the messages of the backup can stand in for this line. They do not if they have new times or are consumed,
     // and a stream that is to be replaced has them too.
     const { action, route } = prepared.plan;
-    const isProvable = action === "create" && route !== "by-message" && (config.retention ?? "limits") === "limits";
+    const isProvable = action === "create" && route !== "by-message" && !removesAcknowledged(config);
     if (isProvable) this.#writer?.add([line]);
     else await this.#writer?.write([line]).catch(() => {});
   }

@@ -3,7 +3,7 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
-import { overwritesMessages } from "../../jetstream/limit-of.ts";
+import { overwritesMessages, removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { hasSnapshots, versionRules } from "../../jetstream/version-rules.ts";
 import type { MergedConsumer } from "../../source/merge/merge-consumers.ts";
@@ -112,7 +112,7 @@ function deletedSingly({ older, alignment, returning }: Merge, live: LiveHistory
   const { config } = live.info;
   const first = alignment.newer.place(live.sequences.first);
   const hasOldOnes = live.sequences.count > 0 && first <= alignment.older.place(older.lastSequence);
-  if (!hasOldOnes || (config.retention ?? "limits") !== "limits" || overwritesMessages(config)) {
+  if (!hasOldOnes || removesAcknowledged(config) || overwritesMessages(config)) {
     return new SequenceRanges();
   }
   return returning.upTo(first).count <= fewMessages ? returning : returning.above(first);

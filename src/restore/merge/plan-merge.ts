@@ -4,6 +4,7 @@ import { type ConsumerFacts, consumerFacts } from "../../formats/directory/archi
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { asideStage, withoutAside } from "../../jetstream/aside.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { leftoverText, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
@@ -224,7 +225,7 @@ async function onlyConsumed(
   live: LiveHistory,
   { before, restoredUpTo }: { readonly before: readonly ConsumerFacts[]; readonly restoredUpTo: number },
 ): Promise<boolean> {
-  if (alignment.relation !== "continued" || (live.info.config.retention ?? "limits") === "limits") return false;
+  if (alignment.relation !== "continued" || !removesAcknowledged(live.info.config)) return false;
   // Again, after the messages: each that was gone by then has been delivered by now.
   const after = await reportedConsumers(session, live.info);
   return wereConsumed({

@@ -9,6 +9,7 @@ import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { V2Evidence } from "../../formats/archive/v2-evidence.ts";
 import { consumerFacts, factsOfSequences, isoTime } from "../../formats/directory/archive-facts.ts";
 import { type EditedStream, stateOf } from "../../formats/edit/stream-editor.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { drain, type ReadEditedOptions, readEdited } from "../../source/read-edited.ts";
 import type { Context } from "../../system/context.ts";
 import { type Content, expiredBefore, type PreparedRestore, withContent } from "./prepare-restore.ts";
@@ -41,7 +42,7 @@ export async function verifyRestore(given: PreparedRestore, options: VerifyOptio
 function needsMessages({ plan }: PreparedRestore): boolean {
   const { action, route, config, expected } = plan;
   if (action === "refuse" || action === "skip") return false;
-  const hasAcknowledged = (config.retention ?? "limits") !== "limits" && expected.consumers.length > 0;
+  const hasAcknowledged = removesAcknowledged(config) && expected.consumers.length > 0;
   return expected.messages > 0 && (hasAcknowledged || route === "by-message" || route === "through-mirror");
 }
 

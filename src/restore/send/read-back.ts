@@ -5,6 +5,7 @@ import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { type Context, uncancelled } from "../../system/context.ts";
@@ -41,7 +42,7 @@ async function readBack(context: Context, session: Session, { plan, facts }: Pre
   const probe = async (): Promise<ReadBack> => {
     const asked = api.streamInfo(plan.stream);
     // The consumers of a queue explain the messages that are gone, so they are asked last.
-    if ((plan.config.retention ?? "limits") !== "limits") await asked;
+    if (removesAcknowledged(plan.config)) await asked;
     const listing = plan.expected.consumers.length > 0 ? api.consumers(plan.stream) : { consumers: [] };
     const [{ consumers }, info] = await Promise.all([listing, asked]);
     return { info, outcome: verifyRestored(plan, facts, info, consumers) };

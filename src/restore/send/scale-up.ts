@@ -5,6 +5,7 @@ import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
@@ -31,7 +32,7 @@ const atOnce = 16;
 export function withOneReplica({ facts, target: { account } }: PreparedRestore, config: StreamConfig): StreamConfig {
   if ((config.num_replicas ?? 1) === 1 || facts.consumers.length === 0) return config;
   // The new replicas of a queue wait 10 s for its consumers on 2.15. Older servers stop answering updates.
-  if ((config.retention ?? "limits") !== "limits") return config;
+  if (removesAcknowledged(config)) return config;
   const single = { ...config, num_replicas: 1 };
   if (account.tiers && limitRefusals(single, facts, account, undefined).length > 0) return config;
   // After a kill, something must tell that the stream is incomplete.

@@ -1,5 +1,6 @@
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { ConsumerOutcome } from "../../source/backup-source.ts";
 import { type ComparedConsumer, withPosition } from "../compare/compare-consumers.ts";
 import { compareStream } from "../compare/compare-stream.ts";
@@ -31,7 +32,7 @@ export function verifyRestored(
   const { state } = info;
   const arrived = Math.max(0, state.last_seq - expected.streamLastSequence);
   const anew = plan.route === "by-message" || plan.route === "through-mirror";
-  const isQueue = (plan.config.retention ?? "limits") !== "limits";
+  const isQueue = removesAcknowledged(plan.config);
   const taken = isQueue ? deliveriesSince(anew ? [] : facts.consumers, consumers) : 0;
   const counters = {
     messages: { backedUp: expected.messages, fewest: expected.atLeast - taken, most: expected.messages + arrived },

@@ -6,6 +6,7 @@ import { exactState } from "../../backup/repository/live-messages.ts";
 import { ignoring } from "../../errors.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { isOtherSite, siteOf } from "../../jetstream/site-of.ts";
 import { followedBeforeLosses, withFollowed } from "../../repository/log/latest-followed.ts";
@@ -198,7 +199,7 @@ export class Accidents {
     if (!info) return accident("vanished", last, await this.#lastStates(last));
     const known = await this.#repository.readRecord(last.record);
     const now = (): string => currentDate().toISOString();
-    const isQueue = (info.config.retention ?? "limits") !== "limits";
+    const isQueue = removesAcknowledged(info.config);
     const exact = await exactState(this.#session, { info, takenAt: now() }, { known, now });
     // After the messages: each that is gone by then has been delivered by now.
     const consumers = isQueue ? await reportedConsumers(this.#session, info) : [];
@@ -250,7 +251,7 @@ export class Accidents {
     const followed =
       kind && kind !== "messages-lost" ? [] : await this.#log.statesBefore(span, isLast || kind !== undefined);
     // An older state of a queue would bring back what was consumed since.
-    const isQueue = (record.config.retention ?? "limits") !== "limits";
+    const isQueue = removesAcknowledged(record.config);
     const entries = [...(kind && !(isQueue && followed.length > 0) ? [entry] : []), ...followed];
     const newest = entries.at(-1);
     return (

@@ -1,3 +1,4 @@
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { continuation, followedRecord } from "../../repository/log/chains.ts";
 import { type Change, marginMs, type SeenChange } from "../../repository/log/change.ts";
 import { followedEntry, type LogPart } from "../../repository/log/log-reader.ts";
@@ -63,7 +64,7 @@ function beforeLosses(span: Span, changes: readonly Change[], states: readonly S
   const held = new Map(changes.flatMap(({ heldBy }) => (heldBy ? [[heldBy, segments] as const] : [])));
   const recordAt = (state: SeenChange): StreamRecord =>
     followedRecord({ record, takenAt: entry.takenAt }, changes.slice(0, changes.indexOf(state) + 1), held);
-  const isQueue = (later.info.config.retention ?? "limits") !== "limits";
+  const isQueue = removesAcknowledged(later.info.config);
   const found: SeenChange[] = [];
   for (let index = states.length - 1; index >= 0 && found.length < (isQueue ? 1 : mostStates); index--) {
     const [state, next] = [states[index] as SeenChange, states[index + 1]];

@@ -2,6 +2,7 @@ import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { comparedConsumer, comparedStream, differingFields } from "../../jetstream/compared-config.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { type Context, uncancelled } from "../../system/context.ts";
 import { until } from "../../system/until.ts";
@@ -60,7 +61,7 @@ const isSame = (before: StreamConfig, after: StreamConfig): boolean =>
  * without consumers deletes its messages, and the server refuses limits that a consumer still exceeds.
  */
 function configBeforeConsumers(before: StreamConfig, after: StreamConfig): StreamConfig {
-  const toInterest = after.retention === "interest" && (before.retention ?? "limits") === "limits";
+  const toInterest = after.retention === "interest" && !removesAcknowledged(before);
   const limits = (after.consumer_limits ?? {}) as Readonly<Record<string, number>>;
   const now = (before.consumer_limits ?? {}) as Readonly<Record<string, number>>;
   const tighter = Object.keys(limits).some(

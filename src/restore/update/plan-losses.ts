@@ -1,4 +1,5 @@
 import type { ConsumerConfig, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { isAtLeast, type ServerVersion } from "../../jetstream/server-version.ts";
 import { countText, groupDigits } from "../../text/text.ts";
 import { uncovered } from "./consumer-conflicts.ts";
@@ -53,7 +54,7 @@ export function planStreamLosses(
     const text = `allow_msg_ttl deletes ${whole ? "" : "at least "}${groupDigits(messages)} of ${countText(all, "message")}, because their TTL has expired`;
     if (messages > 0 || !whole) losses.push({ by: "allow_msg_ttl", messages, text });
   }
-  if (config.retention === "interest" && (before.retention ?? "limits") === "limits" && all > 0) {
+  if (config.retention === "interest" && !removesAcknowledged(before) && all > 0) {
     // Messages that a consumer waits for stay. Several consumers may wait for the same ones.
     const waiting = Math.max(
       0,
