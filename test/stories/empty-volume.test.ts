@@ -88,8 +88,11 @@ async function recoverAsTold(disaster: Disaster, home: string): Promise<void> {
   await agent.says("backup", /4 streams/);
 
   for (const name of wiped) await cluster.wipe(name);
-  await Promise.all(wiped.map((name) => cluster.node(name).launch()));
-  await cluster.ready();
+  // A server of 2.15 can crash once, while it replays a restore that it had received. Kubernetes starts it again.
+  await eventually(async () => {
+    await Promise.all(cluster.servers.filter(({ running }) => !running).map((server) => server.launch()));
+    await cluster.ready(5_000);
+  });
   if (!staysEmpty) {
     if (wiped.length === 3) await createStreams(nc);
     // One stream gets more than it had, one less, and one nothing.

@@ -23,7 +23,7 @@ interface Route {
  */
 export async function findClusterProblem(nodes: readonly LocalServer[], missing = 0): Promise<string | undefined> {
   const down = nodes.find(({ running }) => !running);
-  if (down) return `${down.name} is not running`;
+  if (down) return `${down.name} is not running. ${await down.lastWords()}`;
   const metas = new Map<string, MetaGroup>();
   for (const node of nodes) {
     try {

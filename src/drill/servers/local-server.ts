@@ -33,6 +33,8 @@ export class LocalServer implements AsyncDisposable {
   readonly #options: LocalServerOptions;
   #child: ChildProcess | undefined;
   #ports: ServerPorts;
+  /** The size of the log when the server was last started. */
+  #logged = 0;
 
   private constructor(options: LocalServerOptions, binary: string, version: string, directory: string) {
     this.#options = options;
@@ -121,7 +123,7 @@ export class LocalServer implements AsyncDisposable {
     await mkdir(this.storeDirectory, { recursive: true });
     await writeFile(config, serverConfigText(this.#options, this.#ports, this.storeDirectory));
     const log = await open(this.logPath, "a");
-    const { size: logged } = await log.stat();
+    this.#logged = (await log.stat()).size;
     const args = ["-c", config, "--ports_file_dir", portsDirectory, ...(this.#options.args ?? [])];
     const child = spawn(this.binary, args, { stdio: ["ignore", log.fd, log.fd] });
     await log.close();
@@ -139,8 +141,12 @@ export class LocalServer implements AsyncDisposable {
     }
     const timeout = this.running ? "not ready in time. " : "";
     await this.kill();
-    const output = (await readFile(this.logPath)).subarray(logged).toString("utf8").trim();
-    return `${timeout}${spawnError}${shortenLog(output)}`;
+    return `${timeout}${spawnError}${await this.lastWords()}`;
+  }
+
+  /** The few lines of the log that tell why the server has ended since its last start. */
+  async lastWords(): Promise<string> {
+    return shortenLog((await readFile(this.logPath)).subarray(this.#logged).toString("utf8").trim());
   }
 
   /** Resolves when the process has ended, or at once when none runs. */
@@ -187,9 +193,11 @@ export class LocalServer implements AsyncDisposable {
 /** Long enough for a server that has much to write, on a busy machine. */
 export const longestEndMs = 30_000;
 
-/** Keeps the beginning and the end: an error in the arguments is printed first, all others last. */
+/** An error in the arguments is printed first, the place of a crash before a long stack, and all others last. */
 function shortenLog(log: string): string {
   const lines = log.split("\n");
+  const crash = lines.findIndex((line) => /^(panic|fatal error): /.test(line));
+  if (crash >= 0) return lines.slice(crash, crash + 12).join("\n");
   return (lines.length <= 12 ? lines : [...lines.slice(0, 2), "...", ...lines.slice(-8)]).join("\n");
 }
 
