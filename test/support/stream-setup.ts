@@ -26,9 +26,26 @@ export async function createStream(
 ): Promise<StreamFacts> {
   const full = { retention: "limits", storage: "file", num_replicas: options.replicas ?? 1, ...config };
   const created = await settingUp<StreamFacts>(nc, `STREAM.CREATE.${config.name}`, full);
-  // Wherever the stream is placed, the client's server may not know it yet.
-  if (nc.info?.cluster) await awaitInterest(nc, subjectsOf(config));
+  if (!nc.info?.cluster) return created;
+  // The stream's own server has answered. The client's server and the meta leader may not know the stream yet.
+  await awaitInterest(nc, subjectsOf(config));
+  await awaitListed(nc, config.name);
   return created;
+}
+
+/** Waits until the meta leader lists a stream. Before that, it refuses updates and deletions with "not found". */
+async function awaitListed(nc: NatsConnection, name: string): Promise<void> {
+  await eventually(async () => {
+    const names: string[] = [];
+    for (let total = 1; names.length < total && !names.includes(name); ) {
+      const page = await jsRequest<{ total: number; streams: string[] | null }>(nc, "STREAM.NAMES", {
+        offset: names.length,
+      });
+      total = page.streams?.length ? page.total : 0;
+      names.push(...(page.streams ?? []));
+    }
+    assert.ok(names.includes(name), `the meta leader does not list ${name}`);
+  });
 }
 
 function subjectsOf(config: OpenConfig): readonly string[] {
