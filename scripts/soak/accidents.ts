@@ -1,5 +1,5 @@
 // npm run soak -- accidents [--count 60] [--seed 1] [--only 13,17] [--server-version 2.15,2.10] [--servers 1|3]
-// [--controller MS] [--parallel 3] [--verbose]: plays random accidents while publishers and consumers run, and undoes
+// [--controller MS] [--append] [--parallel 3] [--verbose]: plays random accidents while publishers and consumers run, and undoes
 // them. In half of them the command is killed and run again. A failed round prints what happened and the command that
 // repeats it. The last line is "N of N accidents were undone".
 
@@ -21,6 +21,7 @@ const { values } = parseArgs({
     servers: { type: "string" },
     controller: { type: "string" },
     parallel: { type: "string", default: "3" },
+    append: { type: "boolean", default: false },
     verbose: { type: "boolean", default: false },
   },
 });
@@ -35,7 +36,9 @@ if (!Number.isSafeInteger(seed) || !counts.every(isCount) || (values.servers && 
   process.exit(2);
 }
 const versions = values["server-version"]?.split(",");
-const rounds = [...new Set(numbers)].map((number) => planRound(seed, number, { versions, servers, controllerMs }));
+const rounds = [...new Set(numbers)].map((number) =>
+  planRound(seed, number, { versions, servers, controllerMs, appends: values.append }),
+);
 const missing = await prepareServers([...new Set(rounds.map(({ setting }) => setting.version))], console.error);
 if (missing.length > 0) {
   console.error(missing.join("\n"));
@@ -51,7 +54,9 @@ function report(played: PlayedRound): void {
   console.log(`${failed ? "FAILED" : "ok    "} round ${number} of seed ${seed}: ${what}`);
   if (failed || values.verbose) for (const line of tellRound(played)) console.log(`         ${line}`);
   const flags = ["server-version", "servers", "controller"] as const;
-  const where = flags.map((flag) => (values[flag] ? ` --${flag} ${values[flag]}` : "")).join("");
+  const where =
+    flags.map((flag) => (values[flag] ? ` --${flag} ${values[flag]}` : "")).join("") +
+    (values.append ? " --append" : "");
   if (failed) console.log(`         repeat it with: npm run soak -- accidents --seed ${seed} --only ${number}${where}`);
 }
 

@@ -61,7 +61,13 @@ describe("random accidents", () => {
       kill: { after: "open", requests: 0, isSent: true },
     };
     const killed: Round = { ...purge, kill: { after: "delete", requests: 0, isSent: true } };
-    for (const played of await playRounds([killed, queue]))
+    const appended: Round = {
+      ...purge,
+      number: 3,
+      appends: true,
+      kill: { after: "append", requests: 5, isSent: true },
+    };
+    for (const played of await playRounds([killed, queue, appended]))
       assert.deepEqual([played.faults, played.wasKilled], [[], true], tellRound(played).join("\n"));
   });
 });

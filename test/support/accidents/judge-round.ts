@@ -41,6 +41,18 @@ export type Excuse = keyof typeof excuseReasons;
 
 export const textOf = ({ data = "" }: LeaderMessage): string => Buffer.from(data, "base64").toString();
 
+/** Where an appended message was before, as its headers say. Undefined for the others. */
+function originOf({ hdrs = "" }: LeaderMessage): Pick<LeaderMessage, "seq" | "time"> | undefined {
+  const field = (name: string): string | undefined =>
+    new RegExp(`^Relight-Original-${name}: (.*)`, "m").exec(atob(hdrs))?.[1];
+  const time = field("Time");
+  // The server leaves out the zeros at the end.
+  return time === undefined ? undefined : { seq: Number(field("Sequence")), time: time.replace(/\.?0*Z$/, "Z") };
+}
+
+/** The messages that keep their order. */
+const inPlace = (messages: readonly LeaderMessage[]): LeaderMessage[] => messages.filter((one) => !originOf(one));
+
 /** One fault for all texts, or none if there are no texts. */
 const fault = (texts: readonly string[], what: string): string[] =>
   texts.length === 0 ? [] : [`${texts.length} ${what}: ${texts.slice(0, 6).join(", ")}`];
@@ -71,7 +83,10 @@ function owed({ round, sent, backupBegan, accidentEnded }: Evidence): Sent[] {
 /** The faults of one replica, after publishers and consumers have stopped. */
 export function judgeStream(evidence: Evidence, contents: LeaderContents): string[] {
   const { round, sent, seen, accidentBegan, undoEnded } = evidence;
-  const copies = Map.groupBy(contents.messages, textOf);
+  const copies = Map.groupBy(
+    contents.messages.map((one) => ({ ...one, ...originOf(one) })),
+    textOf,
+  );
   const stored = (text: string): LeaderMessage | undefined => copies.get(text)?.[0];
   const texts = (some: readonly Sent[]): string[] => some.map(({ text, seq }) => `${text} (${seq})`);
   const present = sent.filter(({ text }) => copies.has(text));
@@ -108,7 +123,7 @@ function overtaken(acknowledged: readonly Sent[], { messages }: LeaderContents):
   const byText = new Map(acknowledged.map((one) => [one.text, one]));
   const found: Sent[] = [];
   let latest = 0;
-  for (const one of messages.flatMap((message) => byText.get(textOf(message)) ?? [])) {
+  for (const one of inPlace(messages).flatMap((message) => byText.get(textOf(message)) ?? [])) {
     if (one.ended < latest) found.push(one);
     latest = Math.max(latest, one.firstBegan);
   }
@@ -122,10 +137,11 @@ function excuses({ round, sent, workers }: Evidence, { info, messages }: LeaderC
     return ({ text, subject }) => workers.every((worker) => !wants(worker, subject) || worker.answered.has(text));
   const byText = new Map(sent.map((one) => [one.text, one]));
   const bySubject = Map.groupBy(messages, ({ subject }) => subject);
-  const isFull = messages.length === max_msgs || info.state.bytes + 2 * messageBytes > Number(max_bytes);
+  const isFull =
+    messages.length === max_msgs || info.state.bytes + (round.appends ? 5 : 2) * messageBytes > Number(max_bytes);
   return (one) => {
     const own = bySubject.get(one.subject) ?? [];
-    const [oldest] = isFull ? messages : own.length === max_msgs_per_subject ? own : [];
+    const [oldest] = inPlace(isFull ? messages : own.length === max_msgs_per_subject ? own : []);
     return oldest !== undefined && one.firstBegan < (byText.get(textOf(oldest))?.ended ?? 0);
   };
 }

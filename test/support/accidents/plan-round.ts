@@ -37,6 +37,8 @@ export interface Round {
   /** What sees the stream between the accident and the undo. */
   readonly witness: "none" | "backup" | "agent";
   readonly command: "undo" | "restore";
+  /** Default: a swap. */
+  readonly appends?: boolean | undefined;
   readonly kill: KillPoint | undefined;
   /** The command is run once more after its success, and must change nothing. */
   readonly isRepeated: boolean;
@@ -48,6 +50,7 @@ export interface RoundOptions {
   readonly servers?: 1 | 3 | undefined;
   /** Gives every round but a deletion a controller that looks this often, in ms. */
   readonly controllerMs?: number | undefined;
+  readonly appends?: boolean | undefined;
 }
 
 /** What a stream counts for one message of a publisher, roughly. */
@@ -88,7 +91,8 @@ export function planRound(seed: number, number: number, options: RoundOptions = 
     controllerMs: dice.chance(30) && accident !== "deletion" ? dice.pick([50, 200, 1_000]) : undefined,
     witness: dice.pick(["none", "none", "backup", "backup", "agent"] as const),
     command: dice.chance(35) && !isKeys ? "restore" : "undo",
-    kill: (turn + place) % 2 === 1 ? planKill(dice, accident) : undefined,
+    appends: options.appends,
+    kill: (turn + place) % 2 === 1 ? planKill(dice, accident, options) : undefined,
     isRepeated: dice.chance(40),
   };
   return options.controllerMs && accident !== "deletion" ? { ...round, controllerMs: options.controllerMs } : round;
@@ -109,9 +113,10 @@ function planWorkers(dice: Dice, kind: string): WorkerPlan[] {
   }));
 }
 
-function planKill(dice: Dice, accident: AccidentKind): KillPoint {
+function planKill(dice: Dice, accident: AccidentKind, { appends }: RoundOptions): KillPoint {
   const isSent = dice.chance(50);
   if (accident === "overwritten keys") return { after: "write", requests: dice.between(0, 6), isSent };
+  if (appends && accident !== "deletion") return { after: "append", requests: dice.between(0, 6), isSent };
   const steps = accident === "deletion" ? [] : (["block", "block", "delete", "delete"] as const);
   const after = dice.pick(["start", ...steps, "restore", "restore", "open"] as const);
   return { after, requests: dice.between(0, { start: 40, block: 16, delete: 2, restore: 14, open: 0 }[after]), isSent };

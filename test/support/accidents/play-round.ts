@@ -69,12 +69,14 @@ export async function playRound(
     await agent?.says(isGone ? "alarm" : "backup");
     if (!isGone) seen.push(await read());
 
+    const way = round.appends ? "--append" : "--no-append";
     const words =
       round.command === "restore"
-        ? ["restore", "latest", "--if-exists", "merge", "--no-append"]
-        : ["undo", stream, "--no-append", ...(bucket ? ["--to", moment, "--key", "db.*"] : [])];
+        ? ["restore", "latest", "--if-exists", "merge", way]
+        : ["undo", stream, way, ...(bucket ? ["--to", moment, "--key", "db.*"] : [])];
     const floors = round.accident === "filtered purge" ? await application.floors() : undefined;
     application.resume("undo");
+    const undoBegan = performance.now();
     const uncounted: [number, number, Excuse][] = [];
     const noteDeletion = (): void =>
       void uncounted.push([performance.now() - deletionMs, performance.now() + deletionMs, "last acknowledgements"]);
@@ -91,9 +93,11 @@ export async function playRound(
     const isQueuePurge = "retention" in round.config && round.accident.endsWith("purge");
     if (isQueuePurge && !hasRestored && !operator.hasPlanned) {
       excused.add("needed --to");
-      await operator.undo(["undo", stream, "--no-append", "--to", moment]);
+      await operator.undo(["undo", stream, way, "--to", moment]);
     }
     const undoEnded = performance.now();
+    const refused = application.sent.filter(({ began, outcome }) => began > undoBegan && outcome === "refused");
+    if (round.appends && !isGone && refused.length > 0) faults.push(`${refused.length} messages were refused`);
     await goOn();
     if (round.isRepeated && (await operator.undo(words))) faults.push("the same command changed the stream again");
     await agent?.stop();

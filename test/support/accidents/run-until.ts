@@ -19,6 +19,7 @@ const steps = {
   restore: /^\$JS\.API\.STREAM\.(?:RESTORE|CREATE)\..*_RELIGHT\.(?:RESTORED|ORIGIN|\w{22})/s,
   scale: /^\$JS\.API\.STREAM\.UPDATE\..*_RELIGHT\.RESTORED/s,
   open: /^\$JS\.API\.STREAM\.UPDATE\.(?!.*_RELIGHT\.)/s,
+  append: /Relight-Original-Sequence/,
   write: /^\$KV\./,
 } as const;
 

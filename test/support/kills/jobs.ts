@@ -64,6 +64,12 @@ async function createAgain(stream: StageStream): Promise<readonly string[]> {
   return await stream.publish("new", 3);
 }
 
+/** The live stream with the old messages after its new ones. A program may publish in between. */
+async function appendedTo(stage: Stage, old: ExpectedStream, fresh: readonly string[]): Promise<ExpectedStream> {
+  const live = await readExpected(stage, old.config.name, old.subject);
+  return { ...withMore({ ...live, unread: fresh }, old.messages), isUnordered: true };
+}
+
 export const jobs = {
   restore: {
     sources: ["repository", "directory"],
@@ -111,7 +117,34 @@ export const jobs = {
     },
   },
 
-  /** The same with a mirror, which alone has the messages between the backup and the accident. */
+  /** A stream was purged, and gets its old messages at its end. */
+  append: {
+    sources: ["repository", "directory"],
+    async prepare(stage, host, source) {
+      await stage.found();
+      const orders = new StageStream(stage, "ORDERS");
+      const old = await orders.fill();
+      await backUp(host, source);
+      await purgeStream(await stage.connect(), "ORDERS");
+      const streams = [await appendedTo(stage, old, await orders.publish("new", 3))];
+      return { command: `${restoreFrom[source]} --if-exists merge --append --yes`, streams };
+    },
+  },
+
+  /** A work queue was created again, so appending is the default. */
+  queue: {
+    sources: ["repository"],
+    async prepare(stage, host, source) {
+      await stage.found();
+      const queue = new StageStream(stage, "JOBS", { retention: "workqueue" });
+      const old = await queue.fill();
+      await backUp(host, source);
+      const streams = [await appendedTo(stage, old, await createAgain(queue))];
+      return { command: `undo JOBS --yes ${inRepository}`, streams };
+    },
+  },
+
+  /** A stream was created again beside its mirror, which alone has the messages between the backup and the accident. */
   mirror: {
     sources: ["repository", "directory"],
     async prepare(stage, host, source) {

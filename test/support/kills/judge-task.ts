@@ -54,7 +54,7 @@ export async function judgeTask(stage: Stage, task: Task, latecomers: readonly L
     const waitMs = stage.setting.size > 1 || stream.config.mirror ? settleMs : 0;
     const added = await settled(() => assertMessages(stage, nc, stream, own), waitMs);
     await settled(() => assertConsumers(nc, stream), waitMs);
-    if (stream.unread) await assertUnread(nc, stream.config.name, [...stream.unread, ...added]);
+    if (stream.unread) await assertUnread(nc, stream, [...stream.unread, ...added]);
   }
   for (const [account, streams] of Map.groupBy(task.streams, ({ account }) => account)) {
     const found = await jsRequest<{ streams: string[] }>(await stage.connect(account), "STREAM.NAMES");
@@ -70,6 +70,9 @@ export async function judgeTask(stage: Stage, task: Task, latecomers: readonly L
 
 const origins = (streams: readonly ExpectedStream[]): readonly ExpectedStream[] =>
   streams.filter(({ config }) => !config.mirror);
+
+const inOrder = ({ isUnordered }: ExpectedStream, contents: readonly string[]): readonly string[] =>
+  isUnordered ? contents.toSorted() : contents;
 
 async function settled<Value>(attempt: () => Promise<Value>, waitMs: number): Promise<Value> {
   for (const until = Date.now() + waitMs; ; await sleep(500)) {
@@ -105,10 +108,9 @@ async function assertMessages(
   const found = messages.map(contentOf);
   const late = latecomers.filter(({ content, isAcknowledged }) => isAcknowledged || found.includes(content));
   const added = [...late.map(({ content }) => content), `${stream.subject} last`];
-  const inOrder = (contents: readonly string[]) => (stream.isUnordered ? contents.toSorted() : contents);
   assert.deepEqual(
-    inOrder(found),
-    inOrder([...stream.messages, ...added]),
+    inOrder(stream, found),
+    inOrder(stream, [...stream.messages, ...added]),
     `the messages of ${name}, up to ${info.state.last_seq}`,
   );
   assert.deepEqual(
@@ -149,7 +151,8 @@ async function assertConsumers(nc: NatsConnection, { config, unread }: ExpectedS
   assert.equal(1 + (cluster?.replicas?.length ?? 0), config.num_replicas, `the replicas of ${config.name}'s consumer`);
 }
 
-async function assertUnread(nc: NatsConnection, stream: string, expected: readonly string[]): Promise<void> {
+async function assertUnread(nc: NatsConnection, wanted: ExpectedStream, expected: readonly string[]): Promise<void> {
+  const stream = wanted.config.name;
   const found: string[] = [];
   // A consumer hears of the last message a moment after the stream has stored it.
   await settled(async () => {
@@ -157,5 +160,5 @@ async function assertUnread(nc: NatsConnection, stream: string, expected: readon
     found.push(...deliveries.map(({ subject, payload }) => `${subject} ${Buffer.from(payload)}`));
     assert.equal(found.at(-1), expected.at(-1), `the last message that the consumer of ${stream} delivers`);
   }, settleMs);
-  assert.deepEqual(found, expected, `what the consumer of ${stream} delivers`);
+  assert.deepEqual(inOrder(wanted, found), inOrder(wanted, expected), `what the consumer of ${stream} delivers`);
 }
