@@ -2,7 +2,12 @@ import { ignoring } from "../errors.ts";
 import { inEachAccount } from "../jetstream/accounts/in-each-account.ts";
 import { anyAsideSubject } from "../jetstream/aside.ts";
 import type { Session } from "../jetstream/session.ts";
-import { restoreRun, type UnfinishedRestore, unfinishedRestore } from "../jetstream/unfinished-restore.ts";
+import {
+  keepsWaiting,
+  restoreRun,
+  type UnfinishedRestore,
+  unfinishedWithConsumers,
+} from "../jetstream/unfinished-restore.ts";
 import type { Alarm } from "../maintenance/overview/alarm.ts";
 import { isUnfinished } from "../maintenance/overview/unfinished-alarms.ts";
 import { noticeValidMs } from "../repository/restores/restores-under-way.ts";
@@ -87,15 +92,15 @@ export class UnfinishedWatch {
     const { api } = session;
     const marked = await api.streamNames({ subject: anyAsideSubject }).catch(ignoring("PERMISSION_DENIED"));
     if (marked === undefined) return void this.#refused.add(session);
-    // A stream without subjects, or one that is deleted, is known only to the repository.
+    // A stream without subjects, a deleted one, or one with held consumers is known only to the repository.
     const own = (named: readonly Pick<Sighting, "account" | "stream">[]): readonly string[] =>
       named.filter((one) => one.account === account).map(({ stream }) => stream);
     const noted = own([...view.facts.merging, ...view.facts.abandoned]);
     const sightings: Sighting[] = [];
     for (const stream of new Set([...marked, ...noted, ...own(view.facts.blocked)])) {
       const info = await api.streamInfo(stream).catch(ignoring("STREAM_NOT_FOUND"));
-      const found = info && (await unfinishedRestore(api, info.config));
-      if (found?.kind === "blocked") sightings.push({ account, stream, run: found.run });
+      const found = info && (await unfinishedWithConsumers(api, info));
+      if (found && keepsWaiting(found)) sightings.push({ account, stream, run: found.run });
       if (!info && noted.includes(stream)) sightings.push({ account, stream, run: await restoreRun(api, stream) });
     }
     return { account, sightings };

@@ -63,3 +63,7 @@ export const hasErrCode =
   (...codes: readonly unknown[]) =>
   (error: unknown): boolean =>
     isRelightError(error) && codes.includes(error.context.errCode);
+
+/** For `retry`: whether a request has got no answer, as during an election. It may have taken effect. */
+export const gotNoAnswer = (error: unknown): error is RelightError =>
+  isRelightError(error, "TIMEOUT", "JETSTREAM_UNAVAILABLE");

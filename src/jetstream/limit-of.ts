@@ -12,9 +12,15 @@ export const overwritesMessages = (config: StreamConfig): boolean =>
 export const removesAcknowledged = (config: { readonly retention?: unknown }): boolean =>
   (config.retention ?? "limits") !== "limits";
 
-/** How a server counts a message. Source: nats-server `fileStoreMsgSize` and `memStoreMsgSize`. */
-export function storedBytes({ rows }: EntryBatch, row: number, { storage }: Pick<StreamConfig, "storage">): number {
+type Stored = Pick<StreamConfig, "storage">;
+
+/** What a server counts beside the subject, the headers and the payload. Source: nats-server `fileStoreMsgSize`. */
+export const overheadBytes = ({ storage }: Stored, hasHeaders: boolean): number =>
+  storage === "memory" ? 16 : 30 + (hasHeaders ? 4 : 0);
+
+/** How a server counts a message. */
+export function storedBytes({ rows }: EntryBatch, row: number, config: Stored): number {
   const headers = rows.headerLength[row] as number;
-  const overhead = storage === "memory" ? 16 : 30 + (headers > 0 ? 4 : 0);
+  const overhead = overheadBytes(config, headers > 0);
   return overhead + (rows.nameLength[row] as number) + headers + (rows.payloadLength[row] as number);
 }

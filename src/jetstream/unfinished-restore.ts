@@ -1,7 +1,8 @@
 import { ignoring } from "../errors.ts";
 import { shellCommand } from "../hints/shell-command.ts";
-import type { StreamConfig } from "./api-types.ts";
+import type { StreamConfig, StreamInfo } from "./api-types.ts";
 import { asideStage } from "./aside.ts";
+import { isHeld } from "./held-consumer.ts";
 import type { JetStreamApi } from "./jetstream-api.ts";
 import { leftoverText, restoreLeftover } from "./restore-leftovers.ts";
 import { isLocked } from "./stream-lock.ts";
@@ -18,6 +19,9 @@ export interface UnfinishedRestore {
   /** `unknown`: this user may not ask whether the restore is alive. */
   readonly run: "killed" | "running" | "unknown";
 }
+
+/** `held`: the stream is open, but some of its consumers refuse pulls. */
+export type Unfinished = UnfinishedRestore | (Omit<UnfinishedRestore, "kind"> & { readonly kind: "held" });
 
 function markOf(config: StreamConfig): Omit<UnfinishedRestore, "run"> | undefined {
   return asideStage(config) ? { name: config.name, of: config.name, kind: "blocked" } : restoreLeftover(config);
@@ -45,7 +49,25 @@ export async function unfinishedRestore(
   }
 }
 
-/** The same for many streams. */
+/** The same, and it also finds the consumers that a swap holds before it blocks. That takes a request. Never throws. */
+export async function unfinishedWithConsumers(
+  api: JetStreamApi,
+  { config, state }: StreamInfo,
+): Promise<Unfinished | undefined> {
+  const { name } = config;
+  if (markOf(config) || state.consumer_count === 0) return await unfinishedRestore(api, config);
+  const hasHeld = async (): Promise<boolean | undefined> =>
+    (await api.consumers(name).catch(ignoring()))?.consumers.some((one) => isHeld(one.config));
+  if (!(await hasHeld())) return undefined;
+  const run = await restoreRun(api, name);
+  // The restore may have ended well meanwhile.
+  return run === "killed" && (await hasHeld()) === false ? undefined : { name, of: name, kind: "held", run };
+}
+
+/** Whether the stream's applications wait until the restore is finished. */
+export const keepsWaiting = ({ kind }: Unfinished): boolean => kind === "blocked" || kind === "held";
+
+/** {@link unfinishedRestore} for many streams. */
 export async function unfinishedRestores(
   api: JetStreamApi,
   streams: readonly { readonly config: StreamConfig }[],
@@ -79,15 +101,16 @@ async function mayRunEarlierRelease({ connection, inboxPrefix = "_INBOX" }: JetS
   );
 }
 
-const blockedTexts: Readonly<Record<UnfinishedRestore["run"], string>> = {
-  killed: "it takes no messages, because a restore was killed",
-  running: "it takes no messages while a restore is changing it",
-  unknown: "it takes no messages, because a restore was killed or is still running",
+const causes: Readonly<Record<UnfinishedRestore["run"], string>> = {
+  killed: ", because a restore was killed",
+  running: " while a restore is changing it",
+  unknown: ", because a restore was killed or is still running",
 };
 
-/** Says what is the matter with the stream. For a stream that is not blocked, it ends with what to do. Pure. */
-export function unfinishedText({ name, of, kind, run }: UnfinishedRestore): string {
-  if (kind === "blocked") return blockedTexts[run];
+/** Says what is the matter with the stream. For a leftover, it ends with what to do. Pure. */
+export function unfinishedText({ name, of, kind, run }: Unfinished): string {
+  if (kind === "blocked") return `it takes no messages${causes[run]}`;
+  if (kind === "held") return `its workers get no messages${causes[run]}`;
   return run === "running" ? "a restore is working with it" : leftoverText({ name, of, kind });
 }
 

@@ -95,6 +95,9 @@ describe("what an undo says, and what it leaves alone", () => {
     };
     await stage.kill(({ text }) => text.includes("held by a swap"), "undo", "F", "--yes");
     await eventually(async () => assert.equal((await settings())[1], 1e6));
+    assert.match(await stage.expect(0, "stream", "info", "F"), /workers get no messages.*killed.*relight undo F/s);
+    assert.match(await stage.expect(16, "backup", "F"), /F: its clients wait, because a restore has not ended/);
+    assert.match((await stage.run("status")).said, /relight undo \S*F/);
     const said = await stage.expect(0, "undo", "F", "--yes");
     assert.deepEqual(await settings(), ["mine", 60e9]);
     await stage.expect(0, ...commandAfter("has come since:", said), "--safety-dir", stage.path("safety"));
@@ -109,6 +112,31 @@ describe("what an undo says, and what it leaves alone", () => {
     await eventually(async () => assert.equal((await consumerOf("G")).push_bound, true));
     assert.match(await stage.expect(0, "undo", "G", "--yes"), /the clients of consumer "work" have not returned/);
   });
+});
+
+it("MG-40: the plans of an undo and a replacement say what the user's permissions rule out for workers", async () => {
+  const denied = {
+    silent: { publish: { deny: ["$JS.API.CONSUMER.CREATE.S.work"] } },
+    deaf: { subscribe: { deny: ["$JS.API.>"] } },
+  };
+  const limited = Object.entries(denied).map(([user, permissions]) => ({ user, password: "secret", permissions }));
+  const accounts = [{ name: "APP", jetstream: true, users: [{ user: "app", password: "secret" }, ...limited] }];
+  await using stage = await UndoStage.start({ version: "2.15", accounts, noAuthUser: "app" });
+  await stage.create("S");
+  await createConsumer(stage.nc, "S", { durable_name: "work" });
+  await stage.publish("S.old", "old", 5);
+  await stage.expect(0, "backup");
+  await purgeStream(stage.nc, "S");
+  stage.nc.subscribe("worker", { callback: () => {} });
+  stage.nc.publish("$JS.API.CONSUMER.MSG.NEXT.S.work", "1", { reply: "worker" });
+  await eventually(async () => assert.equal((await jsRequest(stage.nc, "CONSUMER.INFO.S.work")).num_waiting, 1));
+  for (const words of ["undo S", "restore latest --if-exists replace"]) {
+    const planFor = (user: string): Promise<string> =>
+      stage.expect(0, ...words.split(" "), "--dry-run", "--user", user, "--password", "secret");
+    assert.match(await planFor("silent"), /consumer "work" may stop until they are restarted/);
+    assert.match(await planFor("deaf"), /consumer "work" return up to 30 s late/);
+    assert.doesNotMatch(await planFor("app"), /this user may not/);
+  }
 });
 
 it("an undo says that an older server starts a consumer in memory again", async () => {
@@ -148,7 +176,12 @@ it("an undo from a repository that may only be read needs a directory, and an ap
     await scene.backUp();
     await purgeStream(scene.nc, scene.name);
     const reader = new UndoScene(scene.name, session, readOnly);
-    if (!append) await assert.rejects(reader.undo(), { code: "STORE_DENIED", hint: /--safety-dir/ });
+    for (const dryRun of append ? [] : [true, false])
+      await assert.rejects(reader.undo({ dryRun }), { code: "STORE_DENIED", hint: /--safety-dir/ });
+    assert.equal(
+      (await reader.undo({ dryRun: true, ...(append ? { append } : { safetyDirectory }) })).status,
+      "planned",
+    );
     mergeOf(await reader.undo(append ? { append } : { safetyDirectory }));
     // Whoever may write finds the receipts, and takes them into the repository.
     assert.equal((await scene.undo()).status, "skipped");

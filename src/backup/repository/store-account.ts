@@ -1,5 +1,6 @@
 import { asRelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { unfinishedWithConsumers } from "../../jetstream/unfinished-restore.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { inParallel, inTurns, type Turns } from "../../system/in-parallel.ts";
@@ -47,6 +48,7 @@ export async function storeAccount(
   const { account, signal } = context;
   const { streams, silent, present, vanished, blocked } = await accountStreams(context, known, options);
   const results: StreamInRun[] = [];
+  const held: AccountInRun["blocked"][number][] = [];
   const settle = (result: StreamInRun): void => {
     results.push(result);
     options.onResult?.(result);
@@ -65,6 +67,10 @@ export async function storeAccount(
       const last = await options.followed.lastBackup(context, info, known.get(keyOf({ account, stream })));
       const stored = await storeStream(context, info, last);
       if (stored) settle({ account, stream, status: "stored", ...stored });
+      // The notice of a killed restore postpones its stream for a while.
+      const mayBeHeld = !options.listed && (stored?.isHeld ?? true);
+      const found = mayBeHeld && (await unfinishedWithConsumers(context.session.api, info));
+      if (found && found.kind === "held") held.push({ account, stream, run: found.run });
     } catch (error) {
       signal?.throwIfAborted();
       // A restore may have deleted the stream while it was read. If the store fails too, the first error says more.
@@ -83,7 +89,7 @@ export async function storeAccount(
       inParallel(own, lanes[kind], (info) => options.turns[kind](() => store(info))),
     ),
   );
-  return { results, present, vanished, blocked };
+  return { results, present, vanished, blocked: [...blocked, ...held] };
 }
 
 /** Estimates a stream's bytes after a sequence. A stream that ends before it has diverged, and counts in full. */

@@ -1,6 +1,7 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
+import { isHeld as isHeldConsumer } from "../../jetstream/held-consumer.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
 import { markDifference } from "../../repository/reports/differences.ts";
@@ -28,6 +29,8 @@ export interface StoredInRun {
   /** "unchanged": no messages were stored. "continued": only new ones. "whole": all of them. */
   readonly how: "unchanged" | "continued" | "whole";
   readonly unexpected: readonly Unexpected[];
+  /** A swap holds some of its consumers. */
+  readonly isHeld: boolean;
 }
 
 /**
@@ -47,6 +50,7 @@ export async function storeStream(
   const known = intact?.record;
   const last = before && known && { entry: before, record: known };
   const { seen, consumers, missing, isUnchanged, disagrees } = await compareWithBackup(context, listed, known);
+  const isHeld = consumers.some(({ config }) => isHeldConsumer(config));
   const unexpected: Unexpected[] = [];
   const note = (code: Unexpected["code"], text: string): void =>
     void unexpected.push({ account, stream: name, code, text });
@@ -63,7 +67,7 @@ export async function storeStream(
   const isRight = early?.kind === "unread" || (early?.kind === "confirmed" && early.record === known);
   if (before && intact?.isWhole && isUnchanged && isRight && context.restores.since(before).length === 0) {
     const entry = { ...before, takenAt: context.started, vanishedAt: null, compared: early.compared, isSafety };
-    return { entry, how: "unchanged", unexpected };
+    return { entry, how: "unchanged", unexpected, isHeld };
   }
   const exactConsumers = await readConsumerStates(context, seen.info, consumers);
   // Consumers may have moved on since the stream was asked, and a comparison takes time. So it is asked again.
@@ -125,7 +129,7 @@ export async function storeStream(
     isSafety,
   };
   context.progress.finish(entry);
-  return { entry, how, unexpected };
+  return { entry, how, unexpected, isHeld };
 }
 
 /** The record's `live` field holds the same information more compactly. */

@@ -3,7 +3,7 @@ import { ExitCode } from "../../errors.ts";
 import { byBucketName } from "../../jetstream/by-bucket-name.ts";
 import type { StreamList } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { unfinishedRestore, unfinishedRestores } from "../../jetstream/unfinished-restore.ts";
+import { unfinishedRestores, unfinishedWithConsumers } from "../../jetstream/unfinished-restore.ts";
 import { formatBytes, groupDigits, shortNameList } from "../../text/text.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { shortJsonOption } from "../options/shared-options.ts";
@@ -101,7 +101,7 @@ export function registerStreamInfo(parent: Command): void {
       call: (context) =>
         withSession(context, {}, async ({ session }) => {
           const info = await byBucketName(session.api, stream, (name) => session.api.streamInfo(name));
-          return { ...info, unfinished: await unfinishedRestore(session.api, info.config) };
+          return { ...info, unfinished: await unfinishedWithConsumers(session.api, info) };
         }),
       renderer: {
         text: (info) => printText(renderStreamInfo(info)),

@@ -68,7 +68,7 @@ async function printBackup({ backup, accounts: { isSite, nameOf, connections }, 
   for (const one of unexpected) if (one.code !== "failed") printText(`NOTE    ${nameOf(one)}: ${one.text}\n`);
   for (const one of postponed)
     printText(`NOTE    ${nameOf(one)}: a restore is changing it, so it keeps its last backup\n`);
-  for (const one of blocked) printText(`NOTE    ${nameOf(one)}: it takes no messages, because a merge has not ended\n`);
+  for (const one of blocked) printText(`NOTE    ${nameOf(one)}: its clients wait, because a restore has not ended\n`);
   const lost = [...unexpected.filter(isLoss), ...blocked];
   const found = new Set(lost.map(keyOf));
   const connectionOf = lost.length + losses.length > 0 ? await connections() : undefined;

@@ -10,6 +10,7 @@ import { isRelightError } from "../../errors.ts";
 import { defaultThresholds, noWords, type PlanRequest } from "../plan/plan-request.ts";
 import type { ObservedStream, Probe } from "../state/cluster-state.ts";
 import { emptyLedger } from "../state/ledger.ts";
+import { chosenStreams } from "../verify/verify-cluster.ts";
 import type { ChangePlan, StreamChange } from "./group-facts.ts";
 import { planChange } from "./plan-change.ts";
 
@@ -212,4 +213,11 @@ describe("planChange: move", () => {
     ]);
     assert.deepEqual(codes(plan(move, { servers: ["n1", "n2", "n3"] })), ["no-candidate"]);
   });
+});
+
+it("a change and a verification take the name of a bucket for its stream", () => {
+  const probe = sketchProbe(four, [sketchStream("KV_conf", { peers: ["+n1", "+n2", "+n3"], leader: "n1" })]);
+  const request = { ...requestOf({}), clusterState: sketchClusterState(probe) };
+  const { step } = planChange(request, { verb: "step-down", stream: "conf", preferred: null });
+  assert.deepEqual([step.target.stream, chosenStreams(probe, ["conf"])[0]?.name], ["KV_conf", "KV_conf"]);
 });

@@ -1,5 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import { streamMeant } from "../../text/bucket-names.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
 import { nameList } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
@@ -178,17 +179,16 @@ const verbs: { readonly [Verb in StreamChange["verb"]]: PlanVerb<Verb> } = {
 };
 
 /** Finds the stream in the account of the credential. Other accounts may have one of the same name. */
-function findStream(view: View, name: string): StreamHealth {
+function findStream(view: View, typed: string): StreamHealth {
+  const known = view.streams.map((one) => ({ stream: one.name }));
+  const name = streamMeant(typed, known);
   const { later } = view.request.clusterState;
   const own = isKnown(later.sight.account) ? later.sight.account : null;
   const named = view.streams.filter((stream) => stream.name === name && stream.seen !== null);
   const found =
     named.find(({ account }) => account === own) ?? named.find(({ seen }) => seen?.answer.kind !== "not-asked");
   if (found) return found;
-  const meant = didYouMean(
-    name,
-    view.streams.map((one) => ({ stream: one.name })),
-  );
+  const meant = didYouMean(name, known);
   throw new RelightError("STREAM_NOT_FOUND", `the account has no stream "${name}"${meant}`);
 }
 

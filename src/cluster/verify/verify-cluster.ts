@@ -2,6 +2,7 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { EventContext } from "../../system/context.ts";
+import { streamMeant } from "../../text/bucket-names.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
 import { allStreams, byAccount, type ClusterState, type ObservedStream, type Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
@@ -62,17 +63,16 @@ export async function verifyCluster(options: VerifyClusterOptions): Promise<Veri
 }
 
 /** The streams with these names, or all. Throws STREAM_NOT_FOUND for an unknown name. */
-export function chosenStreams(probe: Probe, wanted: readonly string[]): readonly ObservedStream[] {
+export function chosenStreams(probe: Probe, typed: readonly string[]): readonly ObservedStream[] {
   const all = allStreams(probe);
-  if (wanted.length === 0) return all;
+  if (typed.length === 0) return all;
+  const known = all.map(({ account, name }) => ({ account, stream: name }));
+  const wanted = typed.map((word) => streamMeant(word, known));
   const fits = ({ account, name }: ObservedStream, word: string): boolean =>
     word === name || word === `${account}/${name}`;
   for (const word of wanted) {
     if (all.some((stream) => fits(stream, word))) continue;
-    const meant = didYouMean(
-      word,
-      all.map(({ account, name }) => ({ account, stream: name })),
-    );
+    const meant = didYouMean(word, known);
     throw new RelightError("STREAM_NOT_FOUND", `no stream "${word}" was seen${meant}`, {
       hint: `Streams that were seen: ${all.map(({ account, name }) => `${account}/${name}`).join(", ") || "none"}.`,
     });

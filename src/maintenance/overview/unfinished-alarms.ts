@@ -24,7 +24,7 @@ export function unfinishedAlarms(facts: RepositoryFacts): readonly Alarm[] {
       return {
         ...about,
         id,
-        text: `${key}: it takes no messages, because a restore has not ended`,
+        text: `${key}: its clients wait, because a restore has not ended`,
         hint: finishHint(key),
       };
     }

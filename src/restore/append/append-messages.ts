@@ -2,6 +2,7 @@ import { asRelightError, isRelightError } from "../../errors.ts";
 import { consumerFacts } from "../../formats/directory/archive-facts.ts";
 import { type Message, messagesOf } from "../../formats/message-batches.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { gotNoAnswer } from "../../jetstream/api-error.ts";
 import type { AccountInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { maxPayloadOf } from "../../jetstream/link-limit.ts";
@@ -67,13 +68,7 @@ export async function appendMessages(
       await appendWhatIsLeft(context, job, planned, { seen, onBack });
       return { info: (await findLed(session, stream, context)) ?? seen, notes };
     } catch (error) {
-      const isPassing = isRelightError(
-        error,
-        "TIMEOUT",
-        "JETSTREAM_UNAVAILABLE",
-        "CONNECTION_LOST",
-        "STREAM_NOT_FOUND",
-      );
+      const isPassing = gotNoAnswer(error) || isRelightError(error, "CONNECTION_LOST", "STREAM_NOT_FOUND");
       const isOver = clock.monotonic() - movedAt > timings.election.withinMs || session.api.connection.isClosed();
       if (isRelightError(error, "LOCKED", "PLAN_OUTDATED")) throw error;
       if (!isPassing || isOver) {

@@ -4,7 +4,7 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { subjectsOf } from "../../jetstream/consumer-filters.ts";
-import { limitOf, removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { limitOf, overheadBytes, removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { type History, readOnly } from "../../source/merge/history.ts";
 import type { MergedConsumer } from "../../source/merge/merge-consumers.ts";
 import type { Merge } from "../../source/merge/merge-histories.ts";
@@ -46,9 +46,6 @@ export interface AppendCase {
   readonly outcomes: readonly MergedConsumer[];
 }
 
-/** What a file store keeps beside the subject, the headers and the payload. */
-const recordBytes = 34;
-
 /** Reads and verifies the lost messages, and no others. Throws what the source throws. */
 export async function planAppend(context: Context, given: AppendCase): Promise<PlannedAppend> {
   const { merge, live, target, copies } = given;
@@ -83,7 +80,7 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
   let against: Refusal | undefined;
   await read(sequences, (message, size) => {
     against ??= check(message, size);
-    bytes += storedSize(message, size) + receiptBytes(config.name);
+    bytes += storedSize(config, message, size) + receiptBytes(config.name);
     hasRollups ||= fieldOf(message.headers, "Nats-Rollup") !== undefined;
     for (const reader of readers.filter(({ filters }) => filters.some((one) => one.covers(message.subject)))) {
       reader.gets++;
@@ -115,7 +112,8 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
   };
 }
 
-const storedSize = ({ subject }: Message, bytes: number): number => recordBytes + Buffer.byteLength(subject) + bytes;
+const storedSize = (config: StreamConfig, { subject }: Message, bytes: number): number =>
+  overheadBytes(config, true) + Buffer.byteLength(subject) + bytes;
 
 /** The oldest messages give way, so that no live one has to. */
 async function overMaxBytes(
@@ -126,12 +124,12 @@ async function overMaxBytes(
   let excess = state.bytes - limitOf(config.max_bytes);
   if (!Number.isFinite(excess)) return found;
   await read((message, bytes) => {
-    excess += storedSize(message, bytes);
+    excess += storedSize(config, message, bytes);
   });
   if (excess <= 0) return found;
   await read((message, bytes) => {
     if (excess > 0) found.append(message.sequence);
-    excess -= storedSize(message, bytes);
+    excess -= storedSize(config, message, bytes);
   });
   return found;
 }

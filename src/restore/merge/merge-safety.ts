@@ -1,4 +1,4 @@
-import { isRelightError, RelightError } from "../../errors.ts";
+import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
 import { ifWritable, listReports } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readMergeReports, unfinishedMerges, writeMergeNotes } from "../../repository/restores/merge-notes.ts";
@@ -16,9 +16,7 @@ import { type SwapSafety, safetyInRepository } from "../swap/swap-safety.ts";
 export async function safetyRepository({ options }: RestoreJob, { sources }: Ground): Promise<Repository | undefined> {
   const { repository, safetyDirectory, dryRun } = options;
   if (!repository || repository.store.asOf) return undefined;
-  if (safetyDirectory === undefined || dryRun) return repository;
-  const removed = writeMergeNotes(repository, []).then(({ name }) => repository.store.delete(name).catch(() => {}));
-  if (await ifWritable(removed)) return repository;
+  if (safetyDirectory === undefined || dryRun || (await ifWritable(tryWriting(repository)))) return repository;
   const reports = await listReports(repository);
   const notes = unfinishedMerges(
     await readMergeReports(repository, reports),
@@ -27,6 +25,21 @@ export async function safetyRepository({ options }: RestoreJob, { sources }: Gro
   // Only the repository's journal knows what such a merge has saved.
   const isBegun = [...notes.values()].some(({ stream }) => sources.some((source) => source.stream === stream));
   return isBegun ? repository : undefined;
+}
+
+/** A dry run must not pass where the first write of the real run would fail. Throws STORE_DENIED, FILE_SYSTEM. */
+export async function requireSafetyInDryRun({ options, results }: RestoreJob, repository: Repository): Promise<void> {
+  const needsSafety = results.some(({ status, plan }) => status === "planned" && plan.merge?.way !== "append");
+  if (!needsSafety || options.safetyDirectory !== undefined) return;
+  await tryWriting(repository).catch((error: unknown) => {
+    throw withReadOnlyHint(asRelightError(error));
+  });
+}
+
+/** No store tells its permissions, so this writes an empty note and deletes it. */
+async function tryWriting(repository: Repository): Promise<void> {
+  const { name } = await writeMergeNotes(repository, []);
+  await repository.store.delete(name).catch(() => {});
 }
 
 /** In the repository, or else in directories with their notes on this host. Throws the repository's read errors. */

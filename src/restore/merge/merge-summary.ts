@@ -14,9 +14,9 @@ import { consumerNames } from "../plan/consumer-names.ts";
 import { isOrdered } from "../plan/plan-consumers.ts";
 import type { MergePlan, MessageSpan, RestoreTarget } from "../plan/restore-plan.ts";
 import { roomForSwap } from "../plan/room-needed.ts";
+import { withWaitingPulls } from "../plan/workers-in-use.ts";
 import { losesPosition } from "../publish/recreate-consumers.ts";
 import { foreignOriginWarnings } from "../swap/keep-at-origins.ts";
-import { consumersInUse } from "../swap/workers.ts";
 import type { LiveHistory } from "./live-history.ts";
 
 interface Facts {
@@ -68,7 +68,7 @@ export function summaryOf(
     consumed,
     removedAgain: removed,
     consumers: toldConsumers(merged, reported, version),
-    waiting: consumersInUse(live?.reported ?? [], 0).flatMap(({ name, num_waiting }) => (num_waiting > 0 ? name : [])),
+    waiting: withWaitingPulls(live?.reported ?? []),
     otherSettings: live ? settingsOf(older.description.config, live.info.config) : [],
     refusedSeconds: Math.ceil(rate.seconds + messages / rate.messages + decodedBytes / rate.bytes),
     roomBytes: grows + stages,

@@ -20,6 +20,7 @@ import type { SwapJournal, UnfinishedMerge } from "../journal/swap-journal.ts";
 import type { Elsewhere } from "../plan/elsewhere.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
 import type { MergePlan, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
+import { workerWarnings } from "../plan/workers-in-use.ts";
 import { isDeaf } from "../swap/block-publishers.ts";
 import { findLed, reportedConsumers } from "../swap/find-led.ts";
 import { chooseWay } from "./choose-way.ts";
@@ -29,7 +30,7 @@ import { MergeSteps } from "./merge-steps.ts";
 import { mergeWarnings, summaryOf } from "./merge-summary.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 import type { Relatives } from "./relatives.ts";
-import { blockRefusals, withSuccessorHint, workerWarnings } from "./swap-checks.ts";
+import { blockRefusals, withSuccessorHint } from "./swap-checks.ts";
 import { unseenAfter, wereConsumed } from "./were-consumed.ts";
 
 export interface PlanMergeOptions extends RestoreOptions, Context {

@@ -9,7 +9,7 @@ import type { Ground, RestoreJob, Work } from "../restore-job.ts";
 import { known, type StreamRestoreResult } from "../restore-result.ts";
 import { findLed } from "../swap/find-led.ts";
 import type { SwapSafety } from "../swap/swap-safety.ts";
-import { mergeSafety, safetyRepository } from "./merge-safety.ts";
+import { mergeSafety, requireSafetyInDryRun, safetyRepository } from "./merge-safety.ts";
 import { StreamMerges } from "./merge-streams.ts";
 import { type LiveBucket, type PlannedBucket, planBucket } from "./plan-bucket.ts";
 import { BucketWrites, writtenBucket } from "./write-buckets.ts";
@@ -43,10 +43,14 @@ export async function planMerges(job: RestoreJob, ground: Ground): Promise<Work[
   };
   const repository = await safetyRepository(job, ground);
   const writes = new BucketWrites(job, (await Array.fromAsync(readAhead(buckets, atOnce, plan))).flat(), repository);
-  if (sources.length === 0) return [writes];
-  const cut = keys?.length ? { select: { subjects: await subjectsOfKeys(sources, keys, signal) } } : options.cut;
-  const safety = (): Promise<SwapSafety> => mergeSafety(job, ground, repository);
-  return [writes, await StreamMerges.plan(job, { ...ground, sources }, { cut, safety })];
+  const works: Work[] = [writes];
+  if (sources.length > 0) {
+    const cut = keys?.length ? { select: { subjects: await subjectsOfKeys(sources, keys, signal) } } : options.cut;
+    const safety = (): Promise<SwapSafety> => mergeSafety(job, ground, repository);
+    works.push(await StreamMerges.plan(job, { ...ground, sources }, { cut, safety }));
+  }
+  if (options.dryRun && repository) await requireSafetyInDryRun(job, repository);
+  return works;
 }
 
 async function liveBuckets(

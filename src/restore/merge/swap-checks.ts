@@ -1,16 +1,12 @@
-import { ignoring, isRelightError } from "../../errors.ts";
 import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { setAside, withoutAside } from "../../jetstream/aside.ts";
-import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
-import { consumerNames } from "../plan/consumer-names.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
-import { pullSubject } from "../swap/workers.ts";
 
 /** Why the server would not let a swap block the stream. Pure. */
 export function blockRefusals(config: StreamConfig, version: ServerVersion): Refusal[] {
@@ -20,33 +16,6 @@ export function blockRefusals(config: StreamConfig, version: ServerVersion): Ref
   if (isAllowed || !versionRules(version).checksRepublishSource) return [];
   const text = `nats-server ${version.text} cannot block the publishers of a stream with republish.src`;
   return [{ code: "config", text, hint: "Upgrade the server to 2.10 or newer." }];
-}
-
-/** Without the permission, a server behind a leaf connection says nothing. */
-const answerMs = 2_000;
-
-/** Says what this user cannot do for the clients that wait for messages. It changes nothing. */
-export async function workerWarnings(api: JetStreamApi, stream: string, waiting: readonly string[]): Promise<string[]> {
-  const [first] = waiting;
-  if (first === undefined) return [];
-  const whose = `the clients of ${consumerNames(waiting.map((name) => ({ name })))}`;
-  // The server refuses an empty request.
-  const mayUpdate = await api.request(`CONSUMER.CREATE.${stream}.${first}`, undefined, { timeoutMs: answerMs }).then(
-    () => true,
-    (error: unknown) => isRelightError(error, "API_ERROR"),
-  );
-  if (!mayUpdate) return [`${whose} may stop until they are restarted, because this user may not update consumers`];
-  let mayListen = true;
-  const subscription = api.connection.subscribe(pullSubject(stream), {
-    callback: (error) => {
-      mayListen &&= !error;
-    },
-  });
-  await api.connection.flush().catch(ignoring());
-  subscription.unsubscribe();
-  return mayListen
-    ? []
-    : [`${whose} return up to 30 s late, because this user may not subscribe to ${pullSubject(stream)}`];
 }
 
 /** A merge cannot take another name or other subjects, so the usual hint would not work. Pure. */

@@ -14,6 +14,8 @@ export interface LiveSurroundings {
   readonly existing?: StreamInfo | undefined;
   /** What `existing` holds, if it is replaced. */
   readonly content?: LiveContent | undefined;
+  /** What this user cannot do for the clients of `existing`. */
+  readonly workers?: readonly string[] | undefined;
 }
 
 /** Adds what becomes of the live messages and of the copies. `content`: what the backup gives the stream. Pure. */
@@ -45,6 +47,7 @@ export function withSurroundings(
     warnings: [
       ...plan.warnings,
       ...(leaving ? leavingWarnings(leaving, stream) : []),
+      ...(live.workers ?? []),
       ...copies.map((copy) => copyText(copy, stream, last)),
       ...(isMirrorAhead ? ["--if-exists merge takes the messages after the backup from a mirror"] : []),
     ],

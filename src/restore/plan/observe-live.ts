@@ -3,8 +3,9 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { liveContent } from "./live-content.ts";
 import { copiesNow, unlessCancelled } from "./live-copies.ts";
 import { type PreparedRestore, withContent } from "./prepare-restore.ts";
+import { withWaitingPulls, workerWarnings } from "./workers-in-use.ts";
 
-/** Plans a replacement again with what the live stream holds. Throws CANCELLED. */
+/** Plans a replacement again with what the live stream holds, and with who reads it. Throws CANCELLED. */
 export async function withLiveContent(
   api: JetStreamApi,
   prepared: PreparedRestore,
@@ -12,7 +13,10 @@ export async function withLiveContent(
   signal?: AbortSignal,
 ): Promise<PreparedRestore> {
   const content = await liveContent(api, existing, prepared, signal).catch(unlessCancelled);
-  return withContent({ ...prepared, live: { ...prepared.live, existing, content } }, prepared.content);
+  const { name } = existing.config;
+  const listed = existing.state.consumer_count > 0 ? await api.consumers(name).catch(unlessCancelled) : undefined;
+  const workers = await workerWarnings(api, name, withWaitingPulls(listed?.consumers ?? []));
+  return withContent({ ...prepared, live: { ...prepared.live, existing, content, workers } }, prepared.content);
 }
 
 /** Plans a replacement again if the live stream has changed since it was planned. Throws what the API throws. */

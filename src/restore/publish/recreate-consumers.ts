@@ -1,6 +1,7 @@
 import { ignoring, isRelightError } from "../../errors.ts";
 import type { ArchiveFacts, ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import { adaptConsumer, withFields } from "../../jetstream/adapt-consumer.ts";
+import { gotNoAnswer } from "../../jetstream/api-error.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
@@ -90,7 +91,6 @@ export async function resetInMemory(api: JetStreamApi, { plan, facts }: Prepared
     if (!isWanted || floor === 0 || losesPosition(config, api.serverVersion)) continue;
     // In a cluster, nobody listens until the consumer has a leader.
     const reset = (): Promise<unknown> => api.request(`CONSUMER.RESET.${plan.stream}.${name}`, { seq: floor + 1 });
-    const isPassing = (error: unknown): boolean => isRelightError(error, "TIMEOUT", "JETSTREAM_UNAVAILABLE");
-    await retry({}, timings.assignment, reset, isPassing).catch(ignoring());
+    await retry({}, timings.assignment, reset, gotNoAnswer).catch(ignoring());
   }
 }

@@ -1,9 +1,8 @@
 import type { Msg, Subscription } from "@nats-io/nats-core";
 import { ignoring, isRelightError } from "../../errors.ts";
-import { hasErrCode } from "../../jetstream/api-error.ts";
+import { gotNoAnswer, hasErrCode } from "../../jetstream/api-error.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { ConsumerConfig, ConsumerInfo } from "../../jetstream/api-types.ts";
-import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { held, isHeld, withoutHold } from "../../jetstream/held-consumer.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { isAtLeast } from "../../jetstream/server-version.ts";
@@ -12,32 +11,16 @@ import { type Context, clockOf, type EventContext, uncancelled } from "../../sys
 import { inParallel } from "../../system/in-parallel.ts";
 import { type Patience, retry, until } from "../../system/until.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
-import { isOrdered } from "../plan/plan-consumers.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
+import { consumersInUse, isReader, pullSubject } from "../plan/workers-in-use.ts";
 
 const atOnce = 16;
 /** A client that fetches takes a new reply subject for each pull, and tries again at once when one is refused. */
 const mostPulls = 2_000;
-/** A worker that is busy with its last batch has no pull waiting. */
-const recentMs = 60_000;
 /** A hold that takes longer than this is announced. */
 const quickly: Patience = { withinMs: 1_000, everyMs: 50 };
 
-const isReader = ({ config }: ConsumerInfo): boolean => !isOwnConsumer(config) && !isOrdered({ config });
-
 const isListening = ({ num_waiting, push_bound }: ConsumerInfo): boolean => num_waiting > 0 || push_bound === true;
-
-/** The pull consumers that a client seems to use. Ordered ones are created again by their clients. Pure. */
-export const consumersInUse = (consumers: readonly ConsumerInfo[], now: number): ConsumerInfo[] =>
-  consumers.filter((one) => {
-    const { last_active } = one.delivered as { readonly last_active?: string };
-    const isRecent = (Date.parse(String(one.ts)) || now) - Date.parse(last_active ?? "") < recentMs;
-    return isReader(one) && !one.config.deliver_subject && (one.num_waiting > 0 || isRecent || isHeld(one.config));
-  });
-
-/** Clients send their pulls here. A server maps the subject of a domain to the one without. */
-export const pullSubject = (stream: string, consumer = "*"): string =>
-  `$JS.API.CONSUMER.MSG.NEXT.${stream}.${consumer}`;
 
 /** Gives held consumers their own settings back. Returns a note for each that the server refuses. Throws TIMEOUT. */
 export async function releaseConsumers(
@@ -46,9 +29,8 @@ export async function releaseConsumers(
   consumers: readonly ConsumerInfo[],
 ): Promise<string[]> {
   const notes: string[] = [];
-  const isPassing = (error: unknown): boolean => isRelightError(error, "TIMEOUT", "JETSTREAM_UNAVAILABLE");
   const release = (one: ConsumerInfo): Promise<void> =>
-    retry(context, timings.election, () => update(api, one, withoutHold(one.config)), isPassing).catch(
+    retry(context, timings.election, () => update(api, one, withoutHold(one.config)), gotNoAnswer).catch(
       (error: unknown) => {
         if (!isRelightError(error, "API_ERROR", "PERMISSION_DENIED")) throw error;
         notes.push(
