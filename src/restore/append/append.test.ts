@@ -7,6 +7,7 @@ import { eventually } from "../../../test/support/eventually.ts";
 import { jsRequest } from "../../../test/support/js-request.ts";
 import type { Published } from "../../../test/support/kills/run-watched.ts";
 import { publishOne } from "../../../test/support/publish.ts";
+import { answer, fetchMessages } from "../../../test/support/pull.ts";
 import { createConsumer, purgeStream } from "../../../test/support/stream-setup.ts";
 import { testedCases } from "../../../test/support/tested-versions.ts";
 import { UndoStage } from "../../../test/support/undo-stage.ts";
@@ -81,6 +82,36 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
       await expectNoReceipts();
       assert.doesNotMatch(await stage.expect(0, "undo"), /^A /m);
       await stage.expect(0, "backup", "A");
+    });
+
+    it("creates the lost consumers that need no position, and names the others", async () => {
+      await stage.create("LOST");
+      await createConsumer(stage.nc, "LOST", { durable_name: "all" });
+      await createConsumer(stage.nc, "LOST", { durable_name: "fresh", deliver_policy: "new" });
+      await stage.publish("LOST.old", "old", 5);
+      await stage.expect(0, "backup", "LOST");
+      await jsRequest(stage.nc, "STREAM.DELETE.LOST");
+      await stage.create("LOST");
+      await stage.publish("LOST.new", "new", 3);
+      assert.match(await stage.expect(0, ...append("LOST")), /"all" comes back.*consumer "fresh": lost with/s);
+      await eventually(async () => assert.equal((await jsRequest(stage.nc, "CONSUMER.INFO.LOST.all")).num_pending, 8));
+    });
+
+    it("counts the repeats of a consumer that is newer than the backup, or has a gap in its acknowledgements", async () => {
+      await stage.create("TWICE", { storage: "memory" });
+      const read = async (name: string, left: number): Promise<void> => {
+        await createConsumer(stage.nc, "TWICE", { durable_name: name });
+        await answer(stage.nc, (await fetchMessages(stage.nc, "TWICE", name, 10)).slice(left));
+      };
+      await stage.publish("TWICE.old", "old", 10);
+      await stage.publish("TWICE.stays", "stays", 1);
+      await read("gap", 1);
+      await stage.expect(0, "backup", "TWICE");
+      await read("newer", 0);
+      await purgeStream(stage.nc, "TWICE", { filter: "TWICE.old" });
+      const said = await stage.expect(0, ...append("TWICE"), "--dry-run");
+      assert.match(said, /"gap" .*up to (9|10) messages twice/);
+      assert.match(said, /"newer" .*up to 10 messages twice/);
     });
 
     it("MG-36: adds nothing twice after a kill, a second run, or a later swap", async () => {

@@ -29,7 +29,7 @@ export interface PlannedAppend {
   readonly bytes: number;
   /** Those for which `max_bytes` has no room, once they have their new headers. */
   readonly removed: readonly RemovedAgain[];
-  /** Consumers that went with an earlier queue. They need no position, so they are created again. */
+  /** Consumers that went with an earlier stream, and are owed all of this one. They need no position. */
   readonly comingBack: readonly ArchivedConsumer[];
   readonly consumers: readonly MergedConsumer[];
   readonly refusals: readonly Refusal[];
@@ -42,7 +42,7 @@ export interface AppendCase {
   readonly target: RestoreTarget;
   /** The streams that copy from it. */
   readonly copies: readonly string[];
-  /** What a swap would mean for the consumers. */
+  /** What a swap would mean for the consumers. The last entry of a name counts. */
   readonly outcomes: readonly MergedConsumer[];
 }
 
@@ -69,7 +69,10 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
 
   const isQueue = removesAcknowledged(config);
   const gone = older.consumers.filter(({ name }) => merge.comingBack.has(name));
-  const comingBack = isQueue ? gone : [];
+  const comingBack = gone.filter(
+    ({ config: own }) => isQueue || (alignment.relation === "created-anew" && (own.deliver_policy ?? "all") === "all"),
+  );
+  const staysGone = gone.filter((one) => !comingBack.includes(one));
   const readers = [...live.consumers, ...comingBack].map(({ name, config: own }) => ({
     name,
     filters: subjectsOf(own).map((text) => new SubjectPattern(text)),
@@ -92,11 +95,12 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
   const outcomes = new Map(given.outcomes.map((one) => [one.name, one]));
   const consumers = readers.map(({ name, gets }): MergedConsumer => {
     const { from = "live", gets: owed = 0, twice = 0 } = outcomes.get(name) ?? {};
+    const isNew = from === "live" && alignment.relation !== "continued";
     // It gets those too that a swap would know it has acknowledged.
-    return { name, from, gets, twice: from === "live" ? 0 : Math.min(gets, Math.max(0, gets - owed) + twice) };
+    return { name, from, gets, twice: isNew ? 0 : Math.min(gets, Math.max(0, gets - owed) + twice) };
   });
   const { count: messages, first: firstSequence, last: lastSequence } = tooMany;
-  const notBack = `${consumerNames(gone)}: lost with the earlier stream, and only a swap brings that back`;
+  const notBack = `${consumerNames(staysGone)}: lost with the earlier stream, and only a swap brings that back`;
   return {
     older,
     sequences,
@@ -105,10 +109,7 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
     comingBack,
     consumers,
     refusals: against ? [against] : roomRefusals(config, bytes, target),
-    warnings: [
-      ...appendWarnings({ config, copies, hasRollups }),
-      ...(gone.length > comingBack.length ? [notBack] : []),
-    ],
+    warnings: [...appendWarnings({ config, copies, hasRollups }), ...(staysGone.length > 0 ? [notBack] : [])],
   };
 }
 

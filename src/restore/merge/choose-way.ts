@@ -38,7 +38,8 @@ export async function chooseWay(context: Context, swap: PlannedMerge, choice: Ch
   const needsSwap = changesSettings(options) || relatives.copies.length + relatives.backedUp.length > 0;
   const isWanted = options.append ?? (isBegun || (renumbersJobs && !needsSwap));
   const copies = [...new Set(relatives.copies.map(copyName))];
-  const outcomes = swap.merged.outcomes;
+  // Those of the plan also count what a consumer without an exact state has had.
+  const outcomes = [...swap.merged.outcomes, ...(plan.merge?.consumers ?? [])];
   const append =
     isWanted && !impossible ? await planAppend(context, { merge, live, target, copies, outcomes }) : undefined;
   const refusals = append?.refusals ?? (impossible ? [impossible] : []);
