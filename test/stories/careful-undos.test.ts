@@ -4,6 +4,7 @@ import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RelightError } from "../../src/errors.ts";
 import type { ConsumerInfo } from "../../src/jetstream/api-types.ts";
+import { RealClient } from "../support/clients/real-client.ts";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { answer, fetchMessages } from "../support/pull.ts";
@@ -45,6 +46,33 @@ describe("what an undo says, and what it leaves alone", () => {
     assert.doesNotMatch(said, /Consumer "tail"/);
     await stage.expect(0, ...commandAfter("has come since:", said), "--safety-dir", stage.path("safety"));
     assert.deepEqual(await stage.texts("A"), fresh);
+  });
+
+  for (const retention of ["interest", "limits"]) {
+    it(`warns of late acknowledgements where a swap renumbers the messages of ${retention}`, async () => {
+      const begin = async (prefix: string): Promise<void> => {
+        await stage.create(retention, { retention });
+        await createConsumer(stage.nc, retention, { durable_name: "work" });
+        await stage.publish(`${retention}.a`, prefix, 3);
+      };
+      await begin("old");
+      await stage.expect(0, "backup", retention);
+      await jsRequest(stage.nc, `STREAM.DELETE.${retention}`);
+      await begin("new");
+      await fetchMessages(stage.nc, retention, "work", 1);
+      assert.match(await stage.expect(0, "undo", retention, "--dry-run"), /stop the workers first.*--append/s);
+    });
+  }
+
+  it("says that a replacement leaves an ordered reader ahead of its stream", async () => {
+    await backedUp("AHEAD");
+    await stage.publish("AHEAD.new", "new", 2);
+    const plan = (): Promise<string> =>
+      stage.expect(0, "restore", "latest", "AHEAD", "--if-exists", "replace", "--dry-run");
+    assert.doesNotMatch(await plan(), /restart ordered/);
+    using _reader = await RealClient.start("go ordered", stage.url, "AHEAD");
+    await eventually(async () => assert.equal((await stage.info("AHEAD")).state.consumer_count, 1));
+    assert.match(await plan(), /restart ordered consumers and watchers.* up to sequence 22/);
   });
 
   it("warns of a message that was erased", async () => {

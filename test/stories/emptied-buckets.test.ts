@@ -68,6 +68,7 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     assert.match(await stage.expect(0, "stream", "info", "named"), /KV_named/);
     await stage.expect(0, "stream", "backup", "named", stage.path("named"));
     await stage.expect(0, "backup", "named");
+    assert.match(await stage.expect(0, "find", "named", "--subject", ">"), /\$KV.named.a/);
     assert.match(await stage.expect(0, "restore", "latest", "named", "--as", "named2"), /no bucket.*--as KV_named2/);
     await RawObjectStore.create(stage.nc, "named");
     await stage.expect(0, "backup", "OBJ_named");

@@ -16,6 +16,7 @@ import { isNamed } from "../../source/select-streams.ts";
 import { damagedSegment } from "../../source/stream-reader.ts";
 import type { Context } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
+import { streamMeant } from "../../text/bucket-names.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
 
 export interface FoundMessage {
@@ -78,7 +79,7 @@ async function followedSegments(
 
 async function versionsOf(
   repository: Repository,
-  { streams: typed, onDamaged }: FindOptions,
+  { streams: typed, onDamaged }: Pick<FindOptions, "streams" | "onDamaged">,
 ): Promise<ReadonlyMap<string, readonly Version[]>> {
   const names = await withAccountKeys(repository, typed);
   const streams = new Map<string, Map<string, Version>>();
@@ -101,6 +102,8 @@ async function versionsOf(
       version.snapshots.push(snapshot.id);
     }
   }
+  const meant = names.map((name) => (missing.has(name) ? streamMeant(name, newest) : name));
+  if (meant.some((name, at) => name !== names[at])) return await versionsOf(repository, { streams: meant, onDamaged });
   const [first] = missing;
   if (first !== undefined)
     throw new RelightError("STREAM_NOT_FOUND", `no snapshot has a stream ${first}${didYouMean(first, newest)}`);

@@ -5,14 +5,21 @@ import { streamRefusal } from "../append/append-checks.ts";
 import { type PlannedAppend, planAppend } from "../append/plan-append.ts";
 import { copyName } from "../plan/live-copies.ts";
 import type { MergePlan, Refusal, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
+import type { LiveHistory } from "./live-history.ts";
 import { spanOf } from "./merge-summary.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 import type { Relatives } from "./relatives.ts";
 
 const appendOffer = "Or pass --append, which deletes nothing and publishes the lost messages at the end.";
 
-const lateAckWarning =
-  "jobs get other sequences, so stop the workers first: a late acknowledgement would remove a job that nobody has done";
+/** An acknowledgement names a sequence, so a late one meets the old message that has that sequence now. Pure. */
+function lateAckWarnings({ info: { config }, reported }: LiveHistory): string[] {
+  const stop = "get other sequences, so stop the workers first: a late acknowledgement";
+  if (config.retention === "workqueue") return [`jobs ${stop} would remove a job that nobody has done`];
+  if (config.retention === "interest") return [`messages ${stop} would remove a message that nobody has handled`];
+  const isInFlight = reported.some(({ num_ack_pending }) => num_ack_pending > 0);
+  return isInFlight ? [`messages ${stop} would count for an old message`] : [];
+}
 
 interface Choice {
   readonly options: RestoreOptions;
@@ -32,8 +39,8 @@ export async function chooseWay(context: Context, swap: PlannedMerge, choice: Ch
   const { plan } = swap.prepared;
   if (!live || swap.work !== "swap") return swap;
   const impossible = streamRefusal(live.info, unfinished !== undefined);
-  const renumbersJobs =
-    live.info.config.retention === "workqueue" && merge.alignment.newer.last > 0 && live.lastSequence > 0;
+  const renumbers = merge.alignment.newer.last > 0 && live.lastSequence > 0;
+  const renumbersJobs = renumbers && live.info.config.retention === "workqueue";
   // Only a swap changes settings, and gives the copies the sequences of their backups.
   const needsSwap = changesSettings(options) || relatives.copies.length + relatives.backedUp.length > 0;
   const isWanted = options.append ?? (isBegun || (renumbersJobs && !needsSwap));
@@ -50,7 +57,7 @@ export async function chooseWay(context: Context, swap: PlannedMerge, choice: Ch
   return withPlan(swap, {
     ...plan,
     refusals: plan.refusals.map(offering),
-    warnings: [...(renumbersJobs ? [lateAckWarning] : []), ...plan.warnings],
+    warnings: [...(renumbers ? lateAckWarnings(live) : []), ...plan.warnings],
     merge: plan.merge && { ...plan.merge, mayAppend },
   });
 }

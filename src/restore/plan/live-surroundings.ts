@@ -14,6 +14,8 @@ export interface LiveSurroundings {
   readonly existing?: StreamInfo | undefined;
   /** What `existing` holds, if it is replaced. */
   readonly content?: LiveContent | undefined;
+  /** An ordered consumer or a watcher reads `existing`. */
+  readonly hasOrdered?: boolean | undefined;
   /** What this user cannot do for the clients of `existing`. */
   readonly workers?: readonly string[] | undefined;
 }
@@ -41,6 +43,9 @@ export function withSurroundings(
   const skipped =
     `new messages get sequences from ${expected.streamLastSequence + 1} on, not from ${last + 1}, ` +
     "because a copy has seen those before";
+  const liveLast = live.existing?.state.last_seq ?? 0;
+  const restart = `restart ordered consumers and watchers: they would skip new messages up to sequence ${liveLast}`;
+  const isReadAhead = action === "replace" && liveLast > expected.streamLastSequence && live.hasOrdered;
   return {
     ...plan,
     changes: [...plan.changes, ...(expected.streamLastSequence > last ? [skipped] : [])],
@@ -48,6 +53,7 @@ export function withSurroundings(
       ...plan.warnings,
       ...(leaving ? leavingWarnings(leaving, stream) : []),
       ...(live.workers ?? []),
+      ...(isReadAhead ? [restart] : []),
       ...copies.map((copy) => copyText(copy, stream, last)),
       ...(isMirrorAhead ? ["--if-exists merge takes the messages after the backup from a mirror"] : []),
     ],

@@ -1,7 +1,9 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { liveContent } from "./live-content.ts";
 import { copiesNow, unlessCancelled } from "./live-copies.ts";
+import { isOrdered } from "./plan-consumers.ts";
 import { type PreparedRestore, withContent } from "./prepare-restore.ts";
 import { withWaitingPulls, workerWarnings } from "./workers-in-use.ts";
 
@@ -15,8 +17,11 @@ export async function withLiveContent(
   const content = await liveContent(api, existing, prepared, signal).catch(unlessCancelled);
   const { name } = existing.config;
   const listed = existing.state.consumer_count > 0 ? await api.consumers(name).catch(unlessCancelled) : undefined;
-  const workers = await workerWarnings(api, name, withWaitingPulls(listed?.consumers ?? []));
-  return withContent({ ...prepared, live: { ...prepared.live, existing, content, workers } }, prepared.content);
+  const consumers = listed?.consumers ?? [];
+  const workers = await workerWarnings(api, name, withWaitingPulls(consumers));
+  const hasOrdered = consumers.some(({ config }) => isOrdered({ config }) && !isOwnConsumer(config));
+  const live = { ...prepared.live, existing, content, workers, hasOrdered };
+  return withContent({ ...prepared, live }, prepared.content);
 }
 
 /** Plans a replacement again if the live stream has changed since it was planned. Throws what the API throws. */
