@@ -1,5 +1,5 @@
 // npm run soak -- applications: undoes accidents beside programs that use nats.go, nats.js and nats.py, on full servers
-// and disks, beside an interest origin, and with a schedule. The last line is "N of N stories ended well".
+// and disks, beside origins that drop messages, and with a schedule. The last line is "N of N stories ended well".
 //   --story workers,watcher     --way swap|append     --server-version 2.10,2.14,2.15     --servers 1|3     --parallel 4
 import { parseArgs } from "node:util";
 import { inParallel } from "../../src/system/in-parallel.ts";

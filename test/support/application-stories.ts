@@ -11,6 +11,7 @@ import { jsRequest } from "./js-request.ts";
 import { publishAll, publishOne } from "./publish.ts";
 import { SmallDisk } from "./small-disk.ts";
 import { createConsumer, createStream, purgeStream } from "./stream-setup.ts";
+import { TcpProxy } from "./tcp-proxy.ts";
 import { UndoStage } from "./undo-stage.ts";
 
 export interface Setting {
@@ -191,6 +192,35 @@ async function interestOrigin(setting: Setting): Promise<boolean> {
   return true;
 }
 
+/** "ALL" mirrors a work queue. Over a slow link, it would take messages between its safety backup and its deletion. */
+async function queueOrigin(setting: Setting): Promise<boolean> {
+  if (setting.way === "append") return false;
+  await using stage = await UndoStage.start(setting);
+  await stage.create("EDGE", { retention: "workqueue" });
+  await createStream(stage.nc, { name: "ALL", mirror: { name: "EDGE" } }, { replicas: setting.size });
+  const expectCount = (count: number): Promise<void> =>
+    eventually(async () => assert.equal((await stage.info("ALL")).state.messages, count));
+  const old = await stage.publish("EDGE.old", "old", 20);
+  await expectCount(old.length);
+  await stage.expect(0, "backup", "ALL");
+  await purgeStream(stage.nc, "ALL");
+  await using link = await TcpProxy.start({ targetPort: stage.servers[0]?.port ?? 0, delayMs: 150 });
+  const words = [...undo(setting, "ALL"), "--server", `nats://127.0.0.1:${link.port}`];
+  const publisher = new Publisher(stage.nc, { name: "new", subjectOf: () => "EDGE.new", retries: true });
+  publisher.pauseMs = 50;
+  const canPause = minorOf(setting) >= 14;
+  await publisher.start().acknowledged(5);
+  const said = await stage.expect(canPause ? 0 : 1, ...words).finally(() => publisher.stop());
+  if (!canPause) {
+    assert.match(said, /"EDGE" would drop messages.*nothing was changed/);
+    return true;
+  }
+  const all = [...old, ...acknowledged(publisher)];
+  await eventually(async () => assert.equal((await stage.info("ALL")).state.last_seq, all.length));
+  assert.deepEqual(await stage.texts("ALL"), all);
+  return true;
+}
+
 /** A one-time schedule fires after the backup. It must not come back with the purged messages. */
 async function firedSchedule(setting: Setting): Promise<boolean> {
   if (minorOf(setting) < 12) return false;
@@ -228,5 +258,6 @@ export const applicationStories = {
   "full server": fullServer,
   "full disk": fullDisk,
   "interest origin": interestOrigin,
+  "queue origin": queueOrigin,
   schedule: firedSchedule,
 } as const satisfies Record<string, Story>;

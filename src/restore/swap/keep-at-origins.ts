@@ -79,6 +79,6 @@ const freshNs = 2_000_000_000;
 export const foreignOriginWarnings = (copy: StreamConfig): string[] =>
   originsOf(copy).flatMap(({ name, external }) =>
     external
-      ? `if "${name}" is an interest stream, it drops what arrives during the swap, unless it has another consumer`
+      ? `if "${name}" is an interest stream${copy.mirror ? " or a work queue" : ""}, it drops what arrives during the swap, unless it has another consumer`
       : [],
   );

@@ -20,6 +20,7 @@ import { keepAtOrigins, releaseOrigins } from "./keep-at-origins.ts";
 import { findFresh, knownWithoutLook, liveStream } from "./look-at-stream.ts";
 import { NameKeeper } from "./name-keeper.ts";
 import { type LiveStream, mayRestoreAgain, type SwapState, stateOf } from "./next-step.ts";
+import { pauseMirrorOfQueue, resumeMirrorOfQueue } from "./pause-mirror.ts";
 import { preparePutBack } from "./put-back.ts";
 import type { SwapSteps } from "./run-swap.ts";
 import { isSameRestore, markOf } from "./stream-mark.ts";
@@ -60,9 +61,12 @@ export class ServerSteps implements SwapSteps, Disposable {
   /** Call it once the stream is open. Returns what people should know of its clients and its origins. Never throws. */
   async lookAround(): Promise<string[]> {
     const { entry, work } = this.order;
-    const kept =
-      work === "create" ? [] : releaseOrigins(uncancelled(this.#context), this.#job.session.api, entry.config);
-    return (await Promise.all([this.#workers.findGone(), kept])).flat();
+    const { api } = this.#job.session;
+    const origins =
+      work === "create"
+        ? []
+        : [releaseOrigins(uncancelled(this.#context), api, entry.config), resumeMirrorOfQueue(api, entry.config)];
+    return (await Promise.all([this.#workers.findGone(), ...origins])).flat();
   }
 
   get order(): SwapOrder {
@@ -88,6 +92,7 @@ export class ServerSteps implements SwapSteps, Disposable {
     const found = this.info as StreamInfo;
     throwIfCancelled(context);
     await keepAtOrigins(session.api, found.config);
+    if (this.order.keeps) await pauseMirrorOfQueue(context, session.api, found.config);
     if (found.state.consumer_count > 0 && (await this.#workers.hold(context, patience))) {
       // That took long, so the stream may be another one by now.
       if (stateOf(this.facts, await this.#lookAtOnce()) !== "serving" || this.info?.created !== found.created) return;
