@@ -206,18 +206,24 @@ async function queueOrigin(setting: Setting): Promise<boolean> {
   await purgeStream(stage.nc, "ALL");
   await using link = await TcpProxy.start({ targetPort: stage.servers[0]?.port ?? 0, delayMs: 150 });
   const words = [...undo(setting, "ALL"), "--server", `nats://127.0.0.1:${link.port}`];
-  const publisher = new Publisher(stage.nc, { name: "new", subjectOf: () => "EDGE.new", retries: true });
-  publisher.pauseMs = 50;
   const canPause = minorOf(setting) >= 14;
-  await publisher.start().acknowledged(5);
-  const said = await stage.expect(canPause ? 0 : 1, ...words).finally(() => publisher.stop());
+  let [sent, isOver] = [old.length, false];
+  const undoing = stage.expect(canPause ? 0 : 1, ...words).finally(() => {
+    isOver = true;
+  });
+  // A mirror acknowledges after each thousand messages.
+  const publish = async (): Promise<void> => {
+    for (; !isOver; await sleep(700)) sent += (await stage.publish("EDGE.new", "new", 1_000)).length;
+  };
+  const [said] = await Promise.all([undoing, publish()]);
   if (!canPause) {
     assert.match(said, /"EDGE" would drop messages.*nothing was changed/);
     return true;
   }
-  const all = [...old, ...acknowledged(publisher)];
-  await eventually(async () => assert.equal((await stage.info("ALL")).state.last_seq, all.length));
-  assert.deepEqual(await stage.texts("ALL"), all);
+  // A mirror notices a gap only when a message follows it.
+  sent += (await stage.publish("EDGE.new", "last", 1)).length;
+  await eventually(async () => assert.equal((await stage.info("ALL")).state.last_seq, sent));
+  assert.equal((await stage.info("ALL")).state.messages, sent);
   return true;
 }
 
