@@ -33,6 +33,7 @@ describe("a recovery during which more goes wrong", () => {
     // When the stub of ONE is gone, another stream takes its subjects. Another node dies before the first restore, and
     // returns late.
     const trouble: Promise<unknown>[] = [];
+    const ended = new Set<string>();
     const backups = [on.at("all")];
     const living = homes.find((name) => name !== victim);
     const rival = {
@@ -48,10 +49,13 @@ describe("a recovery during which more goes wrong", () => {
           showEvent(event);
           if (event.kind !== "step-ended" || event.step.state !== "done") return;
           const { id } = event.step;
+          // A restore that is placed on the dead node leaves another stub.
+          if (ended.has(id)) return;
+          ended.add(id);
           if (id === "delete-stub:APP/ONE") trouble.push(eventually(() => on.session.api.createStream(rival)));
           if (id === "delete-stub:APP/TWO")
             trouble.push(Promise.all(trouble).then(() => on.cluster.node(second).kill()));
-          if (id === "restore:APP/TWO") trouble.push(on.cluster.node(second).launch());
+          if (id === "restore:APP/TWO") trouble.push(Promise.all(trouble).then(() => on.cluster.node(second).launch()));
         },
       },
     );
@@ -118,7 +122,7 @@ describe("a recovery during which more goes wrong", () => {
           if (event.kind === "changed") changes.push(...event.changes);
           const removal = event.kind === "step-begun" && event.step.id === `peer-remove:${victim}`;
           if (removal && trouble.length === 0) trouble.push(on.cluster.node(leader).kill());
-          if (event.kind === "step-ended" && event.step.id === "restore:APP/ONE") {
+          if (event.kind === "step-ended" && event.step.id === "restore:APP/ONE" && trouble.length === 1) {
             trouble.push(on.cluster.node(leader).launch());
           }
         },
