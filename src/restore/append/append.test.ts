@@ -93,7 +93,11 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
       await jsRequest(stage.nc, "STREAM.DELETE.LOST");
       await stage.create("LOST");
       await stage.publish("LOST.new", "new", 3);
-      assert.match(await stage.expect(0, ...append("LOST")), /"all" comes back.*consumer "fresh": lost with/s);
+      await stage.expect(16, "backup", "LOST");
+      assert.match(
+        await stage.expect(0, "restore", "latest", "LOST", "--if-exists", "merge", "--append", "--yes"),
+        /"all" comes back.*consumer "fresh": lost with/s,
+      );
       await eventually(async () => assert.equal((await jsRequest(stage.nc, "CONSUMER.INFO.LOST.all")).num_pending, 8));
     });
 

@@ -40,6 +40,8 @@ export interface AppendCase {
   readonly merge: Merge;
   readonly live: History & { readonly info: StreamInfo };
   readonly target: RestoreTarget;
+  /** A backup may have seen the new stream already, so the merge's own relation does not tell. */
+  readonly wasCreatedAnew: boolean;
   /** The streams that copy from it. */
   readonly copies: readonly string[];
   /** What a swap would mean for the consumers. The last entry of a name counts. */
@@ -70,7 +72,7 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
   const isQueue = removesAcknowledged(config);
   const gone = older.consumers.filter(({ name }) => merge.comingBack.has(name));
   const comingBack = gone.filter(
-    ({ config: own }) => isQueue || (alignment.relation === "created-anew" && (own.deliver_policy ?? "all") === "all"),
+    ({ config: own }) => isQueue || (given.wasCreatedAnew && (own.deliver_policy ?? "all") === "all"),
   );
   const staysGone = gone.filter((one) => !comingBack.includes(one));
   const readers = [...live.consumers, ...comingBack].map(({ name, config: own }) => ({

@@ -44,11 +44,14 @@ export async function chooseWay(context: Context, swap: PlannedMerge, choice: Ch
   // Only a swap changes settings, and gives the copies the sequences of their backups.
   const needsSwap = changesSettings(options) || relatives.copies.length + relatives.backedUp.length > 0;
   const isWanted = options.append ?? (isBegun || (renumbersJobs && !needsSwap));
+  const wasCreatedAnew = plan.merge?.found === "created-anew";
   const copies = [...new Set(relatives.copies.map(copyName))];
   // Those of the plan also count what a consumer without an exact state has had.
   const outcomes = [...swap.merged.outcomes, ...(plan.merge?.consumers ?? [])];
   const append =
-    isWanted && !impossible ? await planAppend(context, { merge, live, target, copies, outcomes }) : undefined;
+    isWanted && !impossible
+      ? await planAppend(context, { merge, live, target, wasCreatedAnew, copies, outcomes })
+      : undefined;
   const refusals = append?.refusals ?? (impossible ? [impossible] : []);
   if (append && refusals.length === 0) return withPlan(swap, appendPlan(plan, append, swap, options), append);
   if (options.append) return withPlan(swap, { ...plan, action: "refuse", warnings: [], refusals });
