@@ -18,7 +18,8 @@ const keeperOf = (copy: string): string =>
   `relight_keeps_${createHash("sha256").update(copy).digest("hex").slice(0, 12)}`;
 
 /** If nobody finishes a killed swap, the origin must not grow for ever. */
-const keptNs = 7 * dayMs * 1_000_000;
+export const keptMs = 7 * dayMs;
+const keptNs = keptMs * 1_000_000;
 
 async function interestOrigins(api: JetStreamApi, copy: StreamConfig): Promise<StreamInfo[]> {
   const names = new Set(originsOf(withoutAside(copy)).flatMap(({ name, external }) => (external ? [] : name)));

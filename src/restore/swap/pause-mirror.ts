@@ -5,10 +5,8 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { until } from "../../system/until.ts";
-import { dayMs } from "../../time/duration.ts";
+import { keptMs } from "./keep-at-origins.ts";
 
-/** If nobody finishes a killed swap, the mirror must not wait for ever. */
-const pausedMs = 7 * dayMs;
 /** A queue that has had no message for so long counts as idle. */
 const idleMs = 60_000;
 
@@ -40,7 +38,7 @@ export async function pauseMirrorOfQueue(context: Context, api: JetStreamApi, co
   const pause = async (): Promise<string | undefined> => {
     const feeder = await feederOf(api, name, copy);
     if (!feeder) return "no consumer of the mirror can be paused";
-    const pause_until = new Date(now + pausedMs).toISOString();
+    const pause_until = new Date(now + keptMs).toISOString();
     await api.request(`CONSUMER.PAUSE.${name}.${feeder.name}`, { pause_until });
     const hasAll = async (): Promise<boolean> => {
       const sent = await api.request<ConsumerInfo>(`CONSUMER.INFO.${name}.${feeder.name}`);
