@@ -1,7 +1,8 @@
 // npm run soak -- accidents [--count 60] [--seed 1] [--only 13,17] [--server-version 2.15,2.10] [--servers 1|3]
-// [--controller MS] [--append] [--parallel 3] [--verbose]: plays random accidents while publishers and consumers run, and undoes
-// them. In half of them the command is killed and run again. A failed round prints what happened and the command that
-// repeats it. The last line is "N of N accidents were undone".
+// [--controller MS] [--append] [--parallel 3] [--verbose]
+// Plays random accidents while publishers and consumers run, and undoes them. In half of them the command is killed and
+// run again. A failed round prints what happened, and the command that repeats it. The last line is "N of N accidents
+// were undone".
 
 import { parseArgs } from "node:util";
 import { type Excuse, excuseReasons } from "../../test/support/accidents/judge-round.ts";

@@ -49,7 +49,7 @@ export async function unfinishedRestore(
   }
 }
 
-/** The same, and it also finds the consumers that a swap holds before it blocks. That takes a request. Never throws. */
+/** Like {@link unfinishedRestore}, but it also asks for held consumers. Never throws. */
 export async function unfinishedWithConsumers(
   api: JetStreamApi,
   { config, state }: StreamInfo,

@@ -193,7 +193,7 @@ export class LocalServer implements AsyncDisposable {
 /** Long enough for a server that has much to write, on a busy machine. */
 export const longestEndMs = 30_000;
 
-/** An error in the arguments is printed first, the place of a crash before a long stack, and all others last. */
+/** Keeps the start of a crash's report. Other errors stand at the beginning of the log or at its end. */
 function shortenLog(log: string): string {
   const lines = log.split("\n");
   const crash = lines.findIndex((line) => /^(panic|fatal error): /.test(line));

@@ -40,7 +40,7 @@ export interface AppendCase {
   readonly merge: Merge;
   readonly live: History & { readonly info: StreamInfo };
   readonly target: RestoreTarget;
-  /** A backup may have seen the new stream already, so the merge's own relation does not tell. */
+  /** The stream was deleted and created again. `merge` does not show that once a backup has seen the new one. */
   readonly wasCreatedAnew: boolean;
   /** The streams that copy from it. */
   readonly copies: readonly string[];

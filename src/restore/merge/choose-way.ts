@@ -46,7 +46,7 @@ export async function chooseWay(context: Context, swap: PlannedMerge, choice: Ch
   const isWanted = options.append ?? (isBegun || (renumbersJobs && !needsSwap));
   const wasCreatedAnew = plan.merge?.found === "created-anew";
   const copies = [...new Set(relatives.copies.map(copyName))];
-  // Those of the plan also count what a consumer without an exact state has had.
+  // The plan's entries come last. They also count the repeats of a consumer whose exact state is unknown.
   const outcomes = [...swap.merged.outcomes, ...(plan.merge?.consumers ?? [])];
   const append =
     isWanted && !impossible
