@@ -7,6 +7,7 @@
 
 import { type Hint, hintText, hintWith } from "./hints/hint.ts";
 import { suggested } from "./hints/shell-command.ts";
+import { withoutSecrets } from "./text/without-secrets.ts";
 
 /** The exit codes of the command line. They do not change between releases: see docs/errors.md. */
 export const ExitCode = {
@@ -68,7 +69,7 @@ const entries = {
   AUTH_FAILED: {
     exit: ExitCode.unreachable,
     meaning: "The server refused the credentials.",
-    hint: "Check --creds, --nkey, --user and --password, --token, or the context.",
+    hint: "Check --creds, --nkey, --user and --password, --token, or the context. If the servers have an auth callout, check that too.",
   },
   PERMISSION_DENIED: {
     exit: ExitCode.unreachable,
@@ -85,9 +86,14 @@ const entries = {
     meaning: "A credentials file, key or certificate is missing, unreadable or invalid.",
     hint: "Correct the file in the message, or the flag, variable or context that names it.",
   },
+  KEY_UNSUPPORTED: {
+    exit: ExitCode.usage,
+    meaning: "A user or an account has a post-quantum key, as nats-server 2.15.4 allows. Relight cannot sign with it.",
+    hint: "Give Relight a user with an Ed25519 key, or an Ed25519 signing key of the account. The account's other keys can stay.",
+  },
   NO_CREDENTIALS: {
     exit: ExitCode.unreachable,
-    meaning: "The system account sees an account, but Relight has no user for it.",
+    meaning: "Relight has no user for an account, or the server has put its user into another one.",
     hint: "Put a signing key of the account below --signing-keys, or use --credentials-command or --account-creds.",
   },
   SITE_INCOMPLETE: {
@@ -143,6 +149,11 @@ const entries = {
     exit: ExitCode.failed,
     meaning: "The server ended the snapshot with an error.",
     hint: "Correct what the server describes in the message; its log may say more.",
+  },
+  NOT_FOLLOWED: {
+    exit: ExitCode.incomplete,
+    meaning: "A follower has not stored the last changes of some streams. The message says why.",
+    hint: "Read the follower's log. The next backup stores what the streams still have then.",
   },
   SNAPSHOT_STALLED: {
     exit: ExitCode.failed,
@@ -234,6 +245,27 @@ const entries = {
     meaning: "The stream had no such message, key or object at that moment.",
     hint: hintWith`List what there is with relight ls or relight archive ls. To search all snapshots: ${suggested`relight find`}`,
   },
+  SITE_NOT_FOUND: {
+    exit: ExitCode.usage,
+    meaning: "The repository has no site of this name.",
+    hint: hintWith`List them with: ${suggested`relight site ls`}`,
+  },
+  SITE_UNCLEAR: {
+    exit: ExitCode.usage,
+    meaning: "The repository has several sites, and nothing tells which one is meant.",
+    hint: hintWith`Add --site and a name. To see the sites: ${suggested`relight site ls`}`,
+  },
+  SITE_MISMATCH: {
+    exit: ExitCode.failed,
+    meaning:
+      "The servers are another site than the one that was named, or that the backups are from. Nothing was changed.",
+    hint: hintWith`Check the address of the servers. To see the sites: ${suggested`relight site ls`}`,
+  },
+  SITE_CHANGED: {
+    exit: ExitCode.failed,
+    meaning: "An agent or a follower has found other servers at its address. It begins anew by itself.",
+    hint: hintWith`To see the sites: ${suggested`relight site ls`}`,
+  },
   SNAPSHOT_NOT_FOUND: {
     exit: ExitCode.failed,
     meaning: "The repository has no such snapshot, or several match.",
@@ -248,6 +280,17 @@ const entries = {
     exit: ExitCode.unreachable,
     meaning: "The repository's store does not accept the credentials, or they do not permit what is needed.",
     hint: "Check the store's credentials, and what they permit.",
+  },
+  DELETION_REFUSED: {
+    exit: ExitCode.unreachable,
+    meaning: "The repository's store keeps an object, because it is locked or this user may not delete it.",
+    hint: "Wait until the lock has ended, or use credentials that may delete.",
+  },
+  BUCKET_EXPIRES: {
+    exit: ExitCode.failed,
+    meaning:
+      "A lifecycle rule of the bucket deletes the repository's objects by their age. Even the newest backup needs old ones.",
+    hint: hintWith`Limit the rule to noncurrent versions, or remove it. Then see whether something is missing: ${suggested`relight verify`}`,
   },
   BUCKET_NOT_FOUND: {
     exit: ExitCode.unreachable,
@@ -403,14 +446,21 @@ export class RelightError extends Error {
   readonly context: Readonly<Record<string, unknown>>;
 
   constructor(code: ErrorCode, message: string, options: RelightErrorOptions = {}) {
-    super(message, options.cause === undefined ? {} : { cause: options.cause });
+    // Errors are also stored, sent as alarms and shown on the page, and they repeat what a person has typed.
+    super(withoutSecrets(message), options.cause === undefined ? {} : { cause: options.cause });
     this.name = "RelightError";
     this.code = code;
     this.exitCode = catalogue[code].exit;
-    const hint = options.hint ?? entries[code].hint;
+    const given = options.hint ?? entries[code].hint;
+    const hint = typeof given === "string" ? withoutSecrets(given) : given;
     hints.set(this, hint);
     this.hint = hintText(hint);
-    this.context = options.context ?? {};
+    this.context = Object.fromEntries(
+      Object.entries(options.context ?? {}).map(([key, value]) => [
+        key,
+        typeof value === "string" ? withoutSecrets(value) : value,
+      ]),
+    );
   }
 }
 

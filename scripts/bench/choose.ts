@@ -9,6 +9,7 @@ await runNamed("bench", import.meta.url, {
   kernels: ["kernels.ts", "each WebAssembly kernel on one core"],
   page: ["page.ts", "the web page with 10,000 streams"],
   release: ["release.ts", "each kind of restore, beside a release"],
+  repack: ["repack.ts", "what it costs that deleted messages leave a repository"],
   repository: ["repository.ts", "backups into repositories and their restores, beside the nats CLI"],
   shards: ["shards.ts", "what shards cost beside one process"],
   undo: ["undo.ts", "how long an undo holds publishers up"],

@@ -1,7 +1,8 @@
 // npm run soak -- histories [--count 200] [--seed 1] [--only 13,17] [--server-version 2.15] [--servers 1|3] [--follow]
 // [--verbose]: plays random histories of streams on servers that crash, go back, lose files and lag, with slow links
-// and writers that never pause. Every backup is restored and compared with what the stream's leader had. A failed
-// history prints its steps and the command that repeats it. The last line is "N of N histories passed".
+// and writers that never pause. Every backup is restored and compared with what the stream's leader had. With --follow
+// a follower runs, under the conditions of plan-conditions.ts. A failed history prints its steps and the command that
+// repeats it. The last line is "N of N histories passed".
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { parseArgs } from "node:util";
 import { nameSetting } from "../../test/support/histories/history.ts";
@@ -65,6 +66,8 @@ const all = await inTemporaryDirectory(async (home) =>
 const failed = all.filter(({ faults }) => faults.length > 0).map(({ history }) => history.number);
 const judged = all.reduce((sum, played) => sum + played.judged, 0);
 console.log(`${judged} backups were restored and judged in ${Math.round((Date.now() - began) / 1000)} s`);
+const warned = all.reduce((sum, played) => sum + (played.faults.length === 0 ? played.warned : 0), 0);
+if (values.follow) console.log(`${warned} of them were not exact, and warned of that`);
 // Servers give up on a restore or a snapshot after a few seconds of silence.
 if (stalls.max > 2e9) console.log(`this process stood still for up to ${Math.round(stalls.max / 1e9)} s at a time`);
 if (failed.length > 0) console.log(`failed: ${failed.join(",")}`);

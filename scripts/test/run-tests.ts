@@ -63,7 +63,11 @@ const interrupted = new AbortController();
 setMaxListeners(0, interrupted.signal);
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => interrupted.abort());
 
+/** Logs are often cut in the middle, so the end repeats each failure. */
+const failures: string[] = [];
+
 function finish(): never {
+  if (words.length === 0) for (const failure of failures) console.log(failure);
   const skipped = count.skipped > 0 ? `, ${count.skipped} skipped` : "";
   console.log(`${count.passed} passed, ${count.failed} failed${skipped}`);
   process.exit(interrupted.signal.aborted ? 130 : count.failed === 0 && count.passed > 0 ? 0 : 1);
@@ -95,6 +99,7 @@ function report({ file, seconds, passed, skipped, failed, output }: TestFileResu
   if (words.length > 0) for (const name of passed) console.log(`         ${name}`);
   for (const name of skipped) console.log(`         skipped: ${name}`);
   for (const { name, reason } of failed) console.log(indent(`failed: ${name}\n${indent(reason)}`));
+  for (const { name, reason } of failed) failures.push(`FAILED ${path}: ${name}\n${indent(reason.slice(0, 600))}`);
   if (failed.length > 0 && output.trim() !== "") console.log(indent(`It printed:\n${indent(output.trimEnd())}`));
 }
 

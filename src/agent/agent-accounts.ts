@@ -1,6 +1,6 @@
 import type { NamedSession } from "../backup/repository/named-accounts.ts";
 import { backupObstacles } from "../cluster/observe/backup-obstacles.ts";
-import { isRelightError } from "../errors.ts";
+import { isRelightError, RelightError } from "../errors.ts";
 import type { AccountAccess } from "../jetstream/accounts/account-access.ts";
 import { accountName } from "../jetstream/accounts/account-name.ts";
 import { GivenUsers } from "../jetstream/accounts/given-users.ts";
@@ -28,6 +28,8 @@ export interface AccountProbe extends NamedSession {
   /** Why a backup should wait a little. */
   readonly obstacles: readonly string[];
 }
+
+const isUnnamed = (name: string): boolean => name === "" || name.startsWith("@");
 
 /** The accounts that the agent backs up. Their sessions stay open from one backup to the next. */
 export class AgentAccounts implements AsyncDisposable {
@@ -70,7 +72,15 @@ export class AgentAccounts implements AsyncDisposable {
   async session(context: Context, account: AgentAccount): Promise<Session> {
     const session = await this.#kept.open(account.label, { ...context, purpose: "backup" });
     if (!this.#named.has(session)) {
-      account.name = await accountName(session.api);
+      const name = await accountName(session.api);
+      // A server lets a user in during the second of its expiry, and closes the connection before it answers.
+      if (isUnnamed(name) && !isUnnamed(account.name ?? "")) {
+        const hint = "Check that the user has not expired, and may publish to $SYS.REQ.USER.INFO.";
+        throw new RelightError("CONNECTION_LOST", `the server did not name the account, which was ${account.name}`, {
+          hint,
+        });
+      }
+      account.name = name;
       this.#named.add(session);
     }
     return session;

@@ -1,3 +1,5 @@
+import type { Beside } from "../backup/follow/follower.ts";
+import { largeBytes } from "../backup/follow/large-streams.ts";
 import {
   backupToRepository,
   type FailedAccount,
@@ -11,10 +13,10 @@ import type { Repository } from "../repository/repository.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { isInShard, type Shard } from "../repository/snapshots/shard.ts";
 import type { AccountProbe, AgentAccount, AgentAccounts } from "./agent-accounts.ts";
-import type { AgentContext } from "./job-context.ts";
+import type { AgentContext, JobContext } from "./job-context.ts";
 import { type RoundSite, selectionOf, sourceOf } from "./site-round.ts";
 
-export interface BackupRound extends AgentContext {
+export interface BackupRound extends AgentContext, Pick<JobContext, "confirmSite"> {
   readonly accounts: AgentAccounts;
   readonly repository: Repository;
   readonly facts: RepositoryFacts;
@@ -26,10 +28,10 @@ export interface BackupRound extends AgentContext {
   readonly site?: RoundSite | undefined;
   /** Whether an account may still wait for its cluster to be well. */
   readonly mayWait: (account: AgentAccount) => boolean;
-  /** Large streams whose first backup is under way. */
-  readonly underWay: ReadonlySet<string>;
+  /** Whether the first backup of a large stream is under way. */
+  readonly isUnderWay: (stream: string) => boolean;
   /** Set if streams are followed meanwhile. */
-  readonly giveWay?: (() => Promise<unknown>) | undefined;
+  readonly beside?: Beside | undefined;
   /** Gets the covered streams of each account that answered, before any of them is backed up. */
   readonly onListed: (streams: ReadonlyMap<string, readonly string[]>) => Promise<void>;
 }
@@ -43,7 +45,7 @@ export interface RoundResult {
   readonly waiting: ReadonlySet<AgentAccount>;
   /** Streams that need a run of their own, and how to begin it. */
   readonly large: readonly string[];
-  readonly beginLarge: () => Promise<RepositoryBackup>;
+  readonly beginLarge: (beside: Beside | undefined) => Promise<RepositoryBackup>;
 }
 
 /** Accounts that are probed together. Issuing a user takes processor time, which counts against the others' timeouts. */
@@ -54,7 +56,7 @@ const atOnce = { named: 16, issued: 6 };
  * trouble wait. Throws what the repository throws, and CANCELLED.
  */
 export async function backUpRound(due: readonly AgentAccount[], round: BackupRound): Promise<RoundResult> {
-  const { repository, facts, targets, shard, tool, signal, clock, giveWay } = round;
+  const { repository, facts, targets, shard, tool, signal, clock, beside } = round;
   const probes: AccountProbe[] = [];
   const unreachable: FailedAccount[] = [...(round.site?.failed ?? [])];
   const obstacles = new Map<AgentAccount, readonly string[]>();
@@ -84,16 +86,19 @@ export async function backUpRound(due: readonly AgentAccount[], round: BackupRou
     const seen = round.site?.streamsOf(account)?.filter((stream) => isCovered({ account, stream }));
     if (seen) listed.set(account, seen);
   }
+  const sessions = probes.map(({ session }) => session);
+  // The system account's server is the one that the snapshot names.
+  await round.confirmSite((round.site && sourceOf(round.site, round.accounts, unreachable)) ?? sessions);
   await round.onListed(listed);
   const stored = new Set(facts.streams.map(keyOf));
   const { large, count, ...chosen } = chooseStreams(probes, targets, stored, shard);
-  const sessions = probes.map(({ session }) => session);
   const { expectPurges, compareWithinMs } = targets;
-  const usual = { tool, signal, clock, shard, expectPurges, compareWithinMs, giveWay };
+  const usual = { ...beside, tool, signal, clock, shard, expectPurges, compareWithinMs };
   const run = (also: Partial<Parameters<typeof backupToRepository>[2]>): Promise<RepositoryBackup> =>
     backupToRepository(repository, sessions, { ...usual, allowEmpty: round.site !== undefined, ...also });
-  const fresh = large.filter((name) => !round.underWay.has(name));
-  const result = { obstacles, waiting, large: fresh, beginLarge: () => run({ streams: fresh }) };
+  const fresh = large.filter((name) => !round.isUnderWay(name));
+  const beginLarge: RoundResult["beginLarge"] = (own) => run({ ...own, signal, streams: fresh });
+  const result = { obstacles, waiting, large: fresh, beginLarge };
   if (count === 0 && large.length > 0 && unreachable.length === 0) return { ...result, backup: undefined };
   if (probes.length + unreachable.length === 0) return { ...result, backup: undefined };
   const source = round.site && sourceOf(round.site, round.accounts, unreachable);
@@ -137,9 +142,6 @@ function sameAccount(one: AgentAccount, account: string): RelightError {
   const message = account ? `the account ${account} is configured twice` : "its server does not name its accounts";
   return new RelightError("USAGE", message, { hint: "Name each account once. Give an unnamed account its own agent." });
 }
-
-/** The first backup of larger streams has a run of its own, as all streams of a run are safe only when it ends. */
-const largeBytes = 64 * 1024 * 1024;
 
 interface ChosenStreams {
   /** What one run backs up; undefined: everything but `exclude`. */

@@ -1,17 +1,24 @@
-import type { RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
+import type { Beside } from "../backup/follow/follower.ts";
+import { showSite } from "../backup/follow/site-watch.ts";
+import { backupToRepository, type RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
+import { repackWarnings } from "../backup/repository/repack-warnings.ts";
+import type { SiteSource } from "../backup/repository/site-accounts.ts";
 import type { RelightError } from "../errors.ts";
+import { inEachAccount } from "../jetstream/accounts/in-each-account.ts";
+import type { Session } from "../jetstream/session.ts";
 import { reportOf } from "../maintenance/overview/facts.ts";
 import { nextNewStreams, streamsWithoutBackup } from "../maintenance/overview/new-streams.ts";
 import { ifWritable } from "../repository/reports/reports.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { countText, groupDigits, shortNameList, shortTextList } from "../text/text.ts";
 import type { AgentAccount } from "./agent-accounts.ts";
-import { backUpRound } from "./backup-round.ts";
+import { backUpRound, type RoundResult } from "./backup-round.ts";
 import { partOfShard } from "./due-work.ts";
 import type { Following } from "./following.ts";
 import type { JobContext, JobName } from "./job-context.ts";
 import { targetsOf } from "./named-targets.ts";
 import { request } from "./notifications/request.ts";
+import { sourceOf } from "./site-round.ts";
 import type { SiteWatch } from "./site-watch.ts";
 
 /** An account whose cluster is in trouble is looked at again after this time. */
@@ -60,25 +67,72 @@ export class Backups {
   }
 
   /** Backs up these accounts, and those that are new. Returns whether all went well. Throws what `backUpRound` throws. */
-  async run(due: readonly AgentAccount[]): Promise<boolean> {
+  run(due: readonly AgentAccount[]): Promise<boolean> {
+    return this.#beside(undefined, (beside) => this.#run(due, beside));
+  }
+
+  /** Backs up streams that a follower waits for, whatever else is running. Throws what a backup throws. */
+  async runSome(streams: readonly string[], beside: Beside): Promise<void> {
+    const { repository, settings, view, tool, clock, confirmSite } = this.#context;
+    const since = clock.monotonic();
+    await repository.checkPlace();
+    const source = this.#source;
+    await confirmSite(source, beside.signal);
+    const { expectPurges, compareWithinMs } = targetsOf(this.#context);
+    const options = { ...beside, tool, clock, shard: settings.shard, expectPurges, compareWithinMs, allowEmpty: true };
+    const backup = await backupToRepository(repository, source, { ...options, streams });
+    view.outdate();
+    await this.#say(backup, since, { isWhole: false });
+  }
+
+  /** For the end of following: connects again, and shows it what it cannot list. Throws what a survey throws. */
+  async lookAround(signal: AbortSignal): Promise<void> {
+    const { accounts, clock, confirmSite } = this.#context;
+    const follower = this.#following?.follower;
+    const closed = accounts.all.filter((one) => accounts.connected([one]).length === 0);
+    const { failed } = await inEachAccount({ signal }, { accounts: closed, atOnce: 16 }, (one) =>
+      accounts.session({ signal, clock }, one),
+    );
+    follower?.expectAccounts(failed.map(({ account: { name, label }, error }) => ({ account: name ?? label, error })));
+    const source = this.#source;
+    if (this.#following?.lacksSessions) {
+      await confirmSite(source, signal);
+      await this.#following.prepare();
+    }
+    if (follower && "survey" in source) await showSite(source, follower, signal);
+  }
+
+  get #source(): SiteSource | readonly Session[] {
+    const { accounts, settings } = this.#context;
+    const site = settings.site?.allAccounts ? this.#site : undefined;
+    const source = site && sourceOf(site, accounts, [], { isFresh: true });
+    return source ?? accounts.connected().map(({ session }) => session);
+  }
+
+  #beside<Result>(streams: readonly string[] | undefined, work: (beside?: Beside) => Promise<Result>): Promise<Result> {
+    return this.#following?.follower?.beside(streams, work) ?? work();
+  }
+
+  async #run(due: readonly AgentAccount[], beside: Beside | undefined): Promise<boolean> {
     const { repository, settings, view, tool, signal, clock } = this.#context;
     const [began, since] = [view.now.toISOString(), clock.monotonic()];
     const site = settings.site?.allAccounts ? this.#site : undefined;
     const accounts = site ? await site.begin(due) : due;
-    if (!site) await this.#lookAround();
+    if (!site) await this.#findLeftOut();
     const round = await backUpRound(accounts, {
       accounts: this.#context.accounts,
       repository,
       facts: view.facts,
       targets: targetsOf(this.#context),
       site,
+      confirmSite: this.#context.confirmSite,
       tool,
       signal,
       clock,
       shard: settings.shard,
       mayWait: (account) => this.#mayWait(account),
-      underWay: this.#first,
-      giveWay: this.#following?.giveWay,
+      isUnderWay: (stream) => this.#first.has(stream) || this.#following?.follower?.isUnderWay(stream) === true,
+      beside,
       onListed: async (listed) => {
         await this.#following?.prepare();
         if (!this.#isLeading()) return;
@@ -91,12 +145,16 @@ export class Backups {
     if (site && this.#isLeading()) await site.noteFaults(tried, round.backup?.failedAccounts ?? []);
     this.#sayTrouble(accounts, round.obstacles);
     if (round.waiting.size > 0) this.restsUntil = clock.monotonic() + obstacleMs;
-    if (round.large.length > 0) this.#begin("first-backup", () => this.#runLarge(round.large, round.beginLarge));
+    if (round.large.length > 0) {
+      this.#begin("first-backup", () => this.#runLarge(round.large, round.beginLarge));
+      // An account may have no other stream yet, and its next one must not wait for these.
+      this.#following?.follower?.start(this.#context.accounts.connected(tried));
+    }
     return round.backup === undefined || (await this.#say(round.backup, since));
   }
 
   /** Finds the accounts that the agent leaves out. A backup waits for that only while it lacks their names. */
-  async #lookAround(): Promise<void> {
+  async #findLeftOut(): Promise<void> {
     const isKnown = this.#context.view.facts.site !== undefined;
     if (isKnown && !this.#isLeading()) return;
     // The backup that follows meets the same fault of the repository, and tells it.
@@ -104,18 +162,18 @@ export class Backups {
     if (!isKnown) await looking;
   }
 
-  async #runLarge(streams: readonly string[], begin: () => Promise<RepositoryBackup>): Promise<boolean> {
+  async #runLarge(streams: readonly string[], begin: RoundResult["beginLarge"]): Promise<boolean> {
     for (const stream of streams) this.#first.add(stream);
     try {
       const since = this.#context.clock.monotonic();
-      return await this.#say(await begin(), since);
+      return await this.#beside(streams, async (beside) => await this.#say(await begin(beside), since));
     } finally {
       for (const stream of streams) this.#first.delete(stream);
     }
   }
 
-  /** `since`: before the run, by `clock.monotonic()`. */
-  async #say(backup: RepositoryBackup, since: number): Promise<boolean> {
+  /** `since`: before the run, by `clock.monotonic()`. Only a run that `isWhole` can call the heartbeat. */
+  async #say(backup: RepositoryBackup, since: number, { isWhole = true } = {}): Promise<boolean> {
     const { snapshot, results, failedAccounts, clockWarning, archiveWarning, postponed } = backup;
     const { report, settings, view } = this.#context;
     view.learn(snapshot);
@@ -127,6 +185,7 @@ export class Backups {
       this.wantsVerification = true;
     }
     this.#hasMetArchive = archiveWarning !== undefined;
+    for (const warning of repackWarnings(backup.repack)) report("trouble", warning);
     const changed = results.filter((one) => one.status === "stored" && one.how !== "unchanged").length;
     const failures = [
       ...failedAccounts.map(({ account, error }) => `${account}: ${error.message}`),
@@ -142,7 +201,7 @@ export class Backups {
     for (const failure of failures.slice(0, failuresSaid)) report("backup-failed", `not backed up: ${failure}`);
     const more = failures.length - failuresSaid;
     if (more > 0) report("backup-failed", `and ${more} more were not backed up`);
-    if (failures.length > 0) return false;
+    if (failures.length > 0 || !isWhole) return failures.length === 0;
     await view.refresh({ atOnce: true });
     const hasStreams = settings.shard ? view.overview.total !== null : results.length > 0;
     if (settings.heartbeat !== undefined && hasStreams && snapshot.unexpected.length === 0 && this.#isAllWell()) {

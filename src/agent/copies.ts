@@ -1,4 +1,5 @@
 import { asRelightError, RelightError } from "../errors.ts";
+import { siteInCopy } from "../maintenance/copy/copy-sites.ts";
 import { copySnapshots } from "../maintenance/copy/copy-snapshots.ts";
 import { copyReport, reportOf } from "../maintenance/overview/facts.ts";
 import type { Repository } from "../repository/repository.ts";
@@ -34,9 +35,10 @@ export class Copies {
     if (last.doneAt === null && last.failure === null)
       report("copy", `copying everything to ${name} for the first time`);
     try {
-      const target = this.#opened.get(name) ?? (await openCopy(repository, settings, openRepository));
-      this.#opened.set(name, target);
-      await target.checkPlace();
+      const whole = this.#opened.get(name) ?? (await openCopy(repository, settings, openRepository));
+      this.#opened.set(name, whole);
+      await whole.checkPlace();
+      const target = await siteInCopy(repository, whole);
       // The repository's own retention goes on meanwhile.
       const { results } = await retryIfForgotten(() => copySnapshots(repository, target, { policy, tool, signal }));
       const damaged = results.flatMap(({ id, status }) => (status === "failed" ? [id] : []));

@@ -1,8 +1,11 @@
 import { followText } from "../backup/follow/follow-text.ts";
-import { type ConfirmedStream, Follower } from "../backup/follow/follower.ts";
+import { type Beside, type ConfirmedStream, Follower } from "../backup/follow/follower.ts";
+import { laneBytes } from "../backup/follow/waiting-snapshots.ts";
+import type { Stall } from "../backup/follow/watchdog.ts";
 import type { RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
 import { asRelightError } from "../errors.ts";
 import type { Session } from "../jetstream/session.ts";
+import { failureOf } from "../maintenance/overview/alarm.ts";
 import { ConfirmationWriter } from "../repository/log/confirmations.ts";
 import { mergeLog } from "../repository/log/merge-log.ts";
 import { coverage, followedBelowMs, strictestLossMs, targetFinder } from "../repository/reports/targets.ts";
@@ -17,6 +20,17 @@ const mergeEveryMs = 4 * 60_000;
 const confirmedAfter = 0.35;
 /** While something cannot be followed, the pause between the backups that try to mend it grows. */
 const retryMs = { first: 4_000, most: 60_000 };
+
+/** Larger streams get the agent's run for first backups. A further lane would be one run too many at a time. */
+const mostSnapshotBytes = laneBytes.medium;
+
+/** What the follower needs of the agent's backups. */
+export interface FollowingBackups {
+  /** Backs up these streams at once, beside any other backup. */
+  readonly backUp: (streams: readonly string[], beside: Beside) => Promise<unknown>;
+  /** Connects again, and tells of accounts and streams that are not followed yet. */
+  readonly lookAround: (signal: AbortSignal) => Promise<void>;
+}
 
 /** Follows the streams with a strict `lose at most` between the agent's backups. */
 export class Following {
@@ -37,7 +51,7 @@ export class Following {
   #isWanted = (_stream: Record<"account" | "stream", string>): boolean => false;
   readonly #expectPurges: string[] = [];
 
-  constructor(context: JobContext) {
+  constructor(context: JobContext, { backUp, lookAround }: FollowingBackups) {
     const { repository, settings, report } = context;
     this.#context = context;
     this.#mergedAt = context.clock.monotonic();
@@ -50,8 +64,16 @@ export class Following {
       clock: context.clock,
       isWanted: (stream) => this.#isWanted(stream),
       expectPurges: this.#expectPurges,
-      onEvent: (event) =>
-        report("following", followText(event), undefined, event.kind === "trouble" ? { failed: true } : undefined),
+      onEvent: (event) => {
+        if (event.kind !== "trouble") return report("following", followText(event));
+        if (event.error.code === "WRONG_KEY") context.view.outdate();
+        report("following", followText(event), event.stall && event.error.hint, { failed: true });
+      },
+      snapshot: backUp,
+      mostSnapshotBytes,
+      lookAtEnd: lookAround,
+      // Its confirmations show that it is alive.
+      notes: { identity: ["agent", settings.shard], showsLife: false },
       onConfirmed: (streams) => this.#confirm(streams),
     });
   }
@@ -65,13 +87,30 @@ export class Following {
 
   /** Ends with the signal. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
-    const unstored = await this.#follower?.run(signal);
-    if (unstored) this.#context.report("trouble", `following: ${unstored.message}`, unstored.hint);
+    const { view, end, report } = this.#context;
+    const follower = this.#follower;
+    if (!follower) return;
+    view.unmoved = () =>
+      new Map(follower.suspects.flatMap(({ streams, cause }) => streams.map((one) => [keyOf(one), failureOf(cause)])));
+    // After a reload or a takeover, the next follower goes on at once.
+    const unstored = await follower.run(signal, () => end?.signal.aborted === true);
+    view.unmoved = undefined;
+    if (unstored) report("trouble", `following: ${unstored.message}`, unstored.hint);
+    if (end?.signal.aborted) end.unstored = unstored;
   }
 
-  /** For backups; undefined if no stream is followed. */
-  get giveWay(): Follower["giveWay"] | undefined {
-    return this.#follower?.giveWay;
+  /** Undefined if no stream is followed. */
+  get follower(): Follower | undefined {
+    return this.#follower;
+  }
+
+  get stalls(): readonly Stall[] {
+    return this.#follower?.stalls ?? [];
+  }
+
+  /** Some accounts have connections that no backup has passed on yet. */
+  get lacksSessions(): boolean {
+    return this.#context.accounts.connected().some(({ session }) => !this.#sessions.has(session));
   }
 
   /** Call it before a backup. Never rejects. */
@@ -81,7 +120,7 @@ export class Following {
   }
 
   /**
-   * Whether a stream or an account cannot be followed without a backup, which was not asked for just now. It does not
+   * Whether a large stream or an account cannot be followed without a backup, which was not asked for just now. It does not
    * ask again while a backup is running, because that one may be the answer.
    */
   wantsBackup(isRunning: boolean): boolean {
@@ -90,7 +129,9 @@ export class Following {
     const closed = accounts.all.filter(
       (one) => !accounts.connected([one]).some(({ session }) => this.#sessions.has(session)),
     );
-    const reasons = new Set([...this.#follower.waiting.map(({ key }) => key), ...closed.map(({ label }) => label)]);
+    const follower = this.#follower;
+    const large = follower.waiting.filter(({ key, bytes }) => bytes > mostSnapshotBytes && !follower.isUnderWay(key));
+    const reasons = new Set([...large.map(({ key }) => key), ...closed.map(({ label }) => label)]);
     const before = this.#asked;
     const isNew = [...reasons].some((one) => !before.reasons.has(one));
     const now = this.#context.clock.monotonic();
@@ -143,7 +184,9 @@ export class Following {
   }
 
   readonly #say = (error: unknown): void => {
-    const { message, hint } = asRelightError(error);
+    const { code, message, hint } = asRelightError(error);
+    // The scheduler then reads the repository, and has it opened with the new key.
+    if (code === "WRONG_KEY") this.#context.view.outdate();
     if (!this.#context.signal.aborted) this.#context.report("trouble", `following: ${message}`, hint);
   };
 }

@@ -1,3 +1,5 @@
+import type { AccountSource } from "../backup/repository/accounts-of-run.ts";
+import type { RelightError } from "../errors.ts";
 import type { AlarmOrigin } from "../maintenance/overview/alarm.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { Context } from "../system/context.ts";
@@ -56,6 +58,13 @@ export type JobName = "backup" | "first-backup" | "verification" | "retention" |
 /** The agent's work goes on until it is cancelled, so it always has a signal. */
 export type AgentContext = { readonly [Key in keyof Context]-?: NonNullable<Context[Key]> };
 
+/** The end of the process, as opposed to a reload or the loss of a lease. */
+export interface AgentEnd {
+  readonly signal: AbortSignal;
+  /** Set if following has ended without all that had happened until then. */
+  unstored?: RelightError | undefined;
+}
+
 /** What the jobs of a scheduler share. Its signal is aborted when this process no longer has the lease. */
 export interface JobContext extends AgentContext {
   readonly settings: AgentSettings;
@@ -64,10 +73,13 @@ export interface JobContext extends AgentContext {
   /** With all accounts, `SiteWatch` keeps them. */
   readonly accounts: AgentAccounts;
   readonly tool: string;
+  readonly end?: AgentEnd | undefined;
   readonly report: Report;
   readonly origin: AlarmOrigin;
   /** Resolves only if this process still has the lease. Throws LEASE_LOST. */
   readonly confirm: () => Promise<void>;
+  /** Resolves only if these servers are the repository's site. Throws what `stayWithSite` throws. */
+  readonly confirmSite: (servers: AccountSource, signal?: AbortSignal) => Promise<void>;
   /** For copies. Nothing is written there without the lease. */
   readonly openRepository: (settings: RepositorySettings) => Promise<Repository>;
   /** Gets each job that has ended, also one that failed. It must not throw. */

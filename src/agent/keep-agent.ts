@@ -24,7 +24,7 @@ export interface KeepRequest {
  * what reading the first one and `runAgent` throw.
  */
 export async function keepAgent(
-  { signal, clock, onEvent = () => {} }: RunContext,
+  { signal, clock, end, onEvent = () => {} }: RunContext,
   { path, host, reload, shard }: KeepRequest,
 ): Promise<void> {
   const say = (kind: AgentEvent["kind"], text: string, hint: string): void =>
@@ -59,6 +59,7 @@ export async function keepAgent(
     try {
       const context: RunContext = {
         clock,
+        end,
         signal: AbortSignal.any([signal, renewal.signal]),
         onEvent: (event) => {
           if (event.kind === "page") good = tried;
@@ -68,6 +69,11 @@ export async function keepAgent(
       await runAgent(context, tried, host);
     } catch (error) {
       renewal.abort();
+      if (isRelightError(error, "SITE_CHANGED")) {
+        say("warning", `${error.message}, so the agent begins anew`, "");
+        await clock.sleep(1_000, signal);
+        continue;
+      }
       // Some faults show only at the start, such as a port that is taken.
       if (good !== undefined && good !== tried) {
         const { message, hint } = asRelightError(error);

@@ -1,6 +1,6 @@
 import { asRelightError, type RelightError } from "../errors.ts";
 import { nowhere, type Whereabouts } from "../hints/suggested-commands.ts";
-import { type Alarm, failureOf } from "../maintenance/overview/alarm.ts";
+import { type Alarm, type Failure, failureOf } from "../maintenance/overview/alarm.ts";
 import { alarmsOf } from "../maintenance/overview/alarms.ts";
 import { FactReader, noFacts, type RepositoryFacts, type WorkFailures } from "../maintenance/overview/facts.ts";
 import { withConfirmed } from "../maintenance/overview/followed-facts.ts";
@@ -12,6 +12,7 @@ import type { Snapshot } from "../repository/snapshots/snapshot.ts";
 import type { Clock } from "../system/clock.ts";
 import { type Context, clockOf } from "../system/context.ts";
 import { endsWithin } from "../system/ends-within.ts";
+import { timeText } from "../text/text.ts";
 import { silentStore } from "./store-faults.ts";
 
 /** The repository is read again after this time, because other processes may write to it. */
@@ -36,7 +37,10 @@ export class RepositoryView {
   facts: RepositoryFacts = noFacts;
   /** Set while this process does the agent's work. Alarms name these as their causes. */
   failures: WorkFailures | undefined;
-
+  /** Set while this process follows streams: why those have not moved that are behind just now. */
+  unmoved: (() => RepositoryFacts["unmoved"]) | undefined;
+  /** The last failure that this process has logged. */
+  #lastFailure: Failure | undefined;
   /** Set while this process watches the servers for what killed restores have left. */
   seen: RepositoryFacts["seen"];
   /** The flags for suggested commands about an account. */
@@ -86,6 +90,10 @@ export class RepositoryView {
     if (this.#trouble) return;
     this.#confirmed = times;
     this.facts = withConfirmed(this.facts, times);
+  }
+
+  noteFailure({ text, hint }: Failure): void {
+    this.#lastFailure = { text: `at ${timeText(this.now.toISOString())}: ${text}`, hint };
   }
 
   /** How old the facts may be before their loss looks too high, in ms. */
@@ -138,9 +146,13 @@ export class RepositoryView {
     return overviewOf(this.facts, this.now);
   }
 
+  /** Those that receivers get. A stalled stream wakes nobody before its `lose at most` is used up. */
   get alarms(): readonly Alarm[] {
     const repository = this.#trouble && failureOf(this.#trouble);
-    const failures = this.failures && { ...this.failures, repository };
-    return alarmsOf({ ...this.facts, failures, seen: this.seen }, this.overview, this.whereabouts);
+    const failures = this.failures && { ...this.failures, repository, last: this.#lastFailure };
+    const facts = { ...this.facts, failures, seen: this.seen, unmoved: this.unmoved?.() };
+    return alarmsOf(facts, this.overview, this.whereabouts).filter(
+      ({ id }) => !/^(?:not-followed|no-follower) /.test(id),
+    );
   }
 }

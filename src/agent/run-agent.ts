@@ -1,14 +1,20 @@
-import { withWhereabouts } from "../hints/suggested-commands.ts";
-import type { AlarmOrigin } from "../maintenance/overview/alarm.ts";
-import { noFacts } from "../maintenance/overview/facts.ts";
+import { stallText } from "../backup/follow/follow-text.ts";
+import { unexplained } from "../backup/follow/lagging-streams.ts";
+import type { Stall } from "../backup/follow/watchdog.ts";
+import { type Whereabouts, withWhereabouts } from "../hints/suggested-commands.ts";
+import { noFacts, type RepositoryFacts } from "../maintenance/overview/facts.ts";
 import { strictestLossMs } from "../repository/reports/targets.ts";
+import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { shardText } from "../repository/snapshots/shard.ts";
+import { ageOf } from "../repository/snapshots/times.ts";
 import { guardedStore } from "../repository/store/guarded-store.ts";
 import type { Store } from "../repository/store/store.ts";
 import type { EventContext } from "../system/context.ts";
+import { shortNameList } from "../text/text.ts";
 import { AgentAccounts } from "./agent-accounts.ts";
 import { type AgentHost, openConfigured } from "./agent-host.ts";
 import { agentLeases, holderText } from "./agent-lease.ts";
+import { AgentSite } from "./agent-site.ts";
 import { agentWhereabouts } from "./agent-whereabouts.ts";
 import type { AgentSettings } from "./configuration/settings.ts";
 import { Metrics } from "./http/metrics.ts";
@@ -26,7 +32,7 @@ import { waitAtStart } from "./wait-at-start.ts";
 import { workUnderLease } from "./work-under-lease.ts";
 
 /** The signal ends the agent. */
-export type RunContext = AgentContext & EventContext<AgentEvent>;
+export type RunContext = AgentContext & EventContext<AgentEvent> & Pick<JobContext, "end">;
 
 /** An agent that stands by reads the repository this often, for its metrics. */
 const standByMs = 30_000;
@@ -34,17 +40,28 @@ const standByMs = 30_000;
 const startMs = 60_000;
 /** The agent's loop looks at everything more often than this, unless the store is very slow. */
 const hangingMs = 15 * 60_000;
+const namesShown = 100;
 
 /**
  * Does the agent's work until the signal ends it. Of several agents of one shard, one works. It waits for a store
- * that fails. Throws what else opening the repository throws, and USAGE if the port is taken. Later errors are events.
+ * that fails. Throws what else opening the repository throws, what `siteAtStart` throws, SITE_CHANGED, and USAGE if the
+ * port is taken. Other errors are events.
  */
-export async function runAgent(running: RunContext, settings: AgentSettings, host: AgentHost): Promise<void> {
+export async function runAgent(context: RunContext, settings: AgentSettings, host: AgentHost): Promise<void> {
+  const changed = new AbortController();
+  const running = { ...context, signal: AbortSignal.any([context.signal, changed.signal]) };
   const { signal, clock, onEvent } = running;
-  const whereabouts = agentWhereabouts(settings, noFacts, null);
+  let siteName = settings.siteName;
+  const whereaboutsOf = (facts: RepositoryFacts, account: string | null): Whereabouts => ({
+    ...agentWhereabouts(settings, facts, account),
+    siteName,
+  });
   let inText = (text: string): string => text;
+  let noteFailure: RepositoryView["noteFailure"] | undefined;
   const report: Report = (kind, said, given, outcome) => {
-    const [text, hint] = [inText(said), given && withWhereabouts(inText(given), whereabouts)];
+    if (kind === "trouble" || kind === "backup-failed" || outcome?.failed)
+      noteFailure?.({ text: said, hint: given || "Read the agent's log." });
+    const [text, hint] = [inText(said), given && withWhereabouts(inText(given), whereaboutsOf(noFacts, null))];
     onEvent?.({
       kind,
       at: new Date(clock.now()).toISOString(),
@@ -56,53 +73,59 @@ export async function runAgent(running: RunContext, settings: AgentSettings, hos
   const confirm = async (): Promise<void> => await lease?.confirm();
   let lease: AgentLease | undefined;
   const prepared = await host.preparePage(settings);
-  const announce = (port: number): { readonly origin: AlarmOrigin; readonly startAlarm: StartAlarm } => {
+  const announce = (port: number): StartAlarm => {
     report("page", `the page is at ${prepared.address(port)}`);
     const origin = alarmOrigin(settings, prepared.address(port));
     const channels = channelsOf(settings.alarms, origin, publishOnce({ signal, clock }, settings), running);
-    return {
-      origin,
-      startAlarm: new StartAlarm(
-        clock,
-        channels,
-        report,
-        Math.min(startMs, strictestLossMs(settings.targets)),
-        settings.shard,
-      ),
-    };
+    return new StartAlarm(
+      clock,
+      channels,
+      report,
+      Math.min(startMs, strictestLossMs(settings.targets)),
+      settings.shard,
+    );
   };
-  let announced: ReturnType<typeof announce> | undefined;
+  let announced: StartAlarm | undefined;
   const usedPort = await waitAtStart(running, await host.openStore(settings.repository), {
     listen: settings.listen,
     page: prepared,
     report,
     alarmAt: (port) => {
       announced = announce(port);
-      return announced.startAlarm;
+      return announced;
     },
   });
   if (signal.aborted) return;
   let unguarded: Store | undefined;
-  const repository = await openConfigured(host, settings.repository, (store) => {
+  const whole = await openConfigured(host, settings.repository, (store) => {
     unguarded = store;
     return guardedStore(store, confirm);
   });
-  await rememberPlace(repository.store);
-  // Unlike all other writes, those of the lease cannot wait for it.
-  const store = unguarded ?? repository.store;
+  await rememberPlace(whole.store);
+  // Unlike all other writes, those of the lease and the list of sites cannot wait for it.
+  const store = unguarded ?? whole.store;
+  const site = await AgentSite.find(running, whole.through(store), settings, {
+    report,
+    onChange: (why) => changed.abort(why),
+  });
+  if (site === undefined) return;
+  const { number, name } = site.unleased.site;
+  if (site.isOneOfMany) siteName = name;
+  // What a person does on the page needs no lease, like a command. So it also works on an agent that stands by.
+  const { unleased } = site;
+  const repository = unleased.through(whole.store);
   const { shard } = settings;
-  const { own, whole } = agentLeases(store, shard, report);
+  const { own, whole: leading } = agentLeases(unleased.store, shard, report);
   lease = own;
-  const view = new RepositoryView(repository, (facts, account) => agentWhereabouts(settings, facts, account), running);
+  const view = new RepositoryView(repository, whereaboutsOf, running);
   inText = (text) => view.facts.site?.names.inText(text) ?? text;
+  noteFailure = (failure) => view.noteFailure(failure);
   let scheduler: Scheduler | undefined;
   const metrics = new Metrics({
     view,
     isWorking: () => scheduler !== undefined,
     isPaused: () => scheduler?.isPaused === true,
   });
-  // What a person does on the page needs no lease, like a command. So it also works on an agent that stands by.
-  const unleased = repository.through(store);
   await using page = prepared.open(unleased, view, {
     log: (text) => report("warning", text),
     work: () => (shard ? workOfShards(unleased, view, settings.backup) : scheduler),
@@ -112,14 +135,27 @@ export async function runAgent(running: RunContext, settings: AgentSettings, hos
     tls: prepared.tls,
     others: page.handle,
     metrics: async () => ({ type: metrics.registry.contentType, text: await metrics.registry.metrics() }),
-    health: () => (scheduler && clock.monotonic() - scheduler.tickedAt > hangingMs ? "the agent hangs" : undefined),
+    health: () => {
+      const stalls = scheduler?.stalls ?? [];
+      // Starting again mends no credentials and no store, and loses what waits in memory.
+      const isStuck = ({ cause, since }: Stall): boolean =>
+        cause.code === unexplained && ageOf(since, view.now) > hangingMs;
+      const hangs = scheduler && (clock.monotonic() - scheduler.tickedAt > hangingMs || stalls.some(isStuck));
+      const lines = stalls.map(
+        (one) => `trouble with ${shortNameList(one.streams.map(keyOf), namesShown)}: ${stallText(one)}`,
+      );
+      return { fault: hangs ? "the agent hangs" : undefined, troubles: lines.map(inText) };
+    },
     readiness: () => (view.isRead && !view.trouble ? undefined : "the repository has not been read, or cannot be read"),
   });
-  const { origin, startAlarm } = announced ?? announce(server.port);
+  const startAlarm = announced ?? announce(server.port);
+  // The first site's alarms keep their name when another site comes.
+  const origin = alarmOrigin(settings, prepared.address(server.port), number > 1 ? name : undefined);
   const standBy = async (): Promise<void> => {
     while (!signal.aborted) {
       if (!scheduler) await view.refresh().catch(() => {});
       await clock.sleep(standByMs, signal);
+      if (!signal.aborted) await site.lookAgain(scheduler !== undefined);
     }
   };
   const standingBy = standBy();
@@ -159,20 +195,23 @@ export async function runAgent(running: RunContext, settings: AgentSettings, hos
         report,
         origin,
         confirm,
+        confirmSite: (servers, signal) => site.confirm(servers, { signal }),
+        end: running.end,
         openRepository: (other) => openConfigured(host, other, (store) => guardedStore(store, confirm)),
         onDone: (job, seconds, ok) => metrics.done(job, seconds, ok),
       };
       scheduler = new Scheduler(context);
       const stop = new AbortController();
-      const leading = whole && lead(whole, scheduler, context, AbortSignal.any([held, stop.signal]));
+      const led = leading && lead(leading, scheduler, context, AbortSignal.any([held, stop.signal]));
       try {
         await scheduler.run();
       } finally {
         stop.abort();
-        await leading;
+        await led;
         scheduler = undefined;
       }
     },
   );
   await standingBy;
+  if (!context.signal.aborted) changed.signal.throwIfAborted();
 }

@@ -41,6 +41,7 @@ async function prepareScheduler(story: RepositoryStory, more: string, watch: Wat
     view: new RepositoryView(repository),
     tool: "test",
     onDone: () => {},
+    confirmSite: async () => {},
     confirm: async () => {},
     openRepository: async () => repository,
     accounts: new AgentAccounts(settings),

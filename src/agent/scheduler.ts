@@ -43,7 +43,10 @@ export class Scheduler implements AgentWork {
     this.#jobs = new Jobs(context);
     this.#post = shard && new ShardPost(context, shard);
     this.#site = context.settings.site && new SiteWatch(context);
-    this.#following = new Following(context);
+    this.#following = new Following(context, {
+      backUp: (streams, beside) => this.#backups.runSome(streams, beside),
+      lookAround: (ending) => this.#backups.lookAround(ending),
+    });
     this.#backups = new Backups(context, (job, work) => this.#jobs.begin({ job, signal }, work), {
       following: this.#following,
       site: this.#site,
@@ -53,6 +56,11 @@ export class Scheduler implements AgentWork {
 
   /** When the last tick began, by `clock.monotonic()`. */
   tickedAt: number;
+
+  /** The followed streams that are behind and have not moved. */
+  get stalls(): Following["stalls"] {
+    return this.#following.stalls;
+  }
 
   get isPaused(): boolean {
     return this.#backups.isPaused;

@@ -22,11 +22,11 @@ export const isOutage = (error: RelightError | undefined): boolean =>
 
 /** Waiting does not mend these. */
 export const isRefusal = (error: RelightError): boolean =>
-  isRelightError(error, "NO_CREDENTIALS", "AUTH_FAILED", "CREDENTIALS_INVALID", "PERMISSION_DENIED");
+  isRelightError(error, "NO_CREDENTIALS", "AUTH_FAILED", "CREDENTIALS_INVALID", "KEY_UNSUPPORTED", "PERMISSION_DENIED");
 
 const hints = {
   refused:
-    "Give the agent a way in, with `signing keys`, a `credentials command` or a user. Or list the account under `exclude`. Try it with: relight agent --check",
+    "Give the agent a way in, with `signing keys`, a `credentials command` or a user. With an auth callout, it needs a user that the callout puts into the account. Or list the account under `exclude`. Try it with: relight agent --check",
   silent: "Check its servers, and their connection to the others: relight agent --check",
   system: "Correct `system creds` or `system context`. Try it with: relight agent --check",
 };

@@ -16,15 +16,19 @@ export interface RoundSite {
   readonly streamsOf: (account: string) => readonly string[] | undefined;
 }
 
-/** The site for one run. It spares the run a second survey, new connections, and a second try of what was refused. */
+/**
+ * The site for one run. It spares the run new connections, a second try of what was refused, and a second survey unless
+ * that has to be fresh.
+ */
 export function sourceOf(
   { surveyed }: RoundSite,
   accounts: AgentAccounts,
   unreachable: readonly FailedAccount[],
+  { isFresh = false } = {},
 ): SiteSource | undefined {
   if (surveyed === undefined) return undefined;
   const { access } = surveyed;
-  const unused = [surveyed.survey];
+  const unused = isFresh ? [] : [surveyed.survey];
   return {
     system: access.system,
     survey: async (signal) => unused.pop() ?? (await access.survey(signal)),

@@ -34,7 +34,8 @@ export function triedUser(label: string, checks: readonly CheckResult[], isCover
   return [failure(label, new RelightError("NO_STREAMS", message, { hint }))];
 }
 
-const noWayIn = "Add `signing keys`, a `credentials command` or a user for it. Or list it under `exclude`.";
+const noWayIn =
+  "Add `signing keys`, a `credentials command` or a user for it. With an auth callout, it needs a user that the callout puts into the account. Or list it under `exclude`.";
 
 /**
  * What `--check` says of all accounts. Only those that fail get a line of their own. `site`: undefined if the system
@@ -55,7 +56,7 @@ export function triedSite(
     if (error.code === "SITE_INCOMPLETE") {
       return failure(names.inText(account), new RelightError("TIMEOUT", text, { hint: "Check that it runs." }));
     }
-    const hint = error.code === "NO_CREDENTIALS" ? noWayIn : error.hint;
+    const hint = error.code === "NO_CREDENTIALS" && !error.context.isUnproven ? noWayIn : error.hint;
     return failure(names.inText(`account ${account}`), new RelightError(error.code, text, { hint }));
   });
   failed.sort((a, b) => (a.what < b.what ? -1 : 1));

@@ -54,6 +54,7 @@ export async function trySettings(
         });
         return opened;
       },
+      siteName: settings.siteName,
       allowEmpty: true,
       isCovered: (stream) => isCovered(stream),
     }),
@@ -98,7 +99,8 @@ export async function trySettings(
     ["listen", () => tryPort(listen)],
     ["page", async () => (await preparing).address(listen.port)],
   );
-  const tried = [...repositories, ...ofAccounts, ...warned, ...(await tryAll(context, attempts))];
+  const ofSite = checks.flatMap(({ name, text, error }) => (name === "site" ? { what: name, text, error } : []));
+  const tried = [...repositories, ...ofAccounts, ...ofSite, ...warned, ...(await tryAll(context, attempts))];
   return tried.map((one) => ({ ...one, text: seen?.names.inText(one.text) ?? one.text }));
 }
 
@@ -107,10 +109,12 @@ async function describeRepository(checks: readonly CheckResult[], repository: Re
   const failed = checks.find(({ name, error }) => ["repository", "key", "store"].includes(name) && error);
   if (failed || !repository) throw failed?.error;
   const snapshots = (await repository.snapshots()).length;
+  // It must not keep an agent from starting: new backups are then needed all the more.
+  const expiry = checks.map(({ name, error, text }) => (name === "bucket" && error ? `; but ${text}` : "")).join("");
   const blind = repository.readsMessages
     ? ""
     : "; this key reads no messages, so the agent runs no drills and verifies no message data";
-  return `${repository.store.address}, ${countText(snapshots, "snapshot")}${blind}`;
+  return `${repository.store.address}, ${countText(snapshots, "snapshot")}${blind}${expiry}`;
 }
 
 async function tryCopy(

@@ -8,6 +8,7 @@ import { listReports } from "../repository/reports/reports.ts";
 import type { Repository } from "../repository/repository.ts";
 import { type ForgetPolicy, forgetSnapshots } from "../repository/retention/forget.ts";
 import { defaultGraceMs, pruneRepository } from "../repository/retention/prune.ts";
+import { deleteSpare } from "../repository/store/deletions.ts";
 import { findingsText } from "../repository/verify/findings.ts";
 import { verifyAndReport } from "../repository/verify/verify-repository.ts";
 import { countText } from "../text/text.ts";
@@ -80,11 +81,14 @@ async function deleteOldReports(repository: Repository): Promise<void> {
   const reports = await listReports(repository);
   const now = (await repository.store.now()).getTime();
   const newest = new Map(reports.map((report) => [report.kind, report]));
-  for (const report of reports) {
+  const old = reports.filter((report) => {
     const isSuperseded =
       /^(?:new-streams|backup-request|site-faults|drill-attempts|copy-)/.test(report.kind) || isShardKind(report.kind);
     const keptMs = isSuperseded ? supersededMs : reportsMs;
-    if (now - report.time.getTime() < keptMs || newest.get(report.kind) === report) continue;
-    await repository.store.delete(report.name);
-  }
+    return now - report.time.getTime() >= keptMs && newest.get(report.kind) !== report;
+  });
+  await deleteSpare(
+    repository.store,
+    old.map(({ name, time }) => ({ name, modified: time })),
+  );
 }

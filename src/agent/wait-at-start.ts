@@ -34,7 +34,7 @@ export async function waitAtStart(context: AgentContext, store: Store, start: St
     tls: page.tls,
     others: waiting.handle,
     metrics: waitingMetrics,
-    health: () => undefined,
+    health: () => ({ fault: undefined, troubles: [] }),
     readiness: () => "the repository cannot be read",
   });
   const alarm = alarmAt(server.port);

@@ -8,6 +8,7 @@ import { BucketStory } from "../../test/support/bucket-story.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { startHttpProxy } from "../../test/support/http-proxy.ts";
 import { summaryOf } from "../../test/support/relight-process.ts";
+import { widens } from "../../test/support/tested-versions.ts";
 import { s3Error, UnrulyS3 } from "../../test/support/unruly-s3.ts";
 
 const tls = (name: string): string => join(import.meta.dirname, "../../testdata/tls", `${name}.pem`);
@@ -58,7 +59,7 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     await story.restores(first?.id);
   });
 
-  it("stores again what Intelligent-Tiering has archived, which no listing shows", async () => {
+  it("stores again what Intelligent-Tiering has archived, which no listing shows", widens, async () => {
     await using s3 = await UnrulyS3.start();
     await using story = await backedUp(s3);
     const archive = (packs: readonly Stored[]): void => {
@@ -75,7 +76,7 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     await story.restores();
   });
 
-  it("thaws a bucket whose configuration is archived too, and copies to one with archived packs", async () => {
+  it("thaws a bucket whose configuration is archived too, and copies to one with archived packs", widens, async () => {
     await using s3 = await UnrulyS3.start();
     await using story = await BucketStory.start(s3.bucket, s3.endpoint);
     Object.assign(story.variables, { RELIGHT_PASSWORD: "right", RELIGHT_TO_PASSWORD: "right" });
@@ -120,29 +121,37 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     assert.equal(largePacks(s3).length, 1);
   });
 
-  it("is watched by the agent: archived packs, locks that are not renewed, and renewed credentials", async () => {
-    await using s3 = await UnrulyS3.start();
-    s3.amazon.lockedDays = 1;
-    await using story = await backedUp(s3);
-    s3.amazon.denied.add("s3:PutObjectRetention");
-    assert.match((await story.run(3, "prune")).stderr, /were not renewed.*s3:PutObjectRetention/s);
+  it(
+    "is watched by the agent: archived packs, locks that are not renewed, and renewed credentials",
+    widens,
+    async () => {
+      await using s3 = await UnrulyS3.start();
+      s3.amazon.lockedDays = 1;
+      await using story = await backedUp(s3);
+      s3.amazon.denied.add("s3:PutObjectRetention");
+      assert.match((await story.run(3, "prune")).stderr, /were not renewed.*s3:PutObjectRetention/s);
 
-    const file = story.server.path("credentials");
-    const write = (id: string): void => writeFileSync(file, `[dr]\naws_access_key_id=${id}\naws_secret_access_key=x\n`);
-    write("old");
-    Object.assign(process.env, { AWS_SHARED_CREDENTIALS_FILE: file, AWS_PROFILE: "dr" });
-    await using agent = startAgent(story, s3);
-    await agent.says("alarm", /locks of the repository are not renewed/);
-    await agent.says("verification", /nothing is wrong/);
-    for (const pack of largePacks(s3)) pack.storageClass = "GLACIER";
-    assert.match((await agent.says("alarm", /restore only after a thaw/)).hint ?? "", /relight thaw --repository s3:/);
-    // The old key still works, so only the signal makes the agent read the file.
-    write("new");
-    agent.signal("SIGHUP");
-    await eventually(() => assert.match(s3.requests.at(-1)?.headers.authorization ?? "", /Credential=new\//));
-    await agent.stop();
-    await story.restores();
-  });
+      const file = story.server.path("credentials");
+      const write = (id: string): void =>
+        writeFileSync(file, `[dr]\naws_access_key_id=${id}\naws_secret_access_key=x\n`);
+      write("old");
+      Object.assign(process.env, { AWS_SHARED_CREDENTIALS_FILE: file, AWS_PROFILE: "dr" });
+      await using agent = startAgent(story, s3);
+      await agent.says("alarm", /locks of the repository are not renewed/);
+      await agent.says("verification", /nothing is wrong/);
+      for (const pack of largePacks(s3)) pack.storageClass = "GLACIER";
+      assert.match(
+        (await agent.says("alarm", /restore only after a thaw/)).hint ?? "",
+        /relight thaw --repository s3:/,
+      );
+      // The old key still works, so only the signal makes the agent read the file.
+      write("new");
+      agent.signal("SIGHUP");
+      await eventually(() => assert.match(s3.requests.at(-1)?.headers.authorization ?? "", /Credential=new\//));
+      await agent.stop();
+      await story.restores();
+    },
+  );
 
   it("is reached through the proxy of the environment, and trusts AWS_CA_BUNDLE", async () => {
     await using s3 = await UnrulyS3.start({ key: readFileSync(tls("server-key")), cert: readFileSync(tls("server")) });
@@ -164,7 +173,7 @@ describe("a repository in a bucket that answers like Amazon's", () => {
     assert.doesNotMatch(stderr, /tangerine/);
   });
 
-  it("is reached through HTTP_PROXY if it has no TLS", async () => {
+  it("is reached through HTTP_PROXY if it has no TLS", widens, async () => {
     await using s3 = await UnrulyS3.start();
     await using proxy = await startHttpProxy(Number(new URL(s3.endpoint).port));
     await using story = await BucketStory.start(s3.bucket, s3.endpoint);

@@ -38,6 +38,7 @@ import { registerThaw } from "./commands/repository-thaw.ts";
 import { registerRepositoryVerify } from "./commands/repository-verify.ts";
 import { registerSchema } from "./commands/schema.ts";
 import { registerServerRaft } from "./commands/server-raft.ts";
+import { registerSite } from "./commands/site.ts";
 import { registerStatus } from "./commands/status.ts";
 import { registerStreamBackup } from "./commands/stream-backup.ts";
 import { registerStreamCluster } from "./commands/stream-cluster.ts";
@@ -97,6 +98,7 @@ export function buildProgram(): Command {
     registerRepositoryExport,
   ]);
   registerAll("Manage a repository:", [
+    registerSite,
     registerKey,
     registerCopy,
     registerImport,

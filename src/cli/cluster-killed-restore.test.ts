@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { runWatched } from "../../test/support/kills/run-watched.ts";
 import { readStream } from "../../test/support/read-stream.ts";
 import { runRelight, startRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
@@ -21,17 +22,17 @@ describe("a restore to a cluster that is killed in the middle of a stream", { co
       await story.server.fill("B", 60, { storage });
       await story.backUp();
       const { connection } = target.session.api;
-      const place = ["-r", story.server.path("repository"), "-s", connection.getServer()];
-      const command = ["restore", "latest", ...place, "--first", "A", "--replicas", "3"];
-      const { child, ended } = startRelight(target.directory, command);
+      const restore = ["restore", "latest", "-r", story.server.path("repository"), "--first", "A", "--replicas", "3"];
+      const port = Number(connection.info?.port);
       let chunks = 0;
-      const watching = connection.subscribe("$JS.SNAPSHOT.RESTORE.B.*", {
-        callback: () => void (++chunks === 10 && child.kill("SIGKILL")),
-      });
-      assert.equal((await ended).signal, "SIGKILL");
-      watching.unsubscribe();
+      const killed = await runWatched(
+        port,
+        (proxy) => startRelight(target.directory, [...restore, "-s", `127.0.0.1:${proxy}`]),
+        ({ subject }) => (subject.startsWith("$JS.SNAPSHOT.RESTORE.B.") && ++chunks === 10 ? "after" : undefined),
+      );
+      assert.equal(killed.signal, "SIGKILL", killed.stdout + killed.stderr);
 
-      const again = await runRelight(target.directory, command);
+      const again = await runRelight(target.directory, [...restore, "-s", `127.0.0.1:${port}`]);
       assert.equal(again.code, 0, again.stderr);
       assert.match(again.stdout, /"A" is restored already/);
       const [original, restored] = [await readStream(story.server.nc, "B"), await readStream(connection, "B")];

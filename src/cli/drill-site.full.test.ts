@@ -12,7 +12,8 @@ import { seedPath } from "../../test/support/site/site-keys.ts";
 import { TestSite } from "../../test/support/site/test-site.ts";
 import { FactReader } from "../maintenance/overview/facts.ts";
 import type { DrilledSite, DrilledStream } from "../maintenance/overview/restore-drill-report.ts";
-import { openRepository } from "./options/repository-options.ts";
+
+import { openRepository } from "./options/open-sites.ts";
 
 const repositoryOf = ({ directory }: TestSite): string => join(directory, "repository");
 const keysOf = (site: TestSite, keys = site.signingKeys): string =>

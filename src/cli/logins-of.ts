@@ -4,6 +4,7 @@ import { type GivenUser, type Logins, withOwnLabels } from "../jetstream/account
 import type { ConnectionSettings } from "../jetstream/connection/connection-settings.ts";
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
 import { resolveAccountSettings, resolveSystemSettings } from "../jetstream/connection/resolve-system-settings.ts";
+import { isContent } from "../system/files/require-path.ts";
 import { accountFlags, connectionFlags, systemFlags } from "./options/connection-options.ts";
 import { checkSiteFlags, siteFlags, usesSite } from "./options/site-options.ts";
 import { printMessage } from "./output/print-text.ts";
@@ -68,5 +69,7 @@ const labelled = (all: readonly ConnectionSettings[]): readonly GivenUser[] =>
 function labelOf({ credentials, contextName }: ConnectionSettings, isOrdinary: boolean): string {
   if (contextName !== undefined) return `context "${contextName}"`;
   if (isOrdinary) return "the ordinary account";
-  return credentials.kind === "creds" ? credentials.file.value : "a further account";
+  return credentials.kind === "creds" && !isContent(credentials.file.value)
+    ? credentials.file.value
+    : "a further account";
 }

@@ -8,6 +8,7 @@ import { buildProgram, everyCommand } from "./build-program.ts";
 import { commandPath, subcommand } from "./command-path.ts";
 import { askedHelp, correctCommand } from "./correction/correct-command.ts";
 import { forgetMoments } from "./options/moments.ts";
+import { noteTypedSigns } from "./options/site-choice.ts";
 import { recordTypedOptions } from "./options/typed-options.ts";
 import { printJson, printMessage, reportError, terminalText } from "./output/print-text.ts";
 import { showNames } from "./output/shown-names.ts";
@@ -56,6 +57,7 @@ export async function main(typed: readonly string[]): Promise<ExitCode> {
 
 /** Completes the command's flags from the agent's file, and says so. */
 async function useConfiguration(command: Command): Promise<void> {
+  noteTypedSigns(command);
   const { json, agentConfig: path = process.env.RELIGHT_CONFIG } = command.optsWithGlobals<{
     json?: boolean;
     agentConfig?: string;

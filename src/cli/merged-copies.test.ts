@@ -4,6 +4,7 @@ import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CopiedOrders, numbered } from "../../test/support/copied-orders.ts";
 import { startRelight } from "../../test/support/relight-process.ts";
+import { testedCases } from "../../test/support/tested-versions.ts";
 
 const streams = { ORDERS: {}, STANDBY: { mirror: { name: "ORDERS" } }, TOTALS: { sources: [{ name: "ORDERS" }] } };
 
@@ -25,14 +26,16 @@ function keepPublishing({ session: { api } }: CopiedOrders): () => Promise<strin
 }
 
 /** The server, the source, and the stream and event at which the command is killed. */
-const kills = [
-  ["2.10", 1, "repository", "ORDERS", "blocking"],
+const kills = testedCases<readonly [string, 1 | 3, "repository" | "directory", string, string]>(
+  [
+    ["2.10", 1, "repository", "ORDERS", "blocking"],
+    ["2.15", 1, "repository", "TOTALS", "finishing"],
+    ["2.14", 1, "directory", "ORDERS", "opened"],
+  ],
   ["2.15", 1, "repository", "ORDERS", "finishing"],
   ["2.14", 1, "repository", "ORDERS", "opened"],
-  ["2.15", 1, "repository", "TOTALS", "finishing"],
   ["2.15", 3, "repository", "ORDERS", "opened"],
-  ["2.14", 1, "directory", "ORDERS", "opened"],
-] as const;
+);
 
 describe("an origin and its copies that were all created again", { concurrency: 2 }, () => {
   for (const [version, replicas, from, stream, kind] of kills) {

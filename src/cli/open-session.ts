@@ -59,10 +59,15 @@ export interface AccountSessions extends AsyncDisposable {
   readonly unreachable: readonly FailedAccount[];
 }
 
+/** A follower opens its accounts again whenever a connection has ended. */
+const homesOf = new WeakMap<Command, Map<string, string>>();
+
 /** {@link openAccounts} for a command that does not use the system account. */
 export async function openAccountSessions(command: Command, signal: AbortSignal): Promise<AccountSessions> {
   const users = usersOf(command);
-  const accounts = await openAccounts(command, signal, { users });
+  const homes = homesOf.get(command) ?? new Map<string, string>();
+  homesOf.set(command, homes);
+  const accounts = await openAccounts(command, signal, { users, homes });
   const words = new Map(wordsOfFurther(command).map((flags, index) => [users[index + 1]?.label, flags]));
   const further = accounts.sessions.filter(({ account }) => words.has(account));
   return {

@@ -13,7 +13,7 @@ import { commandPath } from "./command-path.ts";
  * These commands change no backups or streams. A drill only records its result, and the page asks before each change.
  */
 const readers =
-  /^(?:snapshots|show|verify|key list|ls|find|cat|export|diff|stats|status|drill (?:list|restore|verify-report)|check|web|web changes)$/;
+  /^(?:snapshots|show|verify|key list|site ls|ls|find|cat|export|diff|stats|status|drill (?:list|restore|verify-report)|check|web|web changes)$/;
 
 /** These only read the repository. */
 const ofClusters = /^(?:cluster|server) /;
@@ -40,6 +40,8 @@ describe("--dry-run", () => {
     const guest = await newKeyPair();
     const { id } = await run(0, "key", "add", "--recipient", guest.recipient, "-r", one.address, ...opened);
     await story.fill("LOGS", 1);
+    await using empty = await StoryServer.start("2.15");
+    await run(0, "backup", "--allow-empty", "--site", "empty", "-r", one.address, ...opened, "-s", empty.server.url);
 
     const lines: Readonly<Record<string, readonly string[]>> = {
       init: ["--recipient", recipient],
@@ -48,15 +50,18 @@ describe("--dry-run", () => {
       undo: ["ORDERS", ...server],
       forget: ["--keep-last", "1"],
       prune: ["--grace", "0s"],
-      "export-dir": ["latest", story.path("new")],
+      "export-dir": ["latest", story.path("new"), "--site", "site-1"],
       "key add": ["--recipient", recipient],
       "key remove": [String(id)],
       "key rotate": [],
       copy: ["--to", other.address, "--to-identity", story.path("identity")],
-      hold: ["latest"],
+      hold: ["latest", "--site", "site-1"],
+      "site move": ["site-1", ...server],
+      "site rename": ["site-1", "prod"],
+      "site remove": ["empty"],
       thaw: [],
-      release: ["latest"],
-      import: [story.path("all")],
+      release: ["latest", "--site", "site-1"],
+      import: [story.path("all"), "--site", "site-1"],
     };
     const commands = everyCommand(buildProgram())
       .filter(({ options }) => options.some(({ long }) => long === "--repository"))

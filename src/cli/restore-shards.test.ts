@@ -13,6 +13,7 @@ import {
   shardsOf,
 } from "../../test/support/shard-story.ts";
 import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
+import { testedCases } from "../../test/support/tested-versions.ts";
 import { latestEntries } from "../repository/snapshots/latest-entries.ts";
 
 const start = (version = "2.15"): Promise<RepositoryStory> => RepositoryStory.start(version, { encrypted: false });
@@ -76,11 +77,13 @@ describe("restores in shards", () => {
     }
   });
 
-  for (const [version, mode] of [
+  for (const [version, mode] of testedCases<readonly [string, string]>(
+    [
+      ["2.10", "fail"],
+      ["2.15", "merge --yes"],
+    ],
     ["2.15", "fail"],
-    ["2.10", "fail"],
-    ["2.15", "merge --yes"],
-  ] as const) {
+  )) {
     it(`SH-12: a killed shard continues on another host (${version}, ${mode})`, async () => {
       await using story = await start(version);
       const names = ["A", "B", "C", "D"];

@@ -18,7 +18,7 @@ function rulesIn(page: string, folder: string, { writing = folder, usual }: Plac
   const rules: DocumentedRule[] = [];
   for (const line of readProjectFile(page).split("\n")) {
     if (line.startsWith("## Writing")) at = writing;
-    const [, id, row] = /^\| ((?:S2|V1|V2|SV|BD|RP|MG|SH)-\d+) \|(.*)\|$/.exec(line) ?? [];
+    const [, id, row] = /^\| ((?:S2|V1|V2|SV|BD|RP|MG|SH|ST)-\d+) \|(.*)\|$/.exec(line) ?? [];
     if (id === undefined || row === undefined) continue;
     const named = [...row.matchAll(/`([^`]+\.test\.ts)`/g)].map(([, path]) => path as string);
     if (named.length > 0) above = named.map((path) => (/^(?:src|test)\//.test(path) ? path : join(at, path)));
@@ -38,9 +38,10 @@ const pages: readonly (readonly [page: string, rules: readonly DocumentedRule[]]
   ],
   ["repository.md", rulesIn("docs/design/repository.md", "src/repository")],
   ["undo.md", rulesIn("docs/design/undo.md", "src")],
+  ["sites.md", rulesIn("docs/design/sites.md", "test/stories")],
   ["shards.md", rulesIn("docs/design/shards.md", "src")],
 ];
 
 describe("the rules of the formats", () => {
-  itHoldsRules({ pages, moreThan: 9, ids: /\b(?:S2|V1|V2|SV|BD|RP|MG|SH)-\d\d?\b/g });
+  itHoldsRules({ pages, moreThan: 9, ids: /\b(?:S2|V1|V2|SV|BD|RP|MG|SH|ST)-\d\d?\b/g });
 });

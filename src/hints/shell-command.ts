@@ -1,4 +1,5 @@
 import { hiddenCharacters } from "../text/visible-text.ts";
+import { holdsSecret } from "../text/without-secrets.ts";
 
 /**
  * What is put into a command. A list gives several words. `undefined`, null and an empty list give none, and take the
@@ -15,6 +16,16 @@ export type CommandValue =
 /** Flags whose values must not be printed. */
 const secret = /^--(?:system-)?(?:password|token|seed|jwt)$/;
 
+/**
+ * Whether the value of a flag may be repeated. Any argument of a shell command may be a token. So a command for
+ * credentials is repeated only if it is a program with paths, and one for a password if it has plain words only.
+ */
+export function isRepeatable(flag: string, value: string): boolean {
+  if (secret.test(flag) || holdsSecret(value)) return false;
+  if (flag === "--credentials-command") return /^[\w./~-]+(?: +(?:"?[.~]{0,2}\/[\w./${}"-]*|"?\$1"?|#))*$/.test(value);
+  return !flag.endsWith("password-command") || !/\b(?:echo|printf)\b|<<|[=:]|\s-/.test(value);
+}
+
 const takesUrl = /^(?:-s|--server|--[a-z0-9-]+-endpoint)=?$/;
 
 /**
@@ -24,7 +35,7 @@ const takesUrl = /^(?:-s|--server|--[a-z0-9-]+-endpoint)=?$/;
  *
  * The template's own text stays as it is, so it may hold a placeholder such as `<dir>`. Arguments come before flags.
  * Add nothing to the result, because an argument that begins with a dash moves to its end, behind `--`.
- * Passwords and seeds are replaced by dots, also those in URLs.
+ * Passwords, seeds and commands that may hold one are replaced by dots, also passwords in URLs.
  */
 export const shellCommand = (template: TemplateStringsArray, ...values: readonly CommandValue[]): string =>
   commandText(suggested(template, ...values));
@@ -85,10 +96,9 @@ function shown(word: Word): readonly string[] {
   if ("own" in word) return [word.own];
   const texts = "typed" in word ? word.typed : word.values;
   return texts.map((text, at) => {
-    const [flag = "", value] = text.split("=", 2);
-    if ("typed" in word && secret.test(texts[at - 1] ?? "")) return "...";
-    if ("typed" in word && value !== undefined && secret.test(flag)) return `${flag}=...`;
-    const [front = ""] = /^--[a-z-]+=(?=.)/.exec(text) ?? [];
+    const [front = ""] = /^--[a-z-]+=(?=.)/s.exec(text) ?? [];
+    if (!isRepeatable("typed" in word ? (texts[at - 1] ?? "") : "", text)) return "...";
+    if (front && "typed" in word && !isRepeatable(front.slice(0, -1), text.slice(front.length))) return `${front}...`;
     return front + quoted(withoutUserInfo(text.slice(front.length), takesUrl.test(front || (texts[at - 1] ?? ""))));
   });
 }

@@ -2,7 +2,7 @@ import type { Hint } from "./hint.ts";
 import { hintText } from "./hint.ts";
 import { readHint } from "./read-hint.ts";
 import type { SuggestedCommand } from "./shell-command.ts";
-import { suggested } from "./shell-command.ts";
+import { isRepeatable, suggested } from "./shell-command.ts";
 
 /** The flags that lead a command to a repository and to a server, as they are typed. They may hold secrets. */
 export interface Whereabouts {
@@ -12,6 +12,9 @@ export interface Whereabouts {
   readonly cluster?: Readonly<Record<string, readonly string[]>> | undefined;
   /** The flags that open accounts through the system account. */
   readonly site?: readonly string[] | undefined;
+  /** The values of `--site` and `--to-site`. */
+  readonly siteName?: string | undefined;
+  readonly toSiteName?: string | undefined;
   /** The value of `--as-of`. */
   readonly asOf?: string | undefined;
 }
@@ -31,16 +34,20 @@ export const writingCommands: readonly string[] = [
   "key add",
   "key remove",
   "key rotate",
+  "site move",
+  "site rename",
+  "site remove",
 ];
 
 /** These ask no server, but pass its flags on to the commands that they suggest. */
 const passingOn = ["snapshots", "show", "release"];
-const online = ["backup", "restore", "undo", "check"];
+const online = ["backup", "restore", "undo", "check", "site move"];
 const offline = [
   "ls",
   "find",
   "diff",
   "verify",
+  "stats",
   "forget",
   "prune",
   "hold",
@@ -48,6 +55,7 @@ const offline = [
   "key add",
   "drill restore",
   "thaw",
+  "site ls",
 ];
 
 /** The commands that {@link withWhereabouts} completes, by the flags that they take. */
@@ -64,7 +72,7 @@ export function withWhereabouts(hint: Hint | string, whereabouts: Whereabouts): 
 }
 
 function completeCommand({ words, behind }: SuggestedCommand, whereabouts: Whereabouts): SuggestedCommand {
-  const { repository, connection, cluster, asOf, site = [] } = whereabouts;
+  const { repository, connection, cluster, asOf, siteName, toSiteName, site = [] } = whereabouts;
   const [, first = "", second = ""] = words;
   const isOneOf = (names: readonly string[]): boolean => names.includes(first) || names.includes(`${first} ${second}`);
   const lacks = (...flags: readonly string[]): boolean => !flags.some((flag) => words.includes(flag));
@@ -73,6 +81,14 @@ function completeCommand({ words, behind }: SuggestedCommand, whereabouts: Where
   if (first === "cluster" && lacks("--all-accounts")) typed.push(...(cluster?.[second] ?? []));
   if (isOneOf(completed.repository)) {
     if (asOf && !isOneOf(writingCommands) && lacks("--as-of")) typed.push("--as-of", asOf);
+    // For a backup the name would say what the servers are, and after a restore they may be another site.
+    if (siteName && !["key", "site", "backup", "check"].includes(first) && lacks("--site")) {
+      typed.push(
+        "--site",
+        siteName,
+        ...(toSiteName && ["restore", "undo"].includes(first) ? ["--to-site", toSiteName] : []),
+      );
+    }
     if (lacks("-r", "--repository")) typed.push(...repository);
   }
   if (isOneOf(completed.connection) && lacks("-s", "--server", "--context", "--creds", "--agent-config")) {
@@ -108,9 +124,9 @@ export function optionWords(values: Values): readonly string[] {
 export const connectionWords = ({ user, ...flags }: Values): readonly string[] =>
   optionWords({ ...flags, ...(flags.password === undefined ? { token: user ?? flags.token } : { user }) });
 
-/** Those of a repository. A password command that spells the password out is left out, so that the command asks. */
+/** Those of a repository. A password command that may hold a secret is left out, so that the command asks. */
 export const repositoryWords = ({ passwordCommand, ...flags }: Values): readonly string[] =>
   optionWords({
     ...flags,
-    passwordCommand: /\b(?:echo|printf)\b|<</.test(String(passwordCommand)) ? undefined : passwordCommand,
+    passwordCommand: isRepeatable("--password-command", String(passwordCommand)) ? passwordCommand : undefined,
   });

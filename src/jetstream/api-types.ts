@@ -70,6 +70,8 @@ export interface ReplicaInfo {
 export interface ClusterInfo {
   readonly name?: string;
   readonly leader?: string;
+  /** Random, and new when the stream is restored or scaled. Only with several replicas, and from 2.11 on. */
+  readonly raft_group?: string;
   readonly replicas?: readonly ReplicaInfo[] | null;
   readonly [key: string]: unknown;
 }

@@ -1,4 +1,6 @@
+import { landingOf } from "./account-guard.ts";
 import type { JetStreamApi } from "./jetstream-api.ts";
+import type { ToldUser } from "./landing.ts";
 
 /** Identifies a JetStream. A server without a configured name has a new name after each start; its address stays. */
 export interface ServerMark {
@@ -39,16 +41,14 @@ export async function connectedAs(
     api: domain && prefix === "$JS.API" ? `$JS.${domain}.API` : prefix,
   };
   if (known !== undefined) return { server, account: known, restricted: true };
-  try {
+  const ask = async (): Promise<ToldUser | undefined> => {
     const reply = await connection.request("$SYS.REQ.USER.INFO", "", { timeout: timeoutMs });
-    const { data } = reply.json<{ data?: { account?: string; user?: string; permissions?: object } }>();
-    if (data === undefined) return { server };
-    const { account, user, permissions } = data;
-    const names = { account: account || undefined, user: user || undefined };
-    return { server, ...names, restricted: permissions !== undefined };
-  } catch {
-    return { server };
-  }
+    return reply.json<{ data?: ToldUser }>().data;
+  };
+  const told = landingOf(connection)?.told ?? (await ask().catch(() => undefined));
+  if (told === undefined) return { server };
+  const { account, user, permissions } = told;
+  return { server, account: account || undefined, user: user || undefined, restricted: permissions !== undefined };
 }
 
 interface ServerWords {

@@ -27,7 +27,7 @@ export interface JetStreamApiOptions extends Pick<Context, "clock"> {
    * to it.
    */
   readonly inboxPrefix?: string | undefined;
-  /** The account of the connection's user, if that is known without asking the server. */
+  /** The account of the connection, if it was opened by that name. */
   readonly account?: string | undefined;
 }
 

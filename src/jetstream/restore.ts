@@ -102,7 +102,9 @@ async function requestRestore(context: Context, api: JetStreamApi<Wire>, config:
     if (signal?.aborted) throw restoreCancelled(config.name, signal);
     const subject = `STREAM.RESTORE.${config.name}`;
     const timeoutMs = Math.max(api.timeoutMs, 30_000);
-    return (await api.request<{ deliver_subject: string }>(subject, { config }, { timeoutMs })).deliver_subject;
+    const answer = await api.request<{ deliver_subject?: string }>(subject, { config }, { timeoutMs });
+    if (!answer.deliver_subject) throw misplaced(config.name);
+    return answer.deliver_subject;
   };
   try {
     const { resourcesKnown } = timings;
@@ -117,6 +119,13 @@ async function requestRestore(context: Context, api: JetStreamApi<Wire>, config:
     throw refused(config, error);
   }
 }
+
+/** Only the server that the cluster prefers expects the archive. Without it, the others create the stream and say so. */
+const misplaced = (stream: string): RelightError =>
+  new RelightError("RESTORE_FAILED", `the cluster gave the restore of "${stream}" to a server that is down`, {
+    context: { stream, isMisplaced: true },
+    hint: "Run the command again. relight cluster status names the servers that are down.",
+  });
 
 /** Deletes the name that our stalled request has taken. Returns false if that fails, or if a stream has the name. */
 async function freeName(context: Context, api: JetStreamApi<Wire>, stream: string): Promise<boolean> {

@@ -36,6 +36,10 @@ export const timings = {
   pullsEnd: { withinMs: 40_000, everyMs: 100 },
   /** Until the clients of a consumer pull again, or their server has noticed that they listen. */
   clientsReturn: { withinMs: 5_000, everyMs: 50, longestPauseMs: 250 },
+  /** A connection that has lost its server tries each one at this pace. It is enough for a server to restart. */
+  reconnect: { withinMs: 30_000, everyMs: 500 },
+  /** A connection whose user is refused: the next user may not be ready, or a server that starts may lack the account. */
+  refusedUser: { withinMs: 15_000, everyMs: 500, longestPauseMs: 4_000 },
   /** A server that restarts while a stream is read from it. */
   comingBack: { withinMs: 30_000, everyMs: 100 },
   /**

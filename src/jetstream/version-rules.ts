@@ -67,6 +67,13 @@ export interface VersionRules {
   readonly restoresCollide: boolean;
   /** Deleting that stream blocks the meta group on its servers until they restart (before 2.11.9). */
   readonly hangsAfterCollision: boolean;
+  /** Answers `$SYS.REQ.USER.INFO`, and can have an auth callout (2.10). */
+  readonly namesUsers: boolean;
+  /**
+   * A single server takes a stream's missing `inactive_threshold` for 0 when `consumer_limits` change, so any consumer that
+   * it would remove by itself makes it refuse the change (2.10 to 2.12.11, and 2.14.0 to 2.14.2).
+   */
+  readonly takesNoLimitForZero: boolean;
 }
 
 export function versionRules(version: ServerVersion): VersionRules {
@@ -98,6 +105,9 @@ export function versionRules(version: ServerVersion): VersionRules {
     electsEmptyConsumers: !v2,
     restoresCollide: !isAtLeast(version, 2, 12, 5),
     hangsAfterCollision: !isAtLeast(version, 2, 11, 9),
+    namesUsers: isAtLeast(version, 2, 10),
+    takesNoLimitForZero:
+      isAtLeast(version, 2, 10) && !isAtLeast(version, 2, 14, 3) && !(version.minor === 12 && version.patch >= 12),
     snapshotBlocksDeletes:
       version.minor <= 10 ||
       (version.minor === 11 && version.patch < 12) ||

@@ -1,6 +1,7 @@
 import { brokenObjectWarnings, objectListFor } from "../archive/read/bucket-content.ts";
 import { type ArchivedMessage, copiedMessages } from "../archive/read/message-source.ts";
 import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
+import { identifySite } from "../backup/site/identify-site.ts";
 import { RelightError } from "../errors.ts";
 import { openSettingsSession } from "../jetstream/connection/connect.ts";
 import {
@@ -8,16 +9,19 @@ import {
   resolveConnectionSettings,
 } from "../jetstream/connection/resolve-connection-settings.ts";
 import type { Session } from "../jetstream/session.ts";
+import { isSiteName } from "../repository/known-site.ts";
 import type { Unlock } from "../repository/packs/keys.ts";
 import { Repository } from "../repository/repository.ts";
 import { type ForgetPolicy, forgetSnapshots } from "../repository/retention/forget.ts";
-import { defaultGraceMs, pruneRepository } from "../repository/retention/prune.ts";
+import { defaultGraceMs, pruneSites } from "../repository/retention/prune.ts";
+import { pickSite, pickSites } from "../repository/sites/pick-sites.ts";
 import type { StreamEntry, Unexpected } from "../repository/snapshots/snapshot.ts";
 import { storeAsOf } from "../repository/store/store-as-of.ts";
 import { openStore, type StoreSettings } from "../repository/store/store-kinds.ts";
 import type { Damage } from "../repository/verify/findings.ts";
-import { verifyAndReport } from "../repository/verify/verify-repository.ts";
+import { verifySites } from "../repository/verify/verify-repository.ts";
 import { chooseBackups, optionsToRestore } from "../restore/choose/choose-backups.ts";
+import { chooseSites } from "../restore/choose/choose-sites.ts";
 import { restoreStreams } from "../restore/restore-streams.ts";
 import { statesOf } from "../source/choose-state.ts";
 import { streamSource } from "../source/repository-source.ts";
@@ -27,6 +31,8 @@ import { selectStreams } from "../source/select-streams.ts";
 export interface OpenOptions extends Unlock, StoreSettings {
   /** Opens a bucket with versions as it was at this time, read-only. */
   readonly asOf?: Date | undefined;
+  /** Which site is meant. Default: that of the servers, or the only one. */
+  readonly site?: string | undefined;
 }
 
 /** "latest", the id of a snapshot or a unique part of it, or a time as the commands take it: "10m ago". */
@@ -40,16 +46,22 @@ export interface BackupOptions {
   readonly expectPurges?: readonly string[] | undefined;
   /** Every stored message is compared with the server once in this time. Default: a week. 0: in this backup. */
   readonly compareWithinMs?: number | undefined;
+  /** Write again at once what is stored beside deleted messages. Otherwise that happens within `compareWithinMs`. */
+  readonly repack?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface BackupRun {
   /** The id of the new snapshot. */
   readonly snapshot: string;
+  /** The site that the servers are. */
+  readonly site: string;
   /** How many bytes the backup added to the repository. */
   readonly addedBytes: number;
   /** Streams that failed, vanished, or diverged from their last backup. Their earlier backups are kept. */
   readonly unexpected: readonly Unexpected[];
+  /** Streams that were due for a repack, and still need packs with deleted messages. */
+  readonly notRepacked: readonly { readonly account: string; readonly stream: string; readonly text: string }[];
 }
 
 /** A stream at the time of its backup. */
@@ -76,31 +88,44 @@ export interface RestoreOptions extends ReadOptions {
 /** An open repository. */
 export class BackupRepository {
   readonly #repository: Repository;
+  readonly #site: string | undefined;
 
-  constructor(repository: Repository) {
+  constructor(repository: Repository, site?: string) {
     this.#repository = repository;
+    this.#site = site;
+  }
+
+  /** Throws SITE_UNCLEAR, SITE_NOT_FOUND. */
+  async #oneSite(at: Moment): Promise<Repository> {
+    return this.#repository.ofSite(await pickSite(this.#repository, { site: this.#site, ...momentOf(at) }));
+  }
+
+  async #sites(): Promise<readonly Repository[]> {
+    return (await pickSites(this.#repository, { site: this.#site })).map((site) => this.#repository.ofSite(site));
   }
 
   /**
    * Backs up streams of an account. A failed stream is listed in `unexpected`, and does not stop the others.
    *
-   * Throws CONNECT_FAILED, AUTH_FAILED, NO_STREAMS, CANCELLED and the store's errors.
+   * Throws CONNECT_FAILED, AUTH_FAILED, NO_STREAMS, SITE_MISMATCH, CANCELLED and the store's errors.
    */
   async backup(server: ConnectionFlags, options: BackupOptions = {}): Promise<BackupRun> {
     await using session = await connectTo(server, options.signal);
-    const { snapshot } = await backupToRepository(this.#repository, session, { ...options, tool });
+    const { site } = await identifySite(options, this.#repository, session, { name: this.#site });
+    const { snapshot, repack } = await backupToRepository(this.#repository.ofSite(site), session, { ...options, tool });
     const { id, addedBytes, unexpected } = snapshot;
-    return { snapshot: id, addedBytes, unexpected };
+    return { snapshot: id, site: site.name, addedBytes, unexpected, notRepacked: repack.left };
   }
 
   /** The backup runs, oldest first. */
   async snapshots(): Promise<readonly { readonly id: string; readonly time: Date }[]> {
-    return (await this.#repository.snapshots()).map(({ id, time }) => ({ id, time }));
+    const names = (await Array.fromAsync(await this.#sites(), (site) => site.snapshots())).flat();
+    return names.map(({ id, time }) => ({ id, time })).sort((a, b) => Number(a.time) - Number(b.time));
   }
 
   /** Lists the streams at a moment, including those that had vanished by then. Throws SNAPSHOT_NOT_FOUND. */
   async streams(at: Moment = "latest"): Promise<readonly StreamBackup[]> {
-    const states = await statesOf(this.#repository, momentOf(at));
+    const states = await statesOf(await this.#oneSite(at), momentOf(at));
     return [...states.values()].map(
       ({ entry: { record: _record, packs: _packs, beforeLosses: _losses, isSafety: _safety, ...entry } }) => entry,
     );
@@ -114,8 +139,9 @@ export class BackupRepository {
     stream: string,
     { at = "latest", signal, onWarning }: ReadOptions = {},
   ): AsyncGenerator<ArchivedMessage> {
-    for (const state of await selectStreams(this.#repository, { ...momentOf(at), streams: [stream] })) {
-      const { read, config, warnings } = await streamSource(this.#repository, state);
+    const repository = await this.#oneSite(at);
+    for (const state of await selectStreams(repository, { ...momentOf(at), streams: [stream] })) {
+      const { read, config, warnings } = await streamSource(repository, state);
       const warn = (text: string): void => onWarning?.({ stream: state.entry.stream, text });
       warnings.forEach(warn);
       const objects = onWarning && objectListFor(config);
@@ -136,7 +162,9 @@ export class BackupRepository {
   async restore(server: ConnectionFlags, options: RestoreOptions = {}): Promise<void> {
     const { at = "latest", streams = [], as, signal, onWarning } = options;
     await using session = await connectTo(server, signal);
-    const chosen = await chooseBackups(this.#repository, session, { ...momentOf(at), purpose: "restore", streams });
+    const request = { site: this.#site, snapshot: momentOf(at).snapshot };
+    const { repository } = await chooseSites({ signal }, this.#repository, session, request);
+    const chosen = await chooseBackups(repository, session, { ...momentOf(at), purpose: "restore", streams });
     const { states } = chosen;
     if (as !== undefined && states.length !== 1) {
       throw new RelightError("USAGE", `"as" needs exactly one stream, but ${states.length} are selected`, {
@@ -144,7 +172,7 @@ export class BackupRepository {
       });
     }
     const results = await restoreStreams(session, {
-      ...(await optionsToRestore(this.#repository, chosen)),
+      ...(await optionsToRestore(repository, chosen)),
       ifExists: "fail",
       as,
       tool,
@@ -166,7 +194,7 @@ export class BackupRepository {
     readonly readData?: boolean;
     readonly signal?: AbortSignal;
   } = {}): Promise<readonly Damage[]> {
-    const { damages, unavailable: [first] = [] } = await verifyAndReport(this.#repository, {
+    const { damages, unavailable: [first] = [] } = await verifySites(await this.#sites(), {
       share: readData ? 1 : 0,
       signal,
     });
@@ -177,13 +205,13 @@ export class BackupRepository {
 
   /** Deletes the snapshots that the policy does not keep; returns their ids. The last backup of every stream stays. */
   async forget(policy: ForgetPolicy): Promise<readonly string[]> {
-    const decisions = await forgetSnapshots(this.#repository, policy);
+    const decisions = (await Array.fromAsync(await this.#sites(), (site) => forgetSnapshots(site, policy))).flat();
     return decisions.filter(({ reasons }) => reasons.length === 0).map(({ snapshot }) => snapshot.id);
   }
 
   /** Deletes data that no snapshot has needed for a day. Returns the number of bytes freed. Throws LOCKS_NOT_RENEWED. */
   async prune(): Promise<number> {
-    const { deleted, lockFailure } = await pruneRepository(this.#repository, { graceMs: defaultGraceMs });
+    const { deleted, lockFailure } = await pruneSites(await this.#sites(), { graceMs: defaultGraceMs });
     if (lockFailure) throw lockFailure;
     return deleted.bytes;
   }
@@ -196,7 +224,13 @@ export class BackupRepository {
  */
 export async function openRepository(place: string, options: OpenOptions = {}): Promise<BackupRepository> {
   const store = await openStore(place, options);
-  return new BackupRepository(await Repository.open(options.asOf ? storeAsOf(store, options.asOf) : store, options));
+  if (options.site !== undefined && !isSiteName(options.site)) {
+    throw new RelightError("USAGE", `"${options.site}" is no name for a site`, {
+      hint: 'Use letters, digits, ".", "_" and "-".',
+    });
+  }
+  const repository = await Repository.open(options.asOf ? storeAsOf(store, options.asOf) : store, options);
+  return new BackupRepository(repository, options.site);
 }
 
 /** The tool name that is recorded in snapshots. */

@@ -4,9 +4,10 @@ import { hintWith } from "../hints/hint.ts";
 import { suggested } from "../hints/shell-command.ts";
 import { currentDate } from "../system/context.ts";
 import { KeyRing } from "./keys/key-ring.ts";
+import type { KnownSite } from "./known-site.ts";
 import { LogReader } from "./log/log-reader.ts";
 import { compress } from "./packs/compress.ts";
-import type { KeyHolder, KeyPair, Unlock } from "./packs/keys.ts";
+import type { KeyHolder, KeyPair, RepositoryKeys, Unlock } from "./packs/keys.ts";
 import { PackReader } from "./packs/pack-reader.ts";
 import { PackWriter, type PiecePlace, packPrefix } from "./packs/pack-writer.ts";
 import { ObjectReader, ObjectWriter } from "./packs/sealed-object.ts";
@@ -18,6 +19,7 @@ import { decodeRecord, type StreamRecord } from "./snapshots/stream-record.ts";
 import { Timeline } from "./snapshots/timeline.ts";
 import { claimPlace, refuseUsedPlace } from "./store/claim-place.ts";
 import { listOwn } from "./store/object-names.ts";
+import { siteStore } from "./store/site-store.ts";
 import type { Store } from "./store/store.ts";
 import { emptiedHint } from "./store/store-as-of.ts";
 
@@ -33,6 +35,9 @@ interface Config {
 
 const configName = "config";
 
+/** A repository as one site sees it. */
+export type OfSite = Repository & { readonly site: KnownSite };
+
 /** An open repository. See docs/design/repository.md. */
 export class Repository implements Catalogue {
   readonly store: Store;
@@ -41,17 +46,25 @@ export class Repository implements Catalogue {
   readonly keyRing: KeyRing;
   readonly timeline: Timeline;
   readonly log = new LogReader(this);
+  /** Set if `store` shows one site. Otherwise it is the whole store, whose top is the first site. */
+  readonly site: KnownSite | undefined;
+  /** The site that a restore of these backups goes to. It gets the restore's records and safety snapshots. */
+  readonly target: Repository;
+  readonly #whole: Store;
   readonly #packs: PackReader;
 
-  private constructor(store: Store, config: Config, keyRing: KeyRing) {
+  private constructor(whole: Store, config: Config, keyRing: KeyRing, site?: KnownSite, target?: Repository) {
+    const store = site ? siteStore(whole, site) : whole;
+    this.#whole = whole;
+    this.site = site;
+    this.target = target ?? this;
     this.store = store;
     this.config = config;
     this.keyRing = keyRing;
     this.timeline = new Timeline(this, new Date(config.created));
-    const { keys } = keyRing;
-    this.#packs = new PackReader(store, [...keys.messages, ...keys.catalogue]);
+    this.#packs = new PackReader(store, () => [...keyRing.keys.messages, ...keyRing.keys.catalogue]);
     // Use the oldest key, because hashes must not change when keys are rotated.
-    this.hash = new KeyedHash(keys.catalogue.at(-1)?.identity ?? "");
+    this.hash = new KeyedHash(keyRing.keys.catalogue.at(-1)?.identity ?? "");
   }
 
   /**
@@ -96,17 +109,24 @@ export class Repository implements Catalogue {
 
   /**
    * Throws REPOSITORY_NOT_FOUND if the repository is gone. Long-running callers check this regularly: the mount point
-   * of a lost volume would accept backups that nobody can read.
+   * of a lost volume would accept backups that nobody can read. It also takes rotated keys over, and throws
+   * WRONG_KEY if it cannot.
    */
   async checkPlace(): Promise<void> {
     const found = await readConfig(this.store).catch(ignoring("REPOSITORY_NOT_FOUND"));
-    if (found?.id === this.config.id) return;
+    if (found?.id === this.config.id) return void (await this.keyRing.current());
     throw lostRepository(this.store, found && "another repository now", await emptiedHint(this.store, configName));
   }
 
-  /** The same repository, reached through another wrapper of its store. */
+  /** The same repository and site, reached through another wrapper of the whole store. */
   through(store: Store): Repository {
-    return new Repository(store, this.config, this.keyRing);
+    return new Repository(store, this.config, this.keyRing, this.site);
+  }
+
+  /** The repository as one site sees it. `target`: see {@link target}. */
+  ofSite(site: KnownSite, target?: KnownSite): OfSite {
+    const other = target && target.number !== site.number ? this.ofSite(target) : undefined;
+    return new Repository(this.#whole, this.config, this.keyRing, site, other) as OfSite;
   }
 
   /** False for a key that can only write and list backups. */
@@ -150,7 +170,7 @@ export class Repository implements Catalogue {
 
   /** The bytes that `writeNote` stores. */
   async sealNote(name: string, content: object): Promise<Uint8Array> {
-    const object = await ObjectWriter.begin(name, this.#catalogueKey);
+    const object = await ObjectWriter.begin(name, await this.#keyFor("catalogue"));
     object.add(await compress(Buffer.from(JSON.stringify(content))));
     return object.finish();
   }
@@ -168,12 +188,16 @@ export class Repository implements Catalogue {
   }
 
   recordWriter(): PackWriter {
-    return new PackWriter(this.store, this.#catalogueKey);
+    return new PackWriter(this.store, () => this.#keyFor("catalogue"));
   }
 
   messageWriter(): PackWriter {
-    const [key] = this.keyRing.keys.messages;
-    return new PackWriter(this.store, key as KeyPair);
+    return new PackWriter(this.store, () => this.#keyFor("messages"));
+  }
+
+  /** The size of a pack without pieces. It is the same for every key, and a little less in the oldest format. */
+  async packHeadBytes(): Promise<number> {
+    return (await ObjectWriter.begin(packPrefix, this.keyRing.keys.catalogue[0] as KeyPair)).bytes;
   }
 
   async readRecord(place: PiecePlace): Promise<StreamRecord> {
@@ -195,8 +219,8 @@ export class Repository implements Catalogue {
     return this.#packs.readAll(places, isShared);
   }
 
-  get #catalogueKey(): KeyPair {
-    return this.keyRing.keys.catalogue[0] as KeyPair;
+  async #keyFor(content: keyof RepositoryKeys): Promise<KeyPair> {
+    return (await this.keyRing.current())[content][0] as KeyPair;
   }
 }
 

@@ -8,7 +8,7 @@ import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts"
 import { watchedStore } from "../../test/support/watched-store.ts";
 import { RelightError } from "../errors.ts";
 import { FactReader } from "../maintenance/overview/facts.ts";
-import { listKeys } from "./keys/key-ring.ts";
+import { listKeys } from "./keys/key-files.ts";
 import { Lease } from "./leases/lease.ts";
 import { writeReport } from "./reports/reports.ts";
 import { Repository } from "./repository.ts";

@@ -14,6 +14,7 @@ import { restoreName } from "./plan/plan-config.ts";
 import { type PreparedRestore, prepareRestore } from "./plan/prepare-restore.ts";
 import { type VerifyOptions, verifyRestore } from "./plan/read-content.ts";
 import type { RestoreOptions, RestorePlan, RestoreTarget } from "./plan/restore-plan.ts";
+import { claimOf, shareQuota, sizeOf } from "./plan/share-quota.ts";
 import { leftoverOf, targetStreams } from "./plan/target-streams.ts";
 
 export interface PlanJobOptions extends RestoreOptions, Pick<VerifyOptions, "signal" | "onEvent"> {
@@ -57,8 +58,13 @@ export async function planJob(
   const configs = described.map(({ backup }) => backup.config);
   const coming = configs.filter(({ name }) => options.ifExists === "replace" || !byName.has(name));
   const halfMade = pending.found.filter(({ state }) => state === "half-made").map(({ restore }) => restore);
+  const { ordered, target: shared } = shareQuota(seen, described, ({ backup }) =>
+    byName.has(options.as ?? backup.config.name)
+      ? undefined
+      : claimOf({ config: backup.config, bytes: sizeOf(backup.facts) }, options),
+  );
   let target: RestoreTarget = {
-    ...seen,
+    ...shared,
     coming: new Map(coming.map((config) => [config.name, config])),
     halfMade: halfMade.map(({ stream }) => ({ name: stream, of: stream, kind: "half-made" })),
   };
@@ -77,7 +83,7 @@ export async function planJob(
   const own = await liveCopies(api, others, (name) => names.has(name), signal);
   const copies = withCopiesElsewhere(own, options.elsewhere);
   const planned: PreparedRestore[] = [];
-  for (const { source, backup } of described) {
+  for (const { source, backup } of ordered) {
     try {
       const name = nameOf(backup.config);
       const existing = byName.get(name);

@@ -228,8 +228,10 @@ function replaceSafety({ session, place, context, options }: RestoreJob): Safety
   return new SafetyBackups([...directories, ...snapshots], { passesOver: ({ code }) => code === "FILE_SYSTEM" });
 }
 
-function weightOf({ plan: { action, route }, facts }: PreparedRestore, parallel: number | undefined): number {
+function weightOf({ plan: { action, route }, facts, target }: PreparedRestore, parallel: number | undefined): number {
   if (action === "skip" || action === "refuse") return 1;
+  // Tight streams fit only in their order.
+  if (target.tight) return Number.POSITIVE_INFINITY;
   // Putting a replaced stream back must find the room that it had. All three create and delete streams out of turn.
   if (action === "replace" || route === "by-message" || route === "through-mirror") return Number.POSITIVE_INFINITY;
   return parallel === undefined && facts.decodedBytes > largeBytes ? weights.large : 1;

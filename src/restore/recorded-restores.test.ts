@@ -88,8 +88,9 @@ for (const version of isLong ? ["2.10", "2.14", "2.15"] : ["2.10"]) {
         // Only the safety snapshot notices the loss.
         await replace(name, whole, { ifExists: "merge" });
         assert.equal(await openLosses(name), 0);
-        const saved = (await latestEntries(story.repository)).get(`$G/${name}`)?.takenAt ?? "";
-        const blocked = new Date(Date.parse(saved) + 1).toISOString();
+        const saved = (await latestEntries(story.repository)).get(`$G/${name}`) ?? assert.fail();
+        const { serverTime = "" } = await story.repository.readRecord(saved.record);
+        const blocked = new Date(Date.parse(serverTime) + 1).toISOString();
         await story.publish(name, 2);
         const merged = await story.moment();
         await story.publish(name, 3);

@@ -12,6 +12,8 @@ export interface LogOptions extends Pick<Context, "clock"> {
   readonly repository?: Repository | undefined;
   /** The same, for a restore that must keep nothing else there. */
   readonly recordIn?: Repository | undefined;
+  /** The id of the site that the backups are from, if that is another one. */
+  readonly fromSite?: string | undefined;
   /** Gets one warning if the repository cannot be written. The restore goes on. */
   readonly onUnrecorded?: ((warning: string) => void) | undefined;
 }
@@ -39,7 +41,9 @@ export class RestoreLog implements AsyncDisposable {
 
   constructor(session: Session, options: LogOptions) {
     this.#session = session;
-    this.#options = { ...options, repository: options.repository ?? options.recordIn };
+    const { repository = options.recordIn } = options;
+    const fromSite = repository?.target === repository ? options.fromSite : repository?.site?.id;
+    this.#options = { ...options, repository: repository?.target, fromSite };
   }
 
   /** Call it before streams are changed. Until the log is disposed, backups do not take their changes for losses. */
@@ -78,12 +82,17 @@ export class RestoreLog implements AsyncDisposable {
       await this.#write((repository, place) =>
         recordRestore(
           repository,
-          streams.map(({ backupsOf = place.account, saved = [], ...one }) => ({
-            ...one,
-            ...place,
-            backups: [...(backupsOf === place.account ? one.backups : []), ...saved],
-            fromAccount: backupsOf === place.account ? undefined : backupsOf,
-          })),
+          streams.map(({ backupsOf = place.account, saved = [], ...one }) => {
+            const { fromSite: id } = this.#options;
+            const backups = backupsOf === place.account ? one.backups : [];
+            return {
+              ...one,
+              ...place,
+              backups: [...(id === undefined ? backups : []), ...saved],
+              fromAccount: backupsOf === place.account ? undefined : backupsOf,
+              fromSite: id === undefined ? undefined : { id, backups },
+            };
+          }),
         ),
       );
     });
@@ -97,7 +106,7 @@ export class RestoreLog implements AsyncDisposable {
     const { api } = this.#session;
     try {
       this.#account ??= accountName(api);
-      await write(repository, { account: await this.#account, site: siteOf(api) });
+      await write(repository, { account: await this.#account, site: repository.site ? [] : siteOf(api) });
     } catch (error) {
       const { message } = asRelightError(error);
       if (!this.#hasWarned) onUnrecorded?.(`the restore is not recorded, so the next backup may report it: ${message}`);

@@ -24,7 +24,8 @@ export interface RestoreStreamsOptions extends RunOptions {
  *
  * Throws USAGE, LOCKED, CANCELLED, and the errors of the repository, before any stream is touched.
  */
-export async function restoreStreams(session: Session, options: RestoreStreamsOptions): Promise<StreamRestoreResult[]> {
+export async function restoreStreams(session: Session, given: RestoreStreamsOptions): Promise<StreamRestoreResult[]> {
+  const options = inTargetSite(given);
   const { sources, dryRun, journal, agree } = options;
   await using opened = new AsyncDisposableStack();
   opened.defer(async () => void (await Promise.all(sources.map((source) => source.close()))));
@@ -45,6 +46,13 @@ export async function restoreStreams(session: Session, options: RestoreStreamsOp
   if (asked.length > 0 && agree && !(await agree(asked))) throw new RelightError("CANCELLED", "nothing was changed");
   for (const work of works) await job.run(work);
   return job.results;
+}
+
+/** Sources read their own site. All that a restore keeps is about the servers, and so belongs to theirs. */
+function inTargetSite(options: RestoreStreamsOptions): RestoreStreamsOptions {
+  const { repository } = options;
+  if (!repository || repository.target === repository) return options;
+  return { ...options, repository: repository.target, fromSite: repository.site?.id };
 }
 
 /** The names that the streams get, as far as they are known before the plan. */

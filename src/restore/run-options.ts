@@ -41,7 +41,7 @@ export interface RunOptions
   readonly target?: RestoreTarget | undefined;
   /** Streams that restores have deleted and not restored yet. Default: only the notes next to the safety backups. */
   readonly pending?: PendingRestores | undefined;
-  /** The repository that the backups are from. It gets the record, and the safety snapshots and notes of a merge. */
+  /** The repository that the backups are from. Its `target` gets the record, safety snapshots and the notes of a merge. */
   readonly repository?: Repository | undefined;
   /** A replacement takes its safety backup as a held snapshot in `repository`. Default: only if it can write no directory. */
   readonly safetySnapshot?: boolean | undefined;

@@ -1,5 +1,6 @@
 import type { FollowEvent } from "../backup/follow/follower.ts";
 import type { RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
+import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import type { Unexpected } from "../repository/snapshots/snapshot.ts";
 
 /** A line of `relight backup --follow`. */
@@ -18,8 +19,22 @@ export type FollowEventJson =
       readonly size_within_ms: number;
     }
   | { readonly type: "interrupted"; readonly account: string; readonly stream: string; readonly reason: string }
-  | { readonly type: "trouble"; readonly what: string; readonly code: string; readonly message: string }
-  | { readonly type: "recovered"; readonly what: string }
+  | {
+      readonly type: "trouble";
+      readonly what: string;
+      readonly code: string;
+      readonly message: string;
+      /** Set for streams that are behind and have not moved: each as "ACCOUNT/STREAM". */
+      readonly streams?: readonly string[] | undefined;
+      /** When those last moved; RFC 3339. */
+      readonly since?: string | undefined;
+    }
+  | {
+      readonly type: "recovered";
+      readonly what: string;
+      /** Set for streams that had not moved. */
+      readonly streams?: readonly string[] | undefined;
+    }
   | {
       readonly type: "snapshot";
       readonly snapshot: string;
@@ -28,9 +43,12 @@ export type FollowEventJson =
     };
 
 export function followEventJson(event: FollowEvent): FollowEventJson {
-  if (event.kind === "recovered") return { type: event.kind, what: event.what };
+  if (event.kind === "recovered")
+    return { type: event.kind, what: event.what, streams: event.stall?.streams.map(keyOf) };
   if (event.kind === "trouble") {
-    return { type: event.kind, what: event.what, code: event.error.code, message: event.error.message };
+    const { what, error, stall } = event;
+    const stalled = { streams: stall?.streams.map(keyOf), since: stall?.since };
+    return { type: event.kind, what, code: error.code, message: error.message, ...stalled };
   }
   const { account, stream } = event;
   if (event.kind === "interrupted") return { type: event.kind, account, stream, reason: event.reason };

@@ -1,6 +1,7 @@
 import type { ImportedSet } from "../backup/import/import-backups.ts";
 import type { StreamInRun } from "../backup/repository/backup-to-repository.ts";
 import type { PlannedStream } from "../backup/repository/plan-backup.ts";
+import type { Repack } from "../backup/repository/repack-streams.ts";
 import type { CopiedSnapshot } from "../maintenance/copy/copy-snapshots.ts";
 import type { RepositoryStats } from "../maintenance/inspect/repository-stats.ts";
 import type { ReleasePlan } from "../maintenance/release/release-stream.ts";
@@ -28,6 +29,12 @@ export function runResultJson(result: StreamInRun | PlannedStream): RunResultJso
   return { account, stream, status, how: result.how, messages, last_seq: lastSequence };
 }
 
+/** What a backup has written again, so that its snapshot needs no pack with deleted messages. */
+export interface RepackJson extends Omit<Repack, "kept"> {
+  /** After --repack: the streams whose earlier backups are kept until they are released, as "ACCOUNT/STREAM". */
+  readonly kept: readonly string[];
+}
+
 export type CopiedSnapshotJson = { readonly snapshot: string } & (
   | Omit<Exclude<CopiedSnapshot, { readonly status: "failed" }>, "id">
   | FailedJson
@@ -40,8 +47,13 @@ export function copiedSnapshotJson(result: CopiedSnapshot): CopiedSnapshotJson {
   return { snapshot: id, status, streams: result.streams, bytes: result.bytes };
 }
 
+interface OfOneSite {
+  /** Only if the repository has several sites, or a named one. */
+  readonly site?: string | undefined;
+}
+
 /** A stream that vanished or lost data, until that is undone or released. */
-export interface UnreleasedLossJson extends Pick<UnreleasedLoss, "account" | "stream"> {
+export interface UnreleasedLossJson extends OfOneSite, Pick<UnreleasedLoss, "account" | "stream"> {
   readonly vanished: boolean;
   /** The time of the last backup before each loss, newest first. */
   readonly backups_before: readonly string[];
@@ -53,7 +65,9 @@ export function unreleasedLossJson({ account, stream, isGone, backups }: Unrelea
 }
 
 /** A restore or an undo of one stream. */
-export interface RestoreRecordJson extends Pick<RestoreRecord, "account" | "stream" | "at" | "action" | "returned"> {
+export interface RestoreRecordJson
+  extends OfOneSite,
+    Pick<RestoreRecord, "account" | "stream" | "at" | "action" | "returned"> {
   /** Where the messages came from. */
   readonly source: string | null;
   /** The held snapshot with the stream as it was before. */
@@ -104,7 +118,7 @@ export function liveStreamJson(live: LiveStream): LiveStreamJson {
   return { stream, verdict, problems, newer, removed: removed.count, config, consumers };
 }
 
-export interface StreamEntryJson extends Pick<StreamEntry, "account" | "stream" | "messages"> {
+export interface StreamEntryJson extends OfOneSite, Pick<StreamEntry, "account" | "stream" | "messages"> {
   readonly last_seq: number;
   readonly taken_at: string;
   /** Since when the account has no such stream. */
@@ -125,13 +139,33 @@ export interface StatsJson extends Pick<RepositoryStats, "packs" | "bytes" | "lo
   readonly added_bytes: RepositoryStats["added"];
   /** The size of the packs that no snapshot needs. */
   readonly spare_bytes: number;
+  /** What is deleted on the server, as far as the last backups know, and still stored. */
+  readonly deleted?: {
+    /** The sum of the next two. */
+    readonly messages: number;
+    /** A snapshot or a followed moment still has them. */
+    readonly restorable: number;
+    /** None has them, but their bytes lie in segments that one needs. */
+    readonly left_over: number;
+    /** The size of what no snapshot lists in packs. It may hold further deleted messages. */
+    readonly unlisted_bytes: number;
+    /** When the oldest of those packs was written. */
+    readonly unlisted_since: string | null;
+    /** The part of that which a running or killed run keeps. */
+    readonly unfinished_bytes: number;
+    /** Streams whose earlier backups are kept until they are released. */
+    readonly kept_streams: readonly string[];
+    readonly held_snapshots: readonly string[];
+  };
   /** The largest first. */
-  readonly streams: readonly (Omit<RepositoryStats["streams"][number], "storedBytes"> & {
+  readonly streams: readonly (Omit<RepositoryStats["streams"][number], "storedBytes" | "deleted"> & {
     readonly stored_bytes: number;
+    /** How many of its messages are deleted on the server, and still stored. */
+    readonly deleted?: number;
   })[];
 }
 
-export function statsJson({ snapshots, streams, added, ...stats }: RepositoryStats): StatsJson {
+export function statsJson({ snapshots, streams, added, deleted, ...stats }: RepositoryStats): StatsJson {
   return {
     snapshots: snapshots.length,
     packs: stats.packs,
@@ -140,6 +174,16 @@ export function statsJson({ snapshots, streams, added, ...stats }: RepositorySta
     stored_bytes: stats.storedBytes,
     added_bytes: added,
     spare_bytes: stats.spareBytes,
+    deleted: {
+      messages: deleted.restorable + deleted.leftOver,
+      restorable: deleted.restorable,
+      left_over: deleted.leftOver,
+      unlisted_bytes: deleted.unlistedBytes,
+      unlisted_since: deleted.unlistedSince ?? null,
+      unfinished_bytes: deleted.unfinishedBytes,
+      kept_streams: deleted.keptStreams,
+      held_snapshots: deleted.heldSnapshots,
+    },
     ...(stats.log && { log: stats.log }),
     streams: streams.map(({ storedBytes, ...stream }) => ({ ...stream, stored_bytes: storedBytes })),
   };

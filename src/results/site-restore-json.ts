@@ -40,6 +40,8 @@ export interface RestoredSiteJson {
   readonly carried_out: boolean;
   /** The names of the accounts whose JWTs were pushed. */
   readonly pushed: readonly string[];
+  /** The accounts that have the JWT of a backup now. It lets in the users that were revoked since. */
+  readonly push_again: readonly string[];
   readonly failed_accounts: readonly { readonly name: string; readonly error: ErrorJson }[];
   readonly streams: readonly SiteResultJson[];
   /** Null if nothing was carried out, or the run was cancelled. */
@@ -68,6 +70,7 @@ export function restoredSiteJson(restored: RestoredSite, dryRun: boolean): Resto
     dry_run: dryRun,
     carried_out: restored.isCarriedOut,
     pushed: restored.pushed,
+    push_again: restored.toPushAgain,
     failed_accounts: restored.failedAccounts.map(({ name, error }) => ({ name, error: errorJson(error) })),
     streams: restored.results.map(siteResultJson),
     comparison: restored.comparison ?? null,

@@ -28,6 +28,10 @@ export interface StatusJson {
     /** When a drill last restored it; null: never. */
     readonly proven_at: string | null;
   })[];
+  /** The site that all this is about, if the repository has several, or a named one. Unless one was chosen, it is the worst. */
+  readonly site?: string | undefined;
+  /** The state of each site, if none was chosen. */
+  readonly sites?: readonly { readonly site: string; readonly state: PageState }[] | undefined;
   /** Only where the agents are shards. */
   readonly shards?: readonly {
     /** "2/4" */

@@ -3,9 +3,14 @@ import type { Tried } from "../agent/try-receivers.ts";
 import type { DrillReport } from "../drill/cluster/drill-report.ts";
 import { ExitCode, type RelightError } from "../errors.ts";
 import type { Manifest } from "../formats/directory/manifest.ts";
+import type { SeenServer } from "../jetstream/seen-server.ts";
 import type { SetupCheck } from "../maintenance/check/setup-check.ts";
+import type { StoreReport } from "../maintenance/check/try-store.ts";
 import type { StreamDifference } from "../maintenance/inspect/diff-streams.ts";
 import type { DrilledStream, RestoreDrillReport } from "../maintenance/overview/restore-drill-report.ts";
+import type { Removal } from "../maintenance/sites/change-site.ts";
+import type { SiteRow } from "../maintenance/sites/list-sites.ts";
+import type { MovedSite } from "../maintenance/sites/move-site.ts";
 import type { PruneResult } from "../repository/retention/prune.ts";
 import type { Snapshot, Unexpected } from "../repository/snapshots/snapshot.ts";
 import type { ThawResult } from "../repository/verify/archived-objects.ts";
@@ -23,6 +28,7 @@ import type {
   LateShardsJson,
   LiveStreamJson,
   ReleaseJson,
+  RepackJson,
   RestoreRecordJson,
   RunResultJson,
   StatsJson,
@@ -44,13 +50,16 @@ interface Summaries {
     readonly manifest: Manifest;
   };
   "stream restore": { readonly streams: readonly RestoreResultJson[] };
-  restore: LateShardsJson & {
-    readonly shard?: ShardJson;
-    readonly streams: readonly RestoreResultJson[];
-    readonly lost?: LostJson;
-  };
-  "restore --all-accounts": RestoredSiteJson & LateShardsJson & { readonly lost: LostJson; readonly shard?: ShardJson };
-  undo: {
+  restore: LateShardsJson &
+    RouteJson & {
+      readonly shard?: ShardJson;
+      readonly streams: readonly RestoreResultJson[];
+      readonly lost?: LostJson;
+    };
+  "restore --all-accounts": RestoredSiteJson &
+    LateShardsJson &
+    RouteJson & { readonly lost: LostJson; readonly shard?: ShardJson };
+  undo: RouteJson & {
     /** Of all streams, or of the named one. Each stream's last one is first, and that is the one that is undone. */
     readonly accidents: readonly (Accident & { readonly account?: string | undefined })[];
     readonly streams: readonly RestoreResultJson[];
@@ -72,7 +81,14 @@ interface Summaries {
   "archive verify": { readonly backups: number; readonly damaged: number };
   /** `id` is null in a dry run. */
   init: DryRun & { readonly repository: string; readonly id: string | null };
-  backup: NamesJson & { readonly streams: readonly RunResultJson[]; readonly unexpected: readonly Unexpected[] } & (
+  backup: NamesJson & {
+    /** The site that the servers are. */
+    readonly site?: string | undefined;
+    /** True for the first backup of a further site. */
+    readonly new_site?: boolean | undefined;
+    readonly streams: readonly RunResultJson[];
+    readonly unexpected: readonly Unexpected[];
+  } & (
       | ({
           readonly snapshot: string;
           readonly added_bytes: number;
@@ -80,6 +96,7 @@ interface Summaries {
           readonly postponed?: readonly string[];
           /** Streams that take no messages, because a merge has not ended. */
           readonly blocked?: readonly string[];
+          readonly repack?: RepackJson;
         } & Losses)
       | { readonly dry_run: true }
     );
@@ -88,6 +105,8 @@ interface Summaries {
     Restores & {
       /** Oldest first. `differing` names the streams whose backup differs from what the server had. */
       readonly snapshots: readonly (Pick<Snapshot, "id" | "finished" | "unexpected"> & {
+        /** The site that it is from. */
+        readonly site?: string | undefined;
         /** Such as "2/4", if it has only the streams of that shard. */
         readonly shard?: string | undefined;
         readonly streams: number;
@@ -114,7 +133,12 @@ interface Summaries {
       readonly live?: readonly LiveStreamJson[] | undefined;
     };
   forget: DryRun & {
-    readonly snapshots: readonly { readonly id: string; readonly kept: boolean; readonly reasons: readonly string[] }[];
+    readonly snapshots: readonly {
+      readonly id: string;
+      readonly site?: string | undefined;
+      readonly kept: boolean;
+      readonly reasons: readonly string[];
+    }[];
   };
   prune: DryRun &
     Pick<PruneResult, "kept" | "deleted" | "locked"> & {
@@ -133,10 +157,30 @@ interface Summaries {
     readonly lost: LostJson;
     readonly warnings: WarningsJson;
   };
+  "site ls": {
+    /** Oldest first. */
+    readonly sites: readonly (Omit<SiteRow, "lastBackup" | "servers"> & {
+      /** The time of its last snapshot; null: it has none. */
+      readonly last_backup: string | null;
+      /** Where it was found last. */
+      readonly servers: readonly Pick<SeenServer, "name" | "cluster" | "addresses">[];
+    })[];
+  };
+  "site move": DryRun & MovedSite & { readonly site: string };
+  "site rename": DryRun & { readonly site: string };
+  "site remove": DryRun & Removal & { readonly site: string };
   "key add": DryRun & { readonly id: string | null };
-  "key remove": DryRun & { readonly id: string };
-  "key rotate": DryRun & { readonly id: string | null; readonly removed: readonly string[] };
-  "key list": { readonly keys: readonly { readonly id: string; readonly opens: string; readonly added: string }[] };
+  "key remove": DryRun & OldKeyVersions & { readonly id: string };
+  "key rotate": DryRun & OldKeyVersions & { readonly id: string | null; readonly removed: readonly string[] };
+  "key list": {
+    readonly keys: readonly {
+      readonly id: string;
+      readonly opens: string;
+      readonly added: string;
+      /** Set if the key was removed, but the store keeps its file. It still reads backups. */
+      readonly withdrawn?: true | undefined;
+    }[];
+  };
   copy: DryRun & {
     readonly snapshots: readonly CopiedSnapshotJson[];
     /** How many snapshots the other repository had already. */
@@ -165,6 +209,8 @@ interface Summaries {
       readonly ok: boolean;
       readonly error?: ErrorJson | undefined;
     })[];
+    /** With --thorough. It names no bucket, host, path or user. */
+    readonly store_report?: (StoreReport & { readonly tool: string }) | undefined;
   };
   agent: {
     readonly tried: readonly (Omit<Tried, "error"> & { readonly error?: ErrorJson | undefined })[];
@@ -195,6 +241,11 @@ interface Summaries {
       readonly failed: PastDrillJson | null;
     }[];
   };
+}
+
+export interface RouteJson {
+  /** The site that the backups are from, and the one that the servers are. */
+  readonly sites?: { readonly from: string; readonly to: string } | undefined;
 }
 
 type DryRun = { readonly dry_run: boolean };
@@ -261,4 +312,9 @@ export function summaryJson<Command extends keyof Summaries>(
 
 export function failureJson(command: string, error: RelightError): FailureJson {
   return { type: "summary", command, ok: false, exit_code: error.exitCode, error: errorJson(error) };
+}
+
+interface OldKeyVersions {
+  /** The removed keys whose files the bucket keeps as old versions. Null if this user may not list those. */
+  readonly old_versions?: readonly string[] | null | undefined;
 }

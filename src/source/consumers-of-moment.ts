@@ -8,14 +8,14 @@ import type { StreamReader } from "./stream-reader.ts";
  * only if the backups before and after the moment agree. Pure.
  */
 export function consumersOfMoment(
-  { entry: { takenAt }, until }: StreamState,
+  { entry: { takenAt }, until, seenUntil }: StreamState,
   { record, between }: StreamReader,
 ): readonly ConsumerOutcome[] {
   if (until === undefined) return [];
   const said = ({ name }: ConsumerInfo, outcome: ConsumerOutcome["outcome"], text: string): ConsumerOutcome => {
     return { name, outcome, text: `consumer "${name}" ${text}` };
   };
-  if (until.toISOString() < takenAt) {
+  if (seenUntil !== undefined) {
     return record.consumers
       .filter(({ delivered }) => delivered.stream_seq > 0)
       .map((one) => said(one, "ahead", `has its later position of ${takenAt}, so it may skip messages`));

@@ -1,10 +1,10 @@
-import type { Continuation } from "../repository/log/chains.ts";
 import { marginMs, type SeenChange } from "../repository/log/change.ts";
-import { continuationsOf, damageWarnings, logStart } from "../repository/log/latest-followed.ts";
+import { type Continued, continuationsOf, damageWarnings, logStart } from "../repository/log/latest-followed.ts";
 import { followedEntry, type LogPart } from "../repository/log/log-reader.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { inParallel } from "../system/in-parallel.ts";
+import { basesAt } from "./bases-at.ts";
 import type { StreamState } from "./stream-state.ts";
 
 type States = ReadonlyMap<string, StreamState>;
@@ -26,26 +26,33 @@ export async function followedAt(
   at: Date,
   backupsAt: (at: Date) => Promise<States>,
 ): Promise<States> {
-  const states = await backupsAt(at);
-  const bases = [...states.values()].filter(({ entry }) => entry.takenAt <= at.toISOString());
-  const start = logStart(bases.map(({ entry }) => entry));
-  const end = Math.min(at.getTime() + aheadMs, lastNext(bases) + 6 * marginMs);
+  const { proposed, states, storeAheadMs } = await basesAt(repository, at, backupsAt);
+  const isOlder = ({ entry }: StreamState): boolean => entry.takenAt <= at.toISOString();
+  const bases = [
+    ...[...states.values()].filter(({ seenUntil }) => seenUntil === undefined),
+    ...[...proposed.values()].filter(isOlder),
+  ];
+  const first = logStart(bases.map(({ entry }) => entry));
+  // The names of the log's objects have the store's time.
+  const then = at.getTime() + storeAheadMs;
+  const end = Math.min(then + aheadMs, Math.max(then, lastNext(bases)) + 6 * marginMs);
   const begins = await repository.log.begins();
   if (begins === undefined || begins > end) return states;
-  // A backup takes a while, so one from just before the moment may have seen what came after it.
-  const earlier = await backupsAt(new Date(at.getTime() - marginMs));
-  const first = Math.min(start, logStart([...earlier.values()].map(({ entry }) => entry)));
   const log = await repository.log.read(({ from, until }) => until >= first && from <= end);
   const snapshots = new Set((await repository.snapshots()).map(({ id }) => id));
   const found = new Map(states);
   await inParallel([...states], atOnce, async ([key, state]) => {
-    // The time of a backup means that backup.
-    if (state.until === undefined || state.entry.takenAt > at.toISOString()) return;
-    const moment = { repository, log, begins, snapshots, at };
-    const older = earlier.get(key)?.entry;
-    const isOlder = older !== undefined && older.takenAt < state.entry.takenAt;
-    const within = (isOlder && (await inChain(moment, older))) || (await inChain(moment, state.entry));
-    found.set(key, within || (await afterChain(moment, state)));
+    // The time of a backup or of a followed state means that one, whatever the server's clock said.
+    if (state.until === undefined) return;
+    const moment = { repository, log, begins, snapshots, at, then };
+    const byStore = proposed.get(key) as StreamState;
+    const named = isOlder(byStore) && namedState(at, await chainsAfter(moment, byStore.entry));
+    if (named) found.set(key, named);
+    if (named || state.seenUntil !== undefined) return;
+    const chains = await chainsAfter(moment, state.entry);
+    const followed = inChain(at, state.entry, chains) ?? afterChain(moment, state, chains);
+    const warnings = [...(state.warnings ?? []), ...(followed.warnings ?? [])];
+    found.set(key, warnings.length > 0 ? { ...followed, warnings } : followed);
   });
   return found;
 }
@@ -61,53 +68,68 @@ interface FollowedMoment {
   /** The ids of all snapshots. */
   readonly snapshots: ReadonlySet<string>;
   readonly at: Date;
+  /** The moment by the store's clock, in ms. */
+  readonly then: number;
 }
 
-/** The states of each chain, up to one whose messages were in a snapshot that is forgotten. */
-async function statesAfter(
+/** Each chain up to a state whose messages were in a snapshot that is forgotten. */
+async function chainsAfter(
   { repository, log, snapshots }: FollowedMoment,
-  base: StreamEntry,
-): Promise<readonly (readonly SeenChange[])[]> {
-  const readable = ({ changes, states }: Continuation): readonly SeenChange[] => {
+  entry: StreamEntry,
+): Promise<readonly Continued[]> {
+  return (await continuationsOf(repository, log, entry)).map((chain) => {
+    const { base, changes, states } = chain;
     const lost = changes.find(({ heldBy, came }) => heldBy && came.last > base.lastSequence && !snapshots.has(heldBy));
-    return states.filter(({ number }) => lost === undefined || number < lost.number);
-  };
-  return (await continuationsOf(repository, log, base)).map(readable);
+    return lost ? { ...chain, states: states.filter(({ number }) => number < lost.number) } : chain;
+  });
 }
 
-/** The state at the moment, if a chain has gone on after it. */
-async function inChain(moment: FollowedMoment, base: StreamEntry): Promise<StreamState | undefined> {
-  const { at } = moment;
-  for (const states of await statesAfter(moment, base)) {
-    const named = states.find(({ seen }) => seen.at === at.toISOString());
+/** Pure. */
+function namedState(at: Date, chains: readonly Continued[]): StreamState | undefined {
+  const time = at.toISOString();
+  for (const { base, states } of chains) {
+    const named = states.find(({ seen }) => seen.at === time);
     if (named) return { entry: followedEntry(base, named) };
-    const index = states.findIndex(({ seen }) => seen.to > at.getTime());
-    const following = states[index];
-    if (following === undefined) continue;
-    const last = states[index - 1];
-    const entry = last ? followedEntry(base, last) : base;
-    const next = states.slice(index).findLast(({ seen }) => seen.from - commitMs <= at.getTime());
-    // Without a state before the moment, only the base's times can show that it has no later message.
-    if (next === undefined) return last ? { entry } : { entry, next: entry, until: at };
-    const { from, to } = following.seen;
-    const isGap = to - from > gapMs && from <= at.getTime();
-    const warnings = isGap ? [gapWarning(new Date(from).toISOString(), new Date(to).toISOString())] : undefined;
-    return { entry, next: followedEntry(base, next), until: at, warnings };
   }
   return undefined;
 }
 
-/** The state at a moment that no chain reaches: the last followed state before it, and the next backup. */
-async function afterChain(moment: FollowedMoment, state: StreamState): Promise<StreamState> {
-  const { log, begins, at } = moment;
-  const lasts = (await statesAfter(moment, state.entry)).flatMap((states) => states.at(-1) ?? []);
-  const last = lasts.sort((a, b) => a.seen.to - b.seen.to).at(-1);
-  const entry = last ? followedEntry(state.entry, last) : state.entry;
+/** The state at the moment, if a chain has gone on after it. `older`: the last backup before the moment. Pure. */
+function inChain(at: Date, older: StreamEntry, chains: readonly Continued[]): StreamState | undefined {
+  for (const { base, states } of chains) {
+    const index = states.findIndex(({ seen }) => seen.to > at.getTime());
+    const [last, following] = [states[index - 1], states[index]];
+    if (following === undefined || (last === undefined && base !== older)) continue;
+    const entry = last ? followedEntry(base, last) : base;
+    const next = states.slice(index).findLast(({ seen }) => seen.from - commitMs <= at.getTime());
+    // Without a state before the moment, only the base's times can show that it has no later message.
+    if (next === undefined) return last ? { entry } : { entry, next: entry, until: at };
+    return { entry, next: followedEntry(base, next), until: at, warnings: spanWarnings(at, following) };
+  }
+  return undefined;
+}
+
+/** What is unknown about a moment that lies in the span of a change. */
+function spanWarnings(at: Date, { seen, end }: SeenChange): readonly string[] | undefined {
+  if (seen.from > at.getTime()) return undefined;
+  const [from, to] = [seen.from, seen.to].map((ms) => new Date(ms).toISOString()) as [string, string];
+  if (end) return [`between ${from} and ${to}, ${end.reason}: this moment is put together as if that came after it`];
+  return seen.to - seen.from > gapMs ? [gapWarning(from, to)] : undefined;
+}
+
+/** The state at a moment that no chain reaches: the last followed state before it, and the next backup. Pure. */
+function afterChain(moment: FollowedMoment, state: StreamState, chains: readonly Continued[]): StreamState {
+  const { log, begins, at, then } = moment;
+  const lasts = chains.flatMap(({ base, states }) => states.slice(-1).map((last) => ({ base, last })));
+  const older = lasts.filter(({ last }) => last.seen.to <= at.getTime());
+  const newest = older.sort((a, b) => a.last.seen.to - b.last.seen.to).at(-1);
+  const entry = newest ? followedEntry(newest.base, newest.last) : state.entry;
   // Chain and backup may have looked at nearly the same time.
-  const next = state.next && state.next.takenAt > entry.takenAt ? state.next : state.next && entry;
-  const isGap = next && next.lastSequence !== entry.lastSequence && begins <= at.getTime();
-  const warnings = [...damageWarnings(log), ...(isGap ? [gapWarning(entry.takenAt, next.takenAt)] : [])];
-  return { ...state, entry, next, ...(warnings.length > 0 && { warnings }) };
+  const isLater = state.next && (state.next.takenAt > entry.takenAt || state.next.lastSequence > entry.lastSequence);
+  const next = isLater ? state.next : state.next && entry;
+  const isGap = next && next.lastSequence !== entry.lastSequence && begins <= then;
+  const gap = isGap ? [gapWarning(entry.takenAt, next.takenAt)] : [];
+  return { entry, next, until: at, warnings: [...damageWarnings(log), ...gap] };
 }
 
 const gapWarning = (from: string, to: string): string =>

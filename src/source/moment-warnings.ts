@@ -1,9 +1,9 @@
 import type { SequenceRanges } from "../formats/sequence-ranges.ts";
 import { comparedStream, differingFields } from "../jetstream/compared-config.ts";
 import { countText } from "../text/text.ts";
-import type { StreamState } from "./choose-state.ts";
 import { consumersOfMoment } from "./consumers-of-moment.ts";
 import type { StreamReader } from "./stream-reader.ts";
+import type { StreamState } from "./stream-state.ts";
 
 /** The most runs of sequences that a warning names. */
 const mostRuns = 5;
@@ -19,20 +19,22 @@ function logWarnings({ warnings = [] }: StreamState, { record }: StreamReader): 
     const missed = named(followed.missed, "may be missing");
     return [...warnings, `up to ${missed}: they were gone before they were read; older values may be included`];
   }
-  if (!followed || live.count <= state.messages) return warnings;
-  const extra = countText(live.count - state.messages, "message");
+  const counted = live.countUpTo(state.last_seq);
+  if (!followed || counted <= state.messages) return warnings;
+  const extra = countText(counted - state.messages, "message");
   return [...warnings, `it includes ${extra} that had been deleted by ${takenAt}: the server did not list which`];
 }
 
 export const differenceWarnings = ({ differences = [] }: StreamState): readonly string[] =>
   differences.map(({ text }) => `this backup differs from what the server had, as a later backup found; ${text}`);
 
-function timeWarnings({ entry, next, until }: StreamState, { between, record }: StreamReader): readonly string[] {
+function timeWarnings(state: StreamState, { between, record }: StreamReader): readonly string[] {
+  const { entry, next, until, seenUntil } = state;
   if (until === undefined) return [];
-  if (until.toISOString() < entry.takenAt) {
+  if (seenUntil !== undefined) {
     const restoredAt = record.before[0]?.restoredAt;
     const which = restoredAt && restoredAt <= until.toISOString() ? "first backup since its restore" : "oldest backup";
-    return [`the ${which} is from ${entry.takenAt}: messages that were deleted before it are missing`];
+    return [`the ${which} is from ${seenUntil}: messages that were deleted before it are missing`];
   }
   if (between === undefined) {
     return [

@@ -47,7 +47,7 @@ export function repositorySources(
 export class RepositorySource implements BackupSource {
   readonly stream: string;
   readonly location: string;
-  readonly #repository: Repository;
+  readonly repository: Repository;
   readonly state: StreamState;
   readonly #onLost: OnLost;
   readonly #latest: Latest;
@@ -64,15 +64,14 @@ export class RepositorySource implements BackupSource {
     const { entry, until } = state;
     this.stream = entry.stream;
     this.location = `${repository.store.address} (${keyOf(entry)} of ${until?.toISOString() ?? entry.takenAt})`;
-    this.#repository = repository;
+    this.repository = repository;
     this.state = state;
     this.#onLost = onLost;
     this.#latest = latest;
   }
 
   get whole(): BackupSource["whole"] {
-    const { entry, until } = this.state;
-    return this.#lost.length === 0 && !(until && until.toISOString() < entry.takenAt) ? entry : undefined;
+    return this.#lost.length === 0 && this.state.seenUntil === undefined ? this.state.entry : undefined;
   }
 
   async describe(): Promise<BackupDescription> {
@@ -123,7 +122,7 @@ export class RepositorySource implements BackupSource {
     const { entry: own, until } = this.state;
     const entry = (await this.#latest()).get(keyOf(own));
     if (!entry || (entry.takenAt === own.takenAt && !until)) return undefined;
-    return await new RepositorySource(this.#repository, { entry }).describe();
+    return await new RepositorySource(this.repository, { entry }).describe();
   }
 
   async close(): Promise<void> {
@@ -131,7 +130,7 @@ export class RepositorySource implements BackupSource {
   }
 
   async #open(): Promise<StreamReader> {
-    this.#opened ??= await StreamReader.open(this.#repository, this.state);
+    this.#opened ??= await StreamReader.open(this.repository, this.state);
     return this.#opened;
   }
 

@@ -9,6 +9,8 @@ export interface StreamState {
   readonly next?: StreamEntry | undefined;
   /** Leave out messages that are newer than this. */
   readonly until?: Date | undefined;
+  /** Set if no backup is older than `until` by the server's clock: how late the oldest one has seen the stream. */
+  readonly seenUntil?: string | undefined;
   /** New messages must come after this sequence, because the backup of a copy has seen it. */
   readonly continuesAfter?: number | undefined;
   /** A mass deletion has followed this backup of a bucket, up to this sequence. A merge takes those deletions back. */
@@ -17,6 +19,6 @@ export interface StreamState {
   readonly config?: StreamConfig | undefined;
   /** What a later comparison with the server found in these backups. */
   readonly differences?: readonly Difference[] | undefined;
-  /** What the log lacks for this moment, as sentences. */
+  /** What the log or the backups lack for this moment, as sentences. */
   readonly warnings?: readonly string[] | undefined;
 }

@@ -29,3 +29,17 @@ export const uncancelled = <Given extends Context>(context: Given): Given => ({ 
 export function throwIfCancelled({ signal }: Context): void {
   if (signal?.aborted) throw new RelightError("CANCELLED", "cancelled", { cause: signal.reason });
 }
+
+/** Waits for work that takes no signal, such as a store's. Throws CANCELLED at once, and leaves the work behind. */
+export async function unlessCancelled<Result>(context: Context, work: Promise<Result>): Promise<Result> {
+  const cancelled = Promise.withResolvers<void>();
+  const cancel = (): void => cancelled.resolve();
+  context.signal?.addEventListener("abort", cancel);
+  try {
+    await Promise.race([work, context.signal?.aborted || cancelled.promise]);
+    throwIfCancelled(context);
+    return await work;
+  } finally {
+    context.signal?.removeEventListener("abort", cancel);
+  }
+}

@@ -35,6 +35,7 @@ const titles: Readonly<Record<AlarmKind, (who: string, has: string) => string>> 
   "no-access": () => "A part of the site cannot be backed up.",
   "not-covered": () => "Some accounts are not backed up.",
   "stream-not-backed-up": (who, has) => `${who} ${has} no recent backup.`,
+  "not-followed": (who) => `Following of ${who} is stuck.`,
   "failed-drill": (who) => `${who} did not come back in a drill.`,
   differed: (who) => `Older backups of ${who} are not right.`,
   "slow-restore": (who) => `${who} would take too long to restore.`,

@@ -13,6 +13,7 @@ import { publishOne } from "../support/publish.ts";
 import { pasteIntoShell } from "../support/relight-process.ts";
 import { createConsumer, createStream } from "../support/stream-setup.ts";
 import { inTemporaryDirectory } from "../support/temporary-directory.ts";
+import { isLong } from "../support/tested-versions.ts";
 
 const onN2 = { placement: { tags: ["n2"] } };
 const configs = { ORDERS: onN2, AUDIT: onN2, QUIET: onN2, THREE: { num_replicas: 3 } };
@@ -146,6 +147,7 @@ describe("after a server has returned under its old name with an empty volume", 
     },
   };
   for (const [when, disaster] of Object.entries(disasters)) {
+    if (!isLong && disaster.staysEmpty) continue;
     it(`the agent's command brings back every message and ends the alarms, ${when}`, () =>
       inTemporaryDirectory((home) => recoverAsTold(disaster, home)));
   }

@@ -22,6 +22,7 @@ import { readStream, type StreamContents } from "../support/read-stream.ts";
 import { runRelight } from "../support/relight-process.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
 import { createStream, deleteMessage, purgeStream } from "../support/stream-setup.ts";
+import { testedCases } from "../support/tested-versions.ts";
 
 const tool = "relight test";
 let seed = 0;
@@ -255,7 +256,7 @@ describe("a repository with merged segments and index pages", () => {
     await assertLatest(story, await story.open(store));
   });
 
-  for (const config of [{ retention: "workqueue" }, { max_msgs: 140 }, { max_age: 3.6e12 }]) {
+  for (const config of testedCases<object>([{ retention: "workqueue" }, { max_msgs: 140 }], { max_age: 3.6e12 })) {
     it(`RP-90: stays exact and reports no loss with ${JSON.stringify(config)}`, async () => {
       await using story = await RepositoryStory.start("2.10");
       const { repository } = await longStream(story, config);

@@ -16,6 +16,7 @@ import { addStreams, backUpShards, shardsOf } from "../support/shard-story.ts";
 import { addStream } from "../support/site/fill-site.ts";
 import { commandsIn } from "../support/site/site-commands.ts";
 import { TestSite } from "../support/site/test-site.ts";
+import { SharedRepository, write } from "../support/sites.ts";
 import { createStream } from "../support/stream-setup.ts";
 
 const skip = !(await hasCommit(firstRelease)) && `this clone does not have the commit ${firstRelease}`;
@@ -132,6 +133,24 @@ describe("the released version", { skip }, () => {
     }
     await relight(0, prune);
     assert.equal((await relight(0, "show", "latest", "--account-jwt", "APP")).stdout.trim(), site.account("APP").jwt);
+  });
+
+  it("ST-8: makes snapshots that go to the site which continues them, and deletes nothing of another site", async () => {
+    await using shared = await SharedRepository.start();
+    const [prod, staging] = [await shared.place(), await shared.place()];
+    const old = async (...words: readonly string[]): Promise<void> => {
+      const run = await startRelight(shared.directory, [...words, "-r", shared.address], program).ended;
+      assert.equal(run.code, 0, run.stdout + run.stderr);
+    };
+    await write(prod.url, ["real"]);
+    await write(staging.url, ["TEST"]);
+    await old("backup", "-s", prod.url);
+    assert.equal(await shared.backUp(staging), "new site-2");
+    assert.equal(await shared.backUp(prod), "site-1");
+    await old("forget", "--keep-last", "1");
+    for (let step = 0; step < 2; step++) await old("prune", "--grace", "0s");
+    await old("verify", "--read-data");
+    assert.deepEqual([await shared.stored("site-1"), await shared.stored("site-2")], [["real"], ["TEST"]]);
   });
 
   it("SH-8: refuses a repository with shards, changes nothing, and works again when they are gone", async () => {

@@ -37,7 +37,6 @@ export const s3Error = (status: number, code: string, more = "", message = `${co
     status,
   );
 
-const versionsInPage = 20;
 const dayMs = 24 * 3_600_000;
 
 const isFrozen = ({ storageClass, accessTier, thaw }: Stored): boolean =>
@@ -51,6 +50,13 @@ export class AmazonBucket {
   isVersioned = false;
   /** The default retention. It implies versions. */
   lockedDays: number | undefined;
+  /** Objects cannot be deleted or overwritten until they are this old, as under a bucket lock of R2. */
+  keptDays: number | undefined;
+  /** No delete marker may hide a locked object, as at Google without versions. */
+  keepsLocked = false;
+  /** The rules of its lifecycle, as XML. */
+  lifecycle = "";
+  pageSize = 20;
   /** What the user may not do, such as "s3:PutObjectRetention" or "kms:Decrypt". */
   readonly denied = new Set<string>();
   /** It knows no checksum but Content-MD5, like many other servers. */
@@ -69,11 +75,31 @@ export class AmazonBucket {
     }
   }
 
+  /** Does what a lifecycle rule for noncurrent versions and expired markers does. */
+  expireOldVersions(): void {
+    for (const [key, versions] of this.versions) {
+      const kept = versions.filter((one) => one === versions.at(-1) || this.#isLocked(one));
+      this.#keep(key, kept.some(({ isMarker }) => !isMarker) ? kept : []);
+    }
+  }
+
+  #isLocked(stored: Stored | undefined): boolean {
+    return Number(stored?.lockedUntil) > Number(this.#clock());
+  }
+
   /** The answer to a request that lacks a permission or the right checksum. */
   refusal(request: S3Request, body: Buffer): Answer | undefined {
     const { method, query, headers } = request;
     const lacking = actionsOf(request).find((action) => this.denied.has(action));
     if (lacking) return s3Error(403, "AccessDenied", "", `User: relight is not authorized to perform: ${lacking}`);
+    const there =
+      method === "DELETE" || (method === "PUT" && query.get("x-id") === "PutObject")
+        ? this.objects.get(request.key)
+        : undefined;
+    if (there && this.keptDays && +this.#clock() - +there.modified < this.keptDays * dayMs) {
+      return s3Error(409, "ObjectLockedByBucketPolicy", "", "The object is locked by the bucket policy.");
+    }
+    if (method === "DELETE" && this.keepsLocked && this.#isLocked(there)) return s3Error(403, "RetentionPolicyNotMet");
     const hasNewer = Object.keys(headers).some((name) => /^x-amz-(?:sdk-)?checksum-/.test(name));
     if (hasNewer && this.rejectsNewerChecksums) return s3Error(400, "InvalidArgument", "", "Unsupported header");
     const md5 = headers["content-md5"];
@@ -89,6 +115,10 @@ export class AmazonBucket {
     if (query.has("versions")) return this.#listVersions(query);
     const status = this.#keepsVersions ? "<Status>Enabled</Status>" : "";
     if (query.has("versioning")) return xml(`<VersioningConfiguration>${status}</VersioningConfiguration>`);
+    if (query.has("lifecycle")) {
+      const rules = `<LifecycleConfiguration>${this.lifecycle}</LifecycleConfiguration>`;
+      return this.lifecycle ? xml(rules) : s3Error(404, "NoSuchLifecycleConfiguration");
+    }
     if (query.has("object-lock")) return this.#lockConfiguration();
     const id = query.get("versionId");
     const found = id === null ? this.objects.get(key) : this.versions.get(key)?.find((one) => one.id === id);
@@ -135,7 +165,7 @@ export class AmazonBucket {
 
   #delete(key: string, id: string | null, found: Stored | undefined): Answer {
     if (id === null && this.#keepsVersions) this.#add(key, { bytes: Buffer.alloc(0), isMarker: true });
-    else if (found?.lockedUntil && found.lockedUntil > this.#clock()) return s3Error(403, "AccessDenied");
+    else if (this.#isLocked(found)) return s3Error(403, "AccessDenied");
     else this.#keep(key, this.versions.get(key)?.filter((one) => one !== found) ?? []);
     return { status: 204 };
   }
@@ -149,7 +179,10 @@ export class AmazonBucket {
   }
 
   #listVersions(query: URLSearchParams): Answer {
-    const keys = [...this.versions.keys()].filter((key) => key.startsWith(query.get("prefix") ?? "")).sort();
+    const after = query.has("version-id-marker") ? "" : (query.get("key-marker") ?? "");
+    const keys = [...this.versions.keys()]
+      .filter((key) => key.startsWith(query.get("prefix") ?? "") && key > after)
+      .sort();
     const all = keys.flatMap((key) =>
       (this.versions.get(key) ?? []).toReversed().map((stored, age) => ({ key, stored, age })),
     );
@@ -157,7 +190,7 @@ export class AmazonBucket {
       all.findIndex(
         ({ key, stored }) => key === query.get("key-marker") && stored.id === query.get("version-id-marker"),
       ) + 1;
-    const page = all.slice(from, from + versionsInPage);
+    const page = all.slice(from, from + this.pageSize);
     const entries = page.map(({ key, stored, age }) => {
       const tag = stored.isMarker ? "DeleteMarker" : "Version";
       // Amazon drops the fraction of a second.
@@ -177,6 +210,7 @@ export class AmazonBucket {
 /** The permissions that a request needs. */
 function actionsOf({ method, key, query }: S3Request): readonly string[] {
   if (query.has("versions")) return ["s3:ListBucketVersions"];
+  if (query.has("lifecycle")) return ["s3:GetLifecycleConfiguration"];
   if (query.has("object-lock")) return ["s3:GetBucketObjectLockConfiguration"];
   if (query.has("retention")) return [method === "PUT" ? "s3:PutObjectRetention" : "s3:GetObjectRetention"];
   if (query.has("restore")) return ["s3:RestoreObject"];

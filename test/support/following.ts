@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { copiedMessages } from "../../src/archive/read/message-source.ts";
-import { type FollowEvent, Follower } from "../../src/backup/follow/follower.ts";
+import { type FollowEvent, Follower, type FollowerOptions } from "../../src/backup/follow/follower.ts";
 import { backupToRepository, type RepositoryBackup } from "../../src/backup/repository/backup-to-repository.ts";
 import { nameAccounts } from "../../src/backup/repository/named-accounts.ts";
 import type { Session } from "../../src/jetstream/session.ts";
@@ -9,6 +9,8 @@ import type { StreamState } from "../../src/source/choose-state.ts";
 import { streamSource } from "../../src/source/repository-source.ts";
 import { selectStreams } from "../../src/source/select-streams.ts";
 import { eventually } from "./eventually.ts";
+
+type Chosen = Pick<FollowerOptions, "expectPurges">;
 
 /** A follower whose snapshots the test makes. */
 export class Following implements AsyncDisposable {
@@ -19,17 +21,30 @@ export class Following implements AsyncDisposable {
   readonly #stop = new AbortController();
   #running: Promise<unknown> | undefined;
 
-  private constructor(repository: Repository, session: Session) {
+  constructor(repository: Repository, session: Session, options: Chosen = {}) {
     this.#repository = repository;
     this.#session = session;
-    this.follower = new Follower(repository, { isWanted: () => true, onEvent: (event) => this.events.push(event) });
+    this.follower = new Follower(repository, {
+      ...options,
+      isWanted: () => true,
+      onEvent: (event) => this.events.push(event),
+    });
   }
 
-  static async start(repository: Repository, session: Session): Promise<Following> {
-    const following = new Following(repository, session);
+  static async start(repository: Repository, session: Session, options?: Chosen): Promise<Following> {
+    return (await Following.prepare(repository, session, options)).run();
+  }
+
+  /** Until `run`, it only reads the streams in which messages replace each other, and stores nothing of that. */
+  static async prepare(repository: Repository, session: Session, options?: Chosen): Promise<Following> {
+    const following = new Following(repository, session, options);
     await following.snapshot();
-    following.#running = following.follower.run(following.#stop.signal);
     return following;
+  }
+
+  run(): this {
+    this.#running = this.follower.run(this.#stop.signal);
+    return this;
   }
 
   async snapshot(): Promise<RepositoryBackup> {

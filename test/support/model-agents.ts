@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { workUnderLease } from "../../src/agent/work-under-lease.ts";
 import { isRelightError, RelightError } from "../../src/errors.ts";
 import { Lease } from "../../src/repository/leases/lease.ts";
-import type { Store, StoredObject } from "../../src/repository/store/store.ts";
+import { deletionRefused, type Store, type StoredObject } from "../../src/repository/store/store.ts";
 import { ReleasedLease } from "./released-lease.ts";
 import { TestClock } from "./test-clock.ts";
 
@@ -134,7 +134,11 @@ export class ModelAgent {
       list: (prefix, after) => this.#request("list", () => world.list(prefix, after)),
       get: (name) => this.#request("get", () => get(name)),
       now: () => this.#request("now", () => new Date(time.now())),
-      delete: (name) => this.#request("delete", () => void (options.deletesNothing || objects.delete(name))),
+      delete: (name) =>
+        this.#request("delete", () => {
+          if (options.deletesNothing) throw deletionRefused({ address: "model" }, name, "the object is locked");
+          objects.delete(name);
+        }),
       put: (name, content) => this.#request("put", () => put(name, content)),
     };
   }

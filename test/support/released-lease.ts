@@ -1,4 +1,5 @@
 import { ignoring, RelightError } from "../../src/errors.ts";
+import { tryDelete } from "../../src/repository/store/deletions.ts";
 import type { Store, StoredObject } from "../../src/repository/store/store.ts";
 import type { Clock } from "../../src/system/clock.ts";
 
@@ -57,7 +58,7 @@ export class ReleasedLease {
     this.#number = this.#tried;
     this.#since = began;
     for (const { name, modified } of found) {
-      if (Number(last?.modified) - Number(modified) > 20_000) await this.#store.delete(name);
+      if (Number(last?.modified) - Number(modified) > 20_000) await tryDelete(this.#store, name);
     }
     return true;
   }

@@ -19,3 +19,6 @@ export const needs29 = { skip: !isLong && "needs nats-server 2.9: npm run test:f
 
 /** The seed of random tests. It is fixed in `npm test`, which must not fail by chance. The long run tries new ones. */
 export const testSeed = Number(process.env.RELIGHT_SEED ?? (isLong ? Date.now() % 1_000_000 : 1));
+
+/** The options of a test that only widens what other tests of its file show. */
+export const widens = { skip: !isLong && "npm run test:full" };

@@ -21,8 +21,6 @@ interface Certificate {
   readonly cert: Buffer;
 }
 
-const keysInPage = 20;
-
 /** An S3 server on loopback with one bucket in memory, that misbehaves as it is told to. */
 export class UnrulyS3 implements AsyncDisposable {
   readonly bucket = "backups";
@@ -106,7 +104,7 @@ export class UnrulyS3 implements AsyncDisposable {
   #list(query: URLSearchParams): Answer {
     const after = query.get("continuation-token") ?? query.get("start-after") ?? "";
     const keys = [...this.#listed.keys()].filter((key) => key.startsWith(query.get("prefix") ?? "") && key > after);
-    const page = keys.sort().slice(0, keysInPage);
+    const page = keys.sort().slice(0, this.amazon.pageSize);
     const contents = page.map((key) => {
       return `<Contents><Key>${key}</Key>${listedFacts(this.#listed.get(key) as Stored)}</Contents>`;
     });

@@ -1,5 +1,5 @@
 import type { ConfigurationText } from "./configuration-text.ts";
-import { accountKeys, choiceKeys, copyPlaceKeys, placeKeys, siteKeys } from "./keys.ts";
+import { accountKeys, choiceKeys, copyPlaceKeys, placeKeys, siteKeys, siteNameKeys } from "./keys.ts";
 import { type Keys, named, optional, section, type Values } from "./kinds.ts";
 import { copyRepositoryOf, type RepositorySettings, repositoryOf } from "./settings.ts";
 import { type Connections, connectionsOf } from "./site.ts";
@@ -15,6 +15,8 @@ function readPart<Known extends Keys>(text: ConfigurationText, known: Known): Va
 }
 
 export const readRepository = (text: ConfigurationText): RepositorySettings => repositoryOf(readPart(text, placeKeys));
+
+export const readSiteName = (text: ConfigurationText): string | undefined => readPart(text, siteNameKeys).site;
 
 /** The further repositories. */
 export function readCopies(text: ConfigurationText): readonly RepositorySettings[] {

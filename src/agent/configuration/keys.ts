@@ -120,6 +120,14 @@ export const placeKeys = {
   ...repositoryKeys,
 } satisfies Keys;
 
+export const siteNameKeys = {
+  site: optional(
+    of.siteName,
+    "prod",
+    "Names these servers in the repository, which may have several sites; default: Relight recognises them.",
+  ),
+} satisfies Keys;
+
 export const copyPlaceKeys = {
   repository: required(of.place, "s3://backups-dr/nats", "Has its own keys. `relight init` makes it."),
   ...storeKeys(true),
@@ -144,6 +152,7 @@ export const keys = {
   ...siteKeys,
 
   ...placeKeys,
+  ...siteNameKeys,
 
   ...choiceKeys,
   shard: optional(
@@ -229,7 +238,11 @@ export const keys = {
 
   alarms: usual(
     section({
-      name: optional(of.text, "prod-eu", "Names this installation in alarms; default: its account and repository."),
+      name: optional(
+        of.text,
+        "prod-eu",
+        "Names this installation in alarms; default: its account, site and repository.",
+      ),
       link: optional(
         of.link,
         "https://relight.example.com",

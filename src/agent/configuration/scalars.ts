@@ -1,9 +1,11 @@
 import { Cron } from "croner";
+import { isSiteName } from "../../repository/known-site.ts";
 import { parseShard } from "../../repository/snapshots/shard.ts";
 import { insteadOfCredentials } from "../../repository/store/store-kinds.ts";
 import { nearestName } from "../../text/nearest-name.ts";
 import { hasUserInfo } from "../../text/redact-url.ts";
 import { sizeIn } from "../../text/size.ts";
+import { holdsSecret } from "../../text/without-secrets.ts";
 import { parseListenAddress } from "../listen.ts";
 import type { ConfigurationText } from "./configuration-text.ts";
 import { type Kind, scalar, switchOf } from "./kinds.ts";
@@ -28,6 +30,7 @@ export const stream = scalar(
 export const path = scalar("a path", { type: "string" }, pathIn);
 
 function pathIn(typed: string, file: ConfigurationText): string {
+  if (holdsSecret(typed)) throw new TypeError("a path was expected, but this is the content of a file");
   if (!/\p{Cc}/u.test(typed)) return file.resolvePath(typed);
   throw new TypeError("this path has a control character; a path with backslashes needs single quotes");
 }
@@ -45,6 +48,10 @@ export const shard = scalar(
   "a shard such as 0/4; four shards are 0/4, 1/4, 2/4 and 3/4",
   { type: "string", pattern: "^\\d+/\\d+$" },
   parseShard,
+);
+
+export const siteName = scalar('a name of letters, digits, ".", "_" and "-"', { type: "string" }, (typed) =>
+  isSiteName(typed) ? typed : undefined,
 );
 
 /** In bytes. A bare number is refused, because nobody means bytes. */

@@ -17,6 +17,8 @@ export interface AgentSettings extends Connections {
   /** Undefined: this agent has all streams. */
   readonly shard: Shard | undefined;
   readonly repository: RepositorySettings;
+  /** Undefined: the servers tell which site they are. */
+  readonly siteName: string | undefined;
   /** The names of the accounts are known when they were reached. */
   readonly targets: Omit<Targets, "accounts">;
   readonly backup: Schedule;
@@ -161,6 +163,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
     file: resolve(text.path),
     shard: unlessAlone(given.shard),
     repository: repositoryOf(given),
+    siteName: given.site,
     targets: {
       streams: given.streams ?? null,
       exclude: given.exclude ?? [],

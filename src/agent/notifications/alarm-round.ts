@@ -138,7 +138,11 @@ export class AlarmRound {
     const failure = trouble ? failureOf(trouble) : failures?.backup;
     const words = failure
       ? causedBy("no backups are made, because the repository cannot be used", failure)
-      : overdue("the agent cannot store its targets, so it would not notice a late backup", failures?.reports, true);
+      : overdue(
+          "the agent cannot store its targets, so it would not notice a late backup",
+          failures?.reports,
+          failures ?? {},
+        );
     return [{ id: "no-backup", kind: "no-backup", account: null, stream: null, until: null, ...words }];
   }
 }

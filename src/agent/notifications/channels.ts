@@ -1,7 +1,7 @@
 import { logIn, logInAsSystem } from "../../jetstream/accounts/log-in.ts";
 import type { AlarmOrigin } from "../../maintenance/overview/alarm.ts";
 import { type Context, clockOf } from "../../system/context.ts";
-import { visibleJson } from "../../text/visible-text.ts";
+import { jsonWithoutSecrets } from "../../text/without-secrets.ts";
 import { userOf } from "../agent-logins.ts";
 import type { Receiver } from "../configuration/receiver.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
@@ -49,7 +49,7 @@ export function channelsOf(
         began: began.slice(from, from + alarmsInMessage),
         ended: ended.slice(from, from + alarmsInMessage),
       };
-      await publish(to, visibleJson(plainMessage(part, origin)));
+      await publish(to, jsonWithoutSecrets(plainMessage(part, origin)));
     }
   };
   return [

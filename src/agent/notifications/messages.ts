@@ -6,13 +6,14 @@ import { visibleText } from "../../text/visible-text.ts";
 import { hourMs } from "../../time/duration.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
 
-/** `served`: the address at which this agent serves its page. */
-export function alarmOrigin({ alarms, repository, accounts, site }: AgentSettings, served: string): AlarmOrigin {
+/** `served`: the address at which this agent serves its page. `siteName`: set if other sites may share the receivers. */
+export function alarmOrigin(settings: AgentSettings, served: string, siteName = settings.siteName): AlarmOrigin {
+  const { alarms, repository, accounts, site } = settings;
   const host = hostname();
+  // Many installations have the same path, so the account is part of the name.
+  const who = `${site?.allAccounts ? "all accounts" : accounts[0]?.label}${siteName ? ` of site ${siteName}` : ""}`;
   return {
-    // Many installations have the same path, so the account is part of the name.
-    installation:
-      alarms.name ?? `${site?.allAccounts ? "all accounts" : accounts[0]?.label} to ${repository.repository}`,
+    installation: alarms.name ?? `${who} to ${repository.repository}`,
     host,
     // Nobody can follow a link to "all addresses".
     page: alarms.link ?? served.replace(/\/\/(?:0\.0\.0\.0|\[::\]):/, `//${host}:`),

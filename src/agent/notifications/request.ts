@@ -4,7 +4,7 @@ import { RelightError } from "../../errors.ts";
 import { permissionDenied } from "../../jetstream/permission-denied.ts";
 import { onRefusedPublish } from "../../jetstream/wire/wire.ts";
 import { type Context, clockOf } from "../../system/context.ts";
-import { visibleJson } from "../../text/visible-text.ts";
+import { jsonWithoutSecrets } from "../../text/without-secrets.ts";
 import type { Receiver } from "../configuration/receiver.ts";
 
 const answerMs = 10_000;
@@ -39,7 +39,7 @@ async function follow(receiver: Receiver, call: Call): Promise<void> {
       redirect: "manual",
       signal,
       ...(content
-        ? { headers: { "content-type": "application/json", ...headers }, body: visibleJson(content) }
+        ? { headers: { "content-type": "application/json", ...headers }, body: jsonWithoutSecrets(content) }
         : { headers }),
     }).catch((error: unknown) => {
       throw new RelightError("CONNECT_FAILED", reasonOf(error), {

@@ -1,10 +1,5 @@
+import { advisorySubjects } from "../../jetstream/advisory-subjects.ts";
 import type { Session } from "../../jetstream/session.ts";
-
-/**
- * No advisory tells of messages, purges or deletions of messages. The audit of the API would, but it also repeats every
- * answer of the server. Source: nats-server server/jetstream_api.go.
- */
-const subjects = ["STREAM.*.*", "CONSUMER.CREATED.>", "CONSUMER.DELETED.>", "CONSUMER.PAUSE.>"];
 
 /**
  * Calls `heard` with the name of each stream that a server says something about, until the returned function is called.
@@ -14,8 +9,8 @@ export function hearAdvisories(
   { api: { connection } }: Session,
   heard: (stream: string, isReplaced: boolean) => void,
 ): () => void {
-  const subscriptions = subjects.map((subject) =>
-    connection.subscribe(`$JS.EVENT.ADVISORY.${subject}`, {
+  const subscriptions = advisorySubjects.map((subject) =>
+    connection.subscribe(subject, {
       callback: (error, message) => {
         if (error) return;
         const [kind, event, stream = ""] = message.subject.split(".").slice(3);

@@ -1,4 +1,5 @@
 import type { Session } from "../../jetstream/session.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import type { FollowedStream } from "./followed-stream.ts";
 import { quietMs } from "./place-tails.ts";
 
@@ -20,14 +21,24 @@ export function wakeRecent(streams: Iterable<FollowedStream>, now: number): void
 }
 
 /** Asks for the consumers that have waited longest. Never rejects. */
-export async function askConsumers(
-  session: Session,
-  streams: Iterable<FollowedStream>,
-  { isLast, now }: { readonly isLast: boolean; readonly now: number },
-): Promise<void> {
-  const soon = now + (isLast ? 2_000 : 100);
-  const withConsumers = [...streams].filter(({ consumers, info, end }) => !end && consumers.exist(info));
-  const dueAt = ({ consumers }: FollowedStream): number => consumers.dueAt(withConsumers.length);
-  const due = withConsumers.filter((one) => dueAt(one) <= soon).sort((a, b) => dueAt(a) - dueAt(b));
+export async function askConsumers(session: Session, streams: Iterable<FollowedStream>, now: number): Promise<void> {
+  const asked = withConsumers(streams);
+  const dueAt = ({ consumers }: FollowedStream): number => consumers.dueAt(asked.length);
+  const due = asked.filter((one) => dueAt(one) <= now + 100).sort((a, b) => dueAt(a) - dueAt(b));
   await Promise.all(due.slice(0, mostConsumerLists).map(({ consumers, info }) => consumers.ask(session, info)));
 }
+
+/** Asks for all consumers, those with work first, until the signal is aborted. Never rejects. */
+export async function askAllConsumers(
+  session: Session,
+  streams: Iterable<FollowedStream>,
+  signal: AbortSignal,
+): Promise<void> {
+  const asked = withConsumers(streams).sort((a, b) => a.consumers.dueAt(0) - b.consumers.dueAt(0));
+  await inParallel(asked, mostConsumerLists, async ({ consumers, info }) => {
+    if (!signal.aborted) await consumers.ask(session, info);
+  });
+}
+
+const withConsumers = (streams: Iterable<FollowedStream>): FollowedStream[] =>
+  [...streams].filter(({ consumers, info, end }) => !end && consumers.exist(info));

@@ -10,8 +10,11 @@ import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { StoryCluster } from "../../../test/support/story-cluster.ts";
 import { createStream, deleteMessage } from "../../../test/support/stream-setup.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { latestStates } from "../../repository/log/latest-followed.ts";
 import { Repository } from "../../repository/repository.ts";
+import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
+import { Accidents } from "../../restore/undo/find-accidents.ts";
 
 const publish = ({ api }: Session, payload: string, count: number): Promise<unknown> =>
   publishAll(
@@ -27,8 +30,12 @@ const payloads = async (repository: Repository, at?: Date): Promise<Record<strin
 };
 
 describe("the server's word for a chain", () => {
-  for (const refill of [0, 50, 80]) {
-    it(`FO-4: a rollback of 50 messages, and ${refill} others in their place, ends the chain`, async () => {
+  for (const [refill, key] of [
+    [0, "write-only"],
+    [50, "full"],
+    [80, "write-only"],
+  ] as const) {
+    it(`FO-4, FO-18: a rollback of 50 messages, and ${refill} others in their place, under a ${key} key`, async () => {
       await using story = await RepositoryStory.start("2.15");
       const { server, session, nc } = story.server;
       await createStream(nc, { name: "S", subjects: ["S"] });
@@ -36,7 +43,8 @@ describe("the server's word for a chain", () => {
       const older = story.server.path("older");
       await cp(server.storeDirectory, older, { recursive: true });
       const far = await story.server.through({}, "2s");
-      await using following = await Following.start(story.repository, far.session);
+      const repository = key === "full" ? story.repository : await story.openWriteOnly();
+      await using following = await Following.start(repository, far.session);
       await publish(session, "b", 50);
       await following.caughtUp("S");
 
@@ -52,7 +60,9 @@ describe("the server's word for a chain", () => {
 
       assert.match(await following.interrupted("S"), /went back|different message|none of its last/);
       assert.deepEqual(await payloads(story.repository), { a: 10, b: 50 });
-      const { snapshot, losses } = await following.snapshot();
+      const [last] = (await latestStates(repository, await latestEntries(repository))).values();
+      assert.equal(last?.end?.wentBack, true);
+      const { snapshot } = await following.snapshot();
       assert.deepEqual(
         snapshot.unexpected.map(({ code }) => code),
         ["went-back"],
@@ -60,7 +70,9 @@ describe("the server's word for a chain", () => {
       await publish(session, "c", 1);
       await following.caughtUp("S");
       assert.deepEqual(await payloads(story.repository), { a: 10, c: refill + 1 });
-      assert.deepEqual(await payloads(story.repository, new Date(losses[0]?.backups[0] ?? "")), { a: 10, b: 50 });
+      const [accident] = await (await Accidents.open(story.repository, session)).all();
+      assert.deepEqual(await payloads(story.repository, new Date(accident?.backup ?? "")), { a: 10, b: 50 });
+      assert.deepEqual((await following.snapshot()).snapshot.unexpected, []);
     });
   }
 

@@ -1,9 +1,9 @@
-import { asRelightError, type RelightError } from "../../errors.ts";
+import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
 import type { KeptSessions } from "../../jetstream/accounts/kept-sessions.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { mergeLog } from "../../repository/log/merge-log.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { clockOf, type EndlessContext } from "../../system/context.ts";
+import { type Context, clockOf, type EndlessContext } from "../../system/context.ts";
 import { endsWithin } from "../../system/ends-within.ts";
 import { isSelected } from "../repository/account-streams.ts";
 import { withKeys } from "../repository/accounts-of-run.ts";
@@ -14,8 +14,11 @@ import {
 } from "../repository/backup-to-repository.ts";
 import { type FailedAccount, nameAccounts } from "../repository/named-accounts.ts";
 import type { SiteSource } from "../repository/site-accounts.ts";
+import { stayWithSite } from "../site/stay-with-site.ts";
 import { Follower, type FollowerOptions } from "./follower.ts";
-import { SiteWatch } from "./site-watch.ts";
+import { leftForLater } from "./large-streams.ts";
+import { showSite, watchSite } from "./site-watch.ts";
+import { laneBytes } from "./waiting-snapshots.ts";
 
 export interface Connected {
   readonly sessions: readonly Session[];
@@ -23,7 +26,7 @@ export interface Connected {
 }
 
 /** All accounts of a site, whose sessions stay open. */
-export type ConnectedSite = SiteSource & Pick<KeptSessions, "sessions">;
+export type ConnectedSite = SiteSource & Pick<KeptSessions, "sessions" | "reopen">;
 
 export interface FollowOptions
   extends Pick<
@@ -34,6 +37,8 @@ export interface FollowOptions
     EndlessContext {
   /** Called before each snapshot. It returns the same sessions while they are open. */
   readonly connect: () => Promise<Connected | ConnectedSite>;
+  /** What a person calls the servers. */
+  readonly siteName?: string | undefined;
   readonly snapshotEveryMs: number;
   readonly onSnapshot: (backup: RepositoryBackup) => void;
 }
@@ -41,107 +46,114 @@ export interface FollowOptions
 const lookMs = 500;
 /** How long a snapshot may take to end. One that waits for the store is left behind, as if it were killed. */
 const cleanUpMs = 5_000;
-
-/** After a failure, or while a stream cannot be backed up, the pause between snapshots grows up to this. */
+/** After a failure, the pause between snapshots grows up to this. */
 const longestPauseMs = 16_000;
 
 /**
  * Makes a snapshot, and then follows its streams until the signal is aborted. Further snapshots come regularly, and at
  * once for a stream that is new or has lost data. Returns the last one, within seconds of the signal. Throws what the
- * first backup throws, WRONG_KEY after a rotation of keys, and STORE_FAILED if the last changes are not stored. Other
- * failures are events.
+ * first backup throws, WRONG_KEY if its key is removed, and SITE_CHANGED. Throws STORE_FAILED or NOT_FOLLOWED unless all
+ * that happened before the signal is stored. Other failures are events.
  */
 export async function followStreams(repository: Repository, options: FollowOptions): Promise<RepositoryBackup> {
   const failed = new AbortController();
   const signal = AbortSignal.any([options.signal, failed.signal]);
-  const { connect, snapshotEveryMs, onEvent, onSnapshot } = options;
+  const { connect, snapshotEveryMs, onSnapshot, shard } = options;
   const clock = clockOf(options);
   let selection = options;
-  const isWanted: FollowerOptions["isWanted"] = (one) => isSelected(one, selection);
   // The follower keeps this list, and the first snapshot tells the keys of the accounts in it.
   const expectPurges = [...(options.expectPurges ?? [])];
-  const follower = new Follower(repository, { ...options, expectPurges, isWanted });
-  const watch = new SiteWatch();
+  const onEvent: NonNullable<FollowerOptions["onEvent"]> = (event) => {
+    // No retry brings a removed key back, or the old servers.
+    if (event.kind === "trouble" && isRelightError(event.error, "WRONG_KEY", "SITE_CHANGED")) failed.abort(event.error);
+    else options.onEvent?.(event);
+  };
   let site: ConnectedSite | undefined;
-  let followed: ReadonlySet<string> = new Set();
   let sessions: readonly Session[] = [];
-  let last: RepositoryBackup;
-  const snapshot = async (also: Partial<RepositoryBackupOptions>): Promise<RepositoryBackup> => {
-    const began = clock.monotonic();
+  let last: RepositoryBackup | undefined;
+  const hasLostServers = (): boolean => sessions.some(({ api }) => api.connection.isClosed());
+  const prepare = async (context: Context): Promise<Connected | ConnectedSite> => {
     await repository.checkPlace();
     const connected = await connect();
     site = "survey" in connected ? connected : undefined;
-    const unreachable = "survey" in connected ? undefined : connected.unreachable;
+    await stayWithSite(context, repository, site ?? connected.sessions, { name: options.siteName });
     await follower.prepare(await nameAccounts(connected.sessions));
-    const backup = await backupToRepository(repository, site ?? connected.sessions, {
-      ...options,
-      giveWay: follower.giveWay,
-      unreachable,
-      ...also,
+    if (!("survey" in connected)) follower.expectAccounts(connected.unreachable);
+    return connected;
+  };
+  const snapshot = async (also: Partial<RepositoryBackupOptions>, later?: () => Promise<readonly string[]>) => {
+    const began = clock.monotonic();
+    const usual = { ...options, ...also };
+    const connected = await prepare(usual);
+    const backup = await backupToRepository(repository, "survey" in connected ? connected : connected.sessions, {
+      ...usual,
+      exclude: [...(options.exclude ?? []), ...((await later?.()) ?? [])],
+      unreachable: "survey" in connected ? undefined : connected.unreachable,
     });
     sessions = connected.sessions;
     selection = withKeys(options, backup.names);
     expectPurges.splice(0, expectPurges.length, ...(selection.expectPurges ?? []));
     last = backup;
     onSnapshot(backup);
-    const named = await nameAccounts(sessions);
-    await follower.learn(backup, named, began);
-    followed = new Set(named.map(({ account }) => account));
-    const failedAccounts = new Set(backup.failedAccounts.map(({ account }) => account));
-    watch.tried([...backup.results, ...backup.present.filter(({ account }) => failedAccounts.has(account))]);
+    await follower.learn(backup, await nameAccounts(sessions.filter(({ api }) => !api.connection.isClosed())), began);
     return backup;
   };
-  /** Runs `work` whenever something is `due`. What stays due is tried again after ever longer pauses. */
-  const repeat = async (what: string, due: () => readonly string[], work: () => Promise<unknown>): Promise<void> => {
-    let failure: RelightError | undefined;
-    let retry = { tried: new Set<string>(), pauseMs: 0, at: 0 };
-    for (; !signal.aborted; await clock.sleep(lookMs, signal)) {
-      const reasons = due();
-      if (reasons.length === 0) retry.tried.clear();
-      const isRetry = reasons.every((one) => retry.tried.has(one));
-      if (reasons.length === 0 || (isRetry && clock.monotonic() < retry.at)) continue;
-      const error = await work().then(() => undefined, asRelightError);
-      if (error?.code === "WRONG_KEY") failed.abort(error);
-      if (error && !failure && !signal.aborted) onEvent?.({ kind: "trouble", what, error });
-      if (failure && !error) onEvent?.({ kind: "recovered", what });
-      failure = error;
-      const pauseMs = isRetry ? Math.min(2 * retry.pauseMs, longestPauseMs) : 1_000;
-      retry = { tried: new Set(reasons), pauseMs, at: clock.monotonic() + pauseMs };
-    }
-  };
-  const first = snapshot({ refuseUnknown: true });
-  const stopped = new Promise((resolve) => (signal.aborted ? resolve(0) : signal.addEventListener("abort", resolve)));
-  await Promise.race([first, stopped]);
-  if (!(await endsWithin(first, cleanUpMs, options))) signal.throwIfAborted();
-  last = await first;
-  let dueAt = clock.monotonic() + snapshotEveryMs;
-  const regular = repeat(
-    "the snapshot",
-    () => (clock.monotonic() >= dueAt || sessions.some(({ api }) => api.connection.isClosed()) ? [String(dueAt)] : []),
-    async () => {
+  const follower: Follower = new Follower(repository, {
+    ...options,
+    expectPurges,
+    onEvent,
+    isWanted: (one) => isSelected(one, selection),
+    notes: { identity: [options.streams, options.exclude, shard], showsLife: true },
+    snapshot: (streams, beside) => snapshot({ ...beside, allowEmpty: true, streams }),
+    lookAtEnd: async (ending) => {
+      const context = { signal: ending, clock };
+      const reconnect = async (): Promise<void> => {
+        await site?.reopen(ending);
+        await prepare(context);
+      };
+      // The streams of those accounts are then named with this failure.
+      if (hasLostServers()) await follower.beside(undefined, reconnect).catch(() => {});
+      if (site) await showSite(site, follower, ending);
+    },
+  });
+  const regular = async (): Promise<void> => {
+    let dueAt = clock.monotonic() + snapshotEveryMs;
+    let retry = { pauseMs: 0, at: 0 };
+    const large = async (): Promise<readonly string[]> =>
+      follower.waiting.filter(({ bytes }) => bytes > laneBytes.small).map(({ key }) => key);
+    const work = async (): Promise<void> => {
       const began = clock.monotonic();
-      const backup = await snapshot({ allowEmpty: true });
+      const also = { allowEmpty: true, signal };
+      const backup = await follower.beside(undefined, (beside) => snapshot({ ...beside, ...also }, large));
       dueAt = Math.max(began + snapshotEveryMs, clock.monotonic() + snapshotEveryMs / 2);
       await mergeLog(repository, backup.snapshot, { signal, clock });
-    },
-  );
-  // These do not wait for a regular snapshot, which may take long.
-  const waiting = (): Follower["waiting"] => [
-    ...follower.waiting,
-    ...watch.waiting(isWanted).map((key) => ({ key, isGone: false })),
-  ];
-  const urgent = repeat(
-    "the snapshot of changed streams",
-    () => waiting().map(({ key }) => key),
-    // Any run notices the streams that are gone.
-    () => snapshot({ allowEmpty: true, streams: waiting().flatMap(({ key, isGone }) => (isGone ? [] : key)) }),
-  );
-  const snapshots = Promise.all([regular, urgent, site && watch.run({ signal, clock }, site, () => followed)]);
-  const [unstored] = await Promise.all([
-    follower.run(signal),
-    Promise.race([snapshots, stopped]).then(() => endsWithin(snapshots, cleanUpMs, options)),
-  ]);
+    };
+    for (let failure: RelightError | undefined; !signal.aborted; await clock.sleep(lookMs, signal)) {
+      const isDue = clock.monotonic() >= dueAt || hasLostServers();
+      if (!isDue || clock.monotonic() < retry.at) continue;
+      const error = await work().then(() => undefined, asRelightError);
+      const what = "the snapshot";
+      if (error && error.code !== failure?.code && !signal.aborted) onEvent({ kind: "trouble", what, error });
+      if (failure && !error) onEvent({ kind: "recovered", what });
+      failure = error;
+      const pauseMs = error || hasLostServers() ? Math.min(Math.max(1_000, 2 * retry.pauseMs), longestPauseMs) : 0;
+      retry = { pauseMs, at: clock.monotonic() + pauseMs };
+    }
+  };
+  const stopped = new Promise((resolve) => (signal.aborted ? resolve(0) : signal.addEventListener("abort", resolve)));
+  // It runs from the start, so that it notices a first snapshot that hangs.
+  const following = follower.run(signal, () => !failed.signal.aborted);
+  const later = (): Promise<readonly string[]> => leftForLater(repository, follower.unvisited, shard);
+  const snapshots = follower
+    .beside(undefined, (beside) => snapshot({ ...beside, refuseUnknown: true }, later))
+    .then(() => Promise.all([regular(), site && watchSite({ signal, clock }, site, follower)]))
+    .catch((error: unknown) => {
+      // A cancellation closes connections, so it has many faces.
+      if (!signal.aborted) failed.abort(error);
+    });
+  const [unstored] = await Promise.all([following, stopped.then(() => endsWithin(snapshots, cleanUpMs, options))]);
   failed.signal.throwIfAborted();
+  if (!last) throw new RelightError("CANCELLED", unstored ? `cancelled, so ${unstored.message}` : "cancelled");
   if (unstored) throw unstored;
   return last;
 }

@@ -1,4 +1,8 @@
 import { asRelightError, type RelightError } from "../../errors.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { consumersBlockLimits } from "../../jetstream/capture/own-consumers.ts";
+import { isLed } from "../../jetstream/is-led.ts";
+import type { StreamList } from "../../jetstream/jetstream-api.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Clock } from "../../system/clock.ts";
@@ -7,7 +11,9 @@ import { endsWithin } from "../../system/ends-within.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { hasGaps } from "../repository/live-messages.ts";
 import { AccountSize, type Size, sizeOf } from "./account-size.ts";
+import { AccountStanding } from "./account-standing.ts";
 import { hearAdvisories } from "./advisories.ts";
+import { hearUpdates } from "./consumer-limits.ts";
 import { askConsumers, newestFirst, wakeRecent } from "./due-streams.ts";
 import { type EarlyRoom, EarlyTails } from "./early-tails.ts";
 import type { FollowContext, FollowedStream } from "./followed-stream.ts";
@@ -18,6 +24,8 @@ import { mostTails, placeTails } from "./place-tails.ts";
 const answersMs = 100;
 /** A list waits for seconds if any stream has lost its server. A small account is then asked stream by stream. */
 const listMs = 400;
+/** A list may come this much later than it is due. */
+const lateListMs = 2_000;
 const atOnce = 32;
 
 /** How a stream is followed. */
@@ -51,16 +59,22 @@ export class FollowedAccount {
   readonly #early: EarlyTails;
   readonly #pace: ListPace;
   readonly #size = new AccountSize();
-  /** Wanted streams of the last list that have no chain. */
-  unknown: readonly string[] = [];
+  readonly standing: AccountStanding;
+  /** Of the last list: the wanted streams that had no chain, or were not the stream of their chain any more. */
+  #unknown: ReadonlyMap<string, StreamInfo> = new Map();
   /** The names in the last list. */
   listed: ReadonlySet<string> = new Set();
   /** The size of each listed stream when it was last seen. */
   #sizes = new Map<string, number>();
   #tailed: ReadonlySet<FollowedStream> = new Set();
   #advisories: { readonly session: Session; readonly stop: () => void } | undefined;
+  #updates: { readonly session: Session; readonly stop: () => void } | undefined;
   #ticks = 0;
-  #isListing = false;
+  /** How many lists are under way, and when the last one was asked for. */
+  #lists = { count: 0, askedAt: Number.NEGATIVE_INFINITY };
+  /** Memory is full, and the store has taken nothing since the last tick. Streams are then listed, but add no states. */
+  #isStoreAway = false;
+  #lastStored: string | undefined;
   #glance: Promise<void> | undefined;
   #state: "new" | "started" | "closed" = "new";
   #server: string | undefined;
@@ -71,6 +85,7 @@ export class FollowedAccount {
     this.session = session;
     this.#options = options;
     this.#clock = clockOf(options);
+    this.standing = new AccountStanding(this.#clock);
     this.#pace = new ListPace(options.pollWithinMs);
     this.#early = new EarlyTails(options.earlyRoom, this.#clock);
     this.#server = session.api.connection.info?.server_id;
@@ -81,19 +96,47 @@ export class FollowedAccount {
     return this.#state !== "closed" && !connection.isClosed() && connection.info !== undefined;
   }
 
-  /** Begins to keep the values of buckets, before their first snapshot. Never rejects: the snapshot reports trouble. */
-  async prepare(): Promise<void> {
-    const list = await this.session.api.streams(this.#options.only).catch(() => undefined);
-    const wanted = list?.streams.filter(({ config }) => this.#options.isWanted(config.name));
-    if (wanted && this.isConnected) this.#early.update(this.session, wanted, mostTails);
+  get isStarted(): boolean {
+    return this.#state !== "new";
   }
 
-  /** Begins a chain, in the place of the stream's last one. */
-  add(stream: FollowedStream): void {
+  /** Whether a stream that seems at rest can be taken to be so. */
+  get isListedInTime(): boolean {
+    const { listedAt, listError } = this.standing;
+    const dueAt = listedAt + 1_000 * this.#pace.quietTicks + lateListMs;
+    return this.isConnected && !listError && this.#clock.monotonic() <= dueAt;
+  }
+
+  /** The wanted streams that need a snapshot, also those that do not answer. */
+  get withoutChain(): readonly string[] {
+    const silent = [...this.standing.silent.keys()].filter(this.#options.isWanted);
+    const ended = [...this.streams].flatMap(([name, { end }]) => (end ? name : []));
+    return [...[...this.#unknown.keys(), ...silent].filter((name) => !this.streams.has(name)), ...ended];
+  }
+
+  /** What the last list said of a stream that has no chain, or is no longer that of its chain. */
+  infoOf(name: string): StreamInfo | undefined {
+    return this.#unknown.get(name);
+  }
+
+  get #isListing(): boolean {
+    return this.#lists.count > 0;
+  }
+
+  /** Begins to keep the values of buckets, before their first snapshot. Never rejects: the snapshot reports trouble. */
+  async prepare(): Promise<void> {
+    const askedAt = this.#clock.monotonic();
+    const list = await this.session.api.streams(this.#options.only).catch(() => undefined);
+    if (list && this.#state === "new") this.#learn(list, askedAt);
+  }
+
+  /** Begins a chain, in the place of the stream's last one. `began`: before its backup, by the monotonic clock. */
+  add(stream: FollowedStream, began: number): void {
     const { name } = stream.info.config;
     const early = this.#early.take(name);
     if (early) stream.feed.adopt(early, stream.info);
     this.streams.set(name, stream);
+    this.standing.confirm(stream, began);
     this.#pace.want();
     // Its first look must not wait for a list, which may be far off.
     if (this.#ticks > 0) stream.wake();
@@ -117,18 +160,12 @@ export class FollowedAccount {
   }
 
   /** Call it about every second. It resolves when the steps that it began have ended, and never rejects. */
-  async tick({ isLast = false } = {}): Promise<void> {
-    if (this.#state === "new" || !this.isConnected) return;
-    this.#noteConnection();
-    if (this.#options.writer.isFull) {
-      for (const stream of this.streams.values()) stream.spill();
-      return;
-    }
+  async tick(): Promise<void> {
+    if (this.#state === "new" || !this.#lookAround()) return;
     this.#ticks++;
     this.#pace.tick();
-    if (!isLast) this.#placeTails();
-    const asking = askConsumers(this.session, this.streams.values(), { isLast, now: this.#clock.monotonic() });
-    if (isLast) await asking;
+    this.#placeTails();
+    void askConsumers(this.session, this.streams.values(), this.#clock.monotonic());
     const isListedRarely = this.#pace.quietTicks > 1;
     if (isListedRarely) wakeRecent(this.streams.values(), this.#clock.monotonic());
     const stepped = new Set<FollowedStream>();
@@ -136,14 +173,45 @@ export class FollowedAccount {
     // A list may take long, so the streams whose tails have news do not wait for it.
     const polled = async (): Promise<void> => {
       await this.#glance;
-      const size = isListedRarely && !isLast ? await this.#compareSize(steps) : undefined;
-      if (this.#isListing || !(this.#pace.isDue || isLast)) return;
+      const size = isListedRarely ? await this.#compareSize(steps) : undefined;
+      if (this.#isListing || !this.#pace.isDue) return;
       await this.#list(size);
-      if (!isLast) this.#placeTails();
+      this.#placeTails();
       await this.#stepAll(stepped);
     };
     const listed = polled();
     await Promise.all([steps, listed, isListedRarely || this.#stepWithoutList(listed, stepped)]);
+  }
+
+  /**
+   * In the place of `tick` when the follower ends: reads what has happened up to a time, by the monotonic clock. Call it
+   * until nothing is missing. Never rejects.
+   */
+  async complete(time: number): Promise<void> {
+    if (!this.#lookAround()) return;
+    const isUnlisted = this.standing.listedAt < time || this.withoutChain.length > 0;
+    // A list that was asked for earlier proves nothing, and may take seconds.
+    const listed = isUnlisted && (!this.#isListing || this.#lists.askedAt < time) && this.#list(undefined);
+    if (listed) await endsWithin(listed, listMs, this.#options);
+    const unsure = [...this.streams.values()].filter((one) => this.standing.sureAt(one) < time);
+    // A large account is not asked stream by stream while its list is under way.
+    if (!this.#isListing || this.#pace.quietTicks === 1) for (const one of unsure) if (!one.isStepping) one.wake();
+    await this.#stepAll(new Set(), unsure);
+  }
+
+  /** Returns whether the servers can be asked. */
+  #lookAround(): boolean {
+    const { connection } = this.session.api;
+    // The request fails at once, and tells why the connection was closed.
+    if (connection.isClosed() && this.#state !== "closed" && !this.#isListing) void this.#list(undefined);
+    if (!this.isConnected) return false;
+    this.#noteConnection();
+    const { isFull, lastStored } = this.#options.writer;
+    this.#isStoreAway = isFull && lastStored === this.#lastStored;
+    this.#lastStored = lastStored;
+    // A change takes less memory than the same messages in a buffer.
+    if (this.#isStoreAway) this.spill();
+    return true;
   }
 
   async #stepWithoutList(listed: Promise<void>, stepped: Set<FollowedStream>): Promise<void> {
@@ -155,7 +223,7 @@ export class FollowedAccount {
 
   /** Between two ticks: a stream that has become busy gets its consumer, so that the next tick has less to read. */
   glance(): void {
-    if (this.#state === "new" || !this.isConnected || this.#isListing || this.#options.writer.isFull) return;
+    if (this.#state === "new" || !this.isConnected || this.#isListing || this.#isStoreAway) return;
     this.#noteConnection();
     this.#glance = this.#list(undefined).then(() => {
       this.#placeTails();
@@ -168,11 +236,25 @@ export class FollowedAccount {
     if (!this.isConnected) return;
     const free = mostTails - this.#early.size;
     this.#tailed = placeTails(this.session, this.streams.values(), { free, now: this.#clock.monotonic() });
+    const { session } = this;
+    if (this.#tailed.size === 0 || this.#updates?.session === session || !consumersBlockLimits(session.api)) return;
+    this.#updates?.stop();
+    const stop = hearUpdates(session, (name, limits) => {
+      const stream = this.streams.get(name);
+      stream?.feed.makeWay(stream.info.config, limits);
+    });
+    this.#updates = { session, stop };
+  }
+
+  /** Adds all messages that were read to the log. */
+  spill(): void {
+    for (const stream of this.streams.values()) stream.spill();
   }
 
   close(reason: string): void {
     this.#state = "closed";
     this.#advisories?.stop();
+    this.#updates?.stop();
     this.#early.close();
     for (const stream of this.streams.values()) stream.close(reason);
   }
@@ -216,17 +298,20 @@ export class FollowedAccount {
     return bytes;
   }
 
-  async #stepAll(stepped: Set<FollowedStream>): Promise<void> {
-    const due = [...this.streams.values()].filter((stream) => stream.isDue && !stepped.has(stream));
+  async #stepAll(stepped: Set<FollowedStream>, among = [...this.streams.values()]): Promise<void> {
+    if (this.#isStoreAway) return;
+    const due = among.filter((stream) => stream.isDue && !stepped.has(stream));
     for (const stream of due) stepped.add(stream);
     await inParallel(due.sort(newestFirst), atOnce, (stream) => this.#step(stream));
   }
 
   async #step(stream: FollowedStream): Promise<void> {
     const { name } = stream.info.config;
-    while (stream.isDue && !this.#options.writer.isFull) {
+    while (stream.isDue) {
       const [ticks, isTailed] = [this.#ticks, this.#tailed.has(stream)];
+      const began = this.#clock.monotonic();
       const error = await stream.step(this.session, isTailed || this.#pace.quietTicks === 1);
+      this.standing.stepped(stream, began, error);
       this.#options.onTrouble(name, error);
       if (error) return;
       this.#sizes.set(name, sizeOf(stream.info));
@@ -234,35 +319,54 @@ export class FollowedAccount {
       const isLate = ticks !== this.#ticks;
       // The step may have closed its consumer, and values are missed until the next one is open.
       if (isLate || (isTailed && !stream.feed.tail)) this.#placeTails();
-      if (!isLate) return;
+      if (!isLate || this.#isStoreAway) return;
     }
   }
 
   async #list(size: Size | undefined): Promise<void> {
     const { session } = this;
-    this.#isListing = true;
+    const askedAt = this.#clock.monotonic();
+    this.#lists = { count: this.#lists.count + 1, askedAt };
     this.#pace.spend();
     try {
       const asked = { ms: this.#clock.now(), at: this.#options.now() };
-      const { streams, missing } = await session.api.streams(this.#options.only);
-      const infos = new Map(streams.map((info) => [info.config.name, info]));
-      for (const [name, stream] of this.streams) stream.notice(session, infos.get(name), asked);
-      const waiting = streams.filter(({ config: { name } }) => {
-        const known = this.streams.get(name);
-        return known ? known.end !== undefined : this.#options.isWanted(name);
-      });
-      this.unknown = waiting.map(({ config }) => config.name).filter((name) => !this.streams.has(name));
-      this.listed = new Set([...infos.keys(), ...missing]);
-      this.#pace.streams = Math.max(this.listed.size, this.streams.size);
-      this.#sizes = new Map(streams.map((info) => [info.config.name, sizeOf(info)]));
+      const list = await session.api.streams(this.#options.only);
+      if (askedAt < this.standing.listedAt) return;
+      const infos = new Map(list.streams.map((info) => [info.config.name, info]));
+      for (const [name, stream] of this.streams) {
+        const info = infos.get(name);
+        if (info) stream.feed.backlog.see(info.state);
+        stream.notice(session, info, asked);
+        if (info && isLed(info) && !stream.end && !stream.isDue && !stream.isStepping)
+          this.standing.confirm(stream, askedAt);
+      }
+      this.#learn(list, askedAt);
       this.#size.listed(size, this.#knownBytes);
-      if (this.isConnected) this.#early.update(session, waiting, mostTails - this.#tailed.size);
       this.#options.onTrouble(undefined, undefined);
     } catch (error) {
       this.#pace.want();
-      this.#options.onTrouble(undefined, asRelightError(error));
+      if (askedAt < this.standing.listedAt) return;
+      this.standing.listError = asRelightError(error);
+      this.#options.onTrouble(undefined, this.standing.listError);
     } finally {
-      this.#isListing = false;
+      this.#lists.count--;
     }
+  }
+
+  #learn(list: StreamList, askedAt: number): void {
+    const { streams, missing } = list;
+    const isWaiting = ({ config: { name } }: StreamInfo): boolean => {
+      const known = this.streams.get(name);
+      return known ? known.end !== undefined : this.#options.isWanted(name);
+    };
+    const isOther = ({ config, created }: StreamInfo): boolean =>
+      created !== (this.streams.get(config.name)?.info.created ?? created);
+    const unknown = streams.filter((info) => isWaiting(info) || isOther(info));
+    this.#unknown = new Map(unknown.map((info) => [info.config.name, info]));
+    this.listed = new Set([...streams.map(({ config }) => config.name), ...missing]);
+    this.standing.listed(askedAt, list);
+    this.#pace.streams = Math.max(this.listed.size, this.streams.size);
+    this.#sizes = new Map(streams.map((info) => [info.config.name, sizeOf(info)]));
+    if (this.isConnected) this.#early.update(this.session, unknown.filter(isWaiting), mostTails - this.#tailed.size);
   }
 }

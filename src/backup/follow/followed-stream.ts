@@ -1,10 +1,11 @@
 import { randomBytes } from "node:crypto";
 import { asRelightError, isRelightError, type RelightError } from "../../errors.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { Session } from "../../jetstream/session.ts";
-import type { SeenState } from "../../repository/log/change.ts";
+import type { ChainEnd, Change } from "../../repository/log/change.ts";
 import type { KeyedHash } from "../../repository/snapshots/keyed-hash.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
@@ -61,6 +62,8 @@ export class FollowedStream {
   #sameUntil: number | undefined;
   /** The same by the store's clock, if the leader said so. */
   #confirmedAt = "";
+  /** How far the server's clock was ahead of this host's at its last answer. */
+  #serverAheadMs: number;
   /** The server and the leader that answered last. */
   #answerer: string | undefined;
   #group: unknown;
@@ -81,7 +84,7 @@ export class FollowedStream {
     this.#clock = clockOf(context);
     this.#account = entry.account;
     this.#at = entry.takenAt;
-
+    this.#serverAheadMs = Date.parse(record.serverTime ?? record.takenAt) - Date.parse(record.takenAt);
     this.info = { config, state, created };
     this.#config = JSON.stringify(config);
     this.pinnedAt = record.before[0]?.takenAt;
@@ -157,8 +160,8 @@ export class FollowedStream {
       this.#hasChanged ||= !this.hasCaughtUp;
       return undefined;
     } catch (error) {
-      if (isRelightError(error, "STREAM_NOT_FOUND")) this.close("it is gone");
-      else if (isRelightError(error, "HISTORY_DIVERGED", "SOURCE_CHANGED")) this.close(error.message);
+      if (isRelightError(error, "STREAM_NOT_FOUND")) this.#break(ended("it is gone"));
+      else if (isRelightError(error, "HISTORY_DIVERGED", "SOURCE_CHANGED")) this.#break(error);
       this.#hasChanged = true;
       if (this.end || this.#context.signal.aborted || isRelightError(error, "CANCELLED")) return undefined;
       this.feed.doubt();
@@ -180,6 +183,7 @@ export class FollowedStream {
     const look: Look = await this.#live.list(session, { info: asked, takenAt }, now);
     const { info } = look;
     const [from, to] = [earliestTime(info, askedMs, this.#clock), latestTime(info, this.#clock)];
+    this.#serverAheadMs = to - askedMs;
     this.#check(session, info, read);
     const hasSameEnd = this.#buffer.last === this.#live.through && hasSame(info, this.info, ["last_seq", "last_ts"]);
     if (hasSameEnd) this.feed.needsProof = false;
@@ -198,7 +202,7 @@ export class FollowedStream {
     if (isNew || (through === info.state.last_seq && !this.#hasSameCounts(info))) {
       const at = takenAt > this.#at ? takenAt : new Date(Date.parse(this.#at) + 1).toISOString();
       const since = this.#sameUntil ?? from - (Date.parse(at) - Date.parse(this.#at));
-      this.#add(cut, {
+      const seen = {
         at,
         from: Math.min(since, to),
         to,
@@ -206,7 +210,8 @@ export class FollowedStream {
         ...messages,
         ...consumers,
         config: config === this.#config ? undefined : info.config,
-      });
+      };
+      this.#add(cut, { seen });
       this.#at = at;
       this.consumers.wake();
     } else if (cut.came.count > 0) this.#add(cut);
@@ -223,15 +228,44 @@ export class FollowedStream {
     try {
       return this.#live.advance(look, through, { ...this.#context, started: look.takenAt });
     } catch (error) {
-      this.#context.writer.hold(-(cut.segments[0]?.bytes ?? 0));
+      if (cut.came.count > 0) this.#add(cut);
+      this.#break(asRelightError(error), look.live);
       throw error;
     }
+  }
+
+  /**
+   * Ends the chain, and says why in the log. The messages that were read and that the server has lost become its last
+   * state. `live`: those that the server still has, which a backup can read.
+   */
+  #break({ message: reason, context }: RelightError, live?: SequenceRanges): void {
+    if (this.end) return;
+    const cut = this.#cut();
+    const through = this.#buffer.wholeUpTo(this.#live.lastLost(live));
+    const to = this.#clock.now() + this.#serverAheadMs;
+    // The leader has not reported this state, so it is known to be complete only up to the last one.
+    const at = Date.parse(this.confirmed.at) + 1;
+    const seen = {
+      at: new Date(at).toISOString(),
+      from: Math.min(to, this.#sameUntil ?? to - (Date.parse(this.#context.now()) - at)),
+      to,
+      state: this.info.state,
+      through,
+      gone: new SequenceRanges(),
+      exactThrough: this.#live.exactThrough,
+    };
+    const end: ChainEnd = context.wentBack ? { reason, wentBack: true } : { reason };
+    this.#add(cut, { seen: through > this.#live.through ? seen : undefined, end });
+    this.close(reason);
   }
 
   /** `read`: the last sequence that had arrived when the leader was asked. Throws HISTORY_DIVERGED. */
   #check(session: Session, info: StreamInfo, read: number): void {
     if (info.created !== this.info.created) throw ended("it was created again");
-    if (info.state.last_seq < read) throw ended(`it went back from sequence ${read} to ${info.state.last_seq}`);
+    // A new leader may still be behind the last one.
+    const wentBack = Number(info.config.num_replicas) > 1 ? undefined : true;
+    if (info.state.last_seq < read)
+      throw ended(`it went back from sequence ${read} to ${info.state.last_seq}`, { wentBack });
     if (asideStage(info.config)) throw ended("a restore is changing it");
     this.#noteAnswerer(session, info);
   }
@@ -262,7 +296,7 @@ export class FollowedStream {
     return messages;
   }
 
-  #add(messages: CutMessages, seen?: SeenState): void {
+  #add(messages: CutMessages, also: Pick<Change, "seen" | "end"> = {}): void {
     const { created, config } = this.info;
     this.#context.writer.add({
       account: this.#account,
@@ -272,7 +306,7 @@ export class FollowedStream {
       chain: this.#chain.id,
       number: this.#chain.number++,
       ...messages,
-      seen,
+      ...also,
     });
   }
 

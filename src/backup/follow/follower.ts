@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { RelightError } from "../../errors.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { type Confirmation, ConfirmationWriter } from "../../repository/log/confirmations.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isDamage, keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -9,13 +10,20 @@ import type { Clock } from "../../system/clock.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
 import { endsWithin } from "../../system/ends-within.ts";
 import { inParallel } from "../../system/in-parallel.ts";
-import type { RepositoryBackup } from "../repository/backup-to-repository.ts";
-import type { NamedSession } from "../repository/named-accounts.ts";
+import { shortNameList } from "../../text/text.ts";
+import type { RepositoryBackup, RepositoryBackupOptions } from "../repository/backup-to-repository.ts";
+import type { FailedAccount, NamedSession } from "../repository/named-accounts.ts";
 import { earlyBytes } from "./early-tails.ts";
 import { FollowedAccount, type StreamPromise } from "./followed-account.ts";
 import { type FollowContext, FollowedStream } from "./followed-stream.ts";
+import { FollowerNotes, type NoteOptions } from "./follower-notes.ts";
+import { type FollowerState, unmovedSince } from "./lagging-streams.ts";
+import { lacksError, readLastChanges } from "./last-changes.ts";
 import { LogWriter } from "./log-writer.ts";
 import { Promises } from "./promises.ts";
+import { SnapshotAttempts } from "./snapshot-attempts.ts";
+import { laneBytes, WaitingSnapshots, type WaitingStream } from "./waiting-snapshots.ts";
+import { type Stall, Watchdog } from "./watchdog.ts";
 
 type Named = Pick<StreamEntry, "account" | "stream">;
 
@@ -25,8 +33,10 @@ export type FollowEvent =
   /** A stream waits for a snapshot, which finds out what has happened to it. */
   | ({ readonly kind: "interrupted"; readonly reason: string } & Named)
   /** `what` is "the store", an account or a stream. The follower tries again. */
-  | { readonly kind: "trouble"; readonly what: string; readonly error: RelightError }
-  | { readonly kind: "recovered"; readonly what: string };
+  | { readonly kind: "trouble"; readonly what: string; readonly error: RelightError; readonly stall?: undefined }
+  /** The streams in `what` are behind, and have not moved. */
+  | { readonly kind: "trouble"; readonly what: string; readonly error: RelightError; readonly stall: Stall }
+  | { readonly kind: "recovered"; readonly what: string; readonly stall?: Stall };
 
 export interface FollowerOptions extends Omit<EventContext<FollowEvent>, "signal"> {
   readonly isWanted: (stream: Named) => boolean;
@@ -37,6 +47,20 @@ export interface FollowerOptions extends Omit<EventContext<FollowEvent>, "signal
   readonly pollWithinMs?: number | undefined;
   /** Gets all streams about every second, as far as they are durable. The next call waits for it. It must not reject. */
   readonly onConfirmed?: ((streams: readonly ConfirmedStream[]) => Promise<void>) | undefined;
+  /** Makes a snapshot of streams that wait for one, and has the follower `learn` it. Without it, they only wait. */
+  readonly snapshot?: ((streams: readonly string[], beside: Beside) => Promise<unknown>) | undefined;
+  /** Streams with more to read are left to the caller. */
+  readonly mostSnapshotBytes?: number | undefined;
+  /** Called once at the end: connects again, and tells of new accounts with `expect`. */
+  readonly lookAtEnd?: ((signal: AbortSignal) => Promise<void>) | undefined;
+  /** Without it, only this process learns of stalled streams. */
+  readonly notes?: NoteOptions | undefined;
+}
+
+/** The options of a backup that runs beside a follower. It reads only while the log has nothing to store. */
+export interface Beside extends Pick<RepositoryBackupOptions, "giveWay" | "onRead" | "onResult"> {
+  /** Aborted when the follower has ended, which is some seconds after it was told to. */
+  readonly signal: AbortSignal;
 }
 
 export interface ConfirmedStream extends Confirmation {
@@ -51,8 +75,9 @@ const patienceMs = 300;
 const precedenceMs = 600;
 /** Up to this many streams are also listed between two ticks. A request costs as much as some streams. */
 const [mostGlanced, streamsPerRequest] = [100, 10];
-/** How long the last changes may take to be stored. */
-const endMs = 4_000;
+/** From the signal until the last changes must be read, and be stored. A container is killed after 10 s. */
+const endMs = { patient: { read: 5_500, stored: 7_000 }, brief: { read: 2_000, stored: 4_000 } };
+const notesMs = 1_000;
 const atOnce = 16;
 
 /** Writes what happens to streams into the log, starting from the snapshots that it learns of. */
@@ -63,14 +88,21 @@ export class Follower {
   readonly #stop = new AbortController();
   readonly #context: FollowContext;
   readonly #accounts = new Map<string, FollowedAccount>();
-  /** The record that each chain has seen last, and when an ended chain was durable; by the monotonic clock. */
-  readonly #chains = new WeakMap<FollowedStream, { place: StreamEntry["record"]; storedAt?: number }>();
+  /** The record that each chain has seen last, when its first backup began, and when it was durable after its end; by the monotonic clock. */
+  readonly #chains = new WeakMap<FollowedStream, { place: StreamEntry["record"]; began: number; storedAt?: number }>();
+  readonly #attempts: SnapshotAttempts;
+  readonly #snapshots: WaitingSnapshots;
+  readonly #watchdog = new Watchdog();
+  readonly #notes: FollowerNotes | undefined;
+  readonly #state: FollowerState & { strangers: readonly Named[] };
+  #watchedAt: number;
   readonly #troubled = new Set<string>();
   readonly #promises: Promises;
   readonly #earlyRoom = { bytes: earlyBytes };
   /** Ends when the changes of this second are durable. */
   #second: Promise<unknown> = Promise.resolve();
-  #offsetMs = 0;
+  /** From the monotonic clock to the store's. This host's stands in until the first backup. */
+  #offsetMs: number;
   #isConfirming = false;
 
   constructor(repository: Repository, options: FollowerOptions) {
@@ -78,7 +110,11 @@ export class Follower {
     const { shard } = options;
     const clock = clockOf(options);
     this.#clock = clock;
+    this.#offsetMs = clock.now() - clock.monotonic();
+    this.#watchedAt = clock.monotonic();
     this.#promises = new Promises(clock);
+    this.#attempts = new SnapshotAttempts(clock);
+    this.#notes = options.notes && new FollowerNotes(repository, clock, options.notes);
     this.#options = { ...options, isWanted: (one) => isInShard(one, shard) && options.isWanted(one) };
     const { signal } = this.#stop;
     const now = (): number => Math.floor(this.#offsetMs + this.#clock.monotonic());
@@ -88,6 +124,15 @@ export class Follower {
       clock,
       shard,
       onTrouble: (error) => this.#trouble("the store", error),
+      gather: () => {
+        for (const account of this.#accounts.values()) account.spill();
+      },
+    });
+    this.#state = { accounts: this.#accounts, strangers: [], attempts: this.#attempts, writer };
+    this.#snapshots = new WaitingSnapshots({
+      clock,
+      snapshot: (streams) => this.beside(streams, async (beside) => options.snapshot?.(streams, beside)),
+      onEnd: (error) => this.#trouble("the snapshot of changed streams", error),
     });
     const { hash } = repository;
     this.#context = {
@@ -100,13 +145,32 @@ export class Follower {
     };
   }
 
-  /** The streams that cannot be followed before a snapshot has looked at them. `key`: "ACCOUNT/STREAM". */
-  get waiting(): readonly { readonly key: string; readonly isGone: boolean }[] {
-    return [...this.#accounts].flatMap(([account, { streams, unknown, listed }]) => {
-      const ended = [...streams.values()].filter((one) => one.end && Number.isFinite(this.#chains.get(one)?.storedAt));
-      const names = [...unknown.filter((name) => !streams.has(name)), ...ended.map(({ info }) => info.config.name)];
-      return names.map((stream) => ({ key: keyOf({ account, stream }), isGone: !listed.has(stream) }));
-    });
+  /** The streams that cannot be followed before a snapshot has looked at them. */
+  get waiting(): readonly WaitingStream[] {
+    return this.#waitingIn(({ isStarted }) => isStarted);
+  }
+
+  /** The streams of accounts that no backup has looked at, by "ACCOUNT/STREAM", as `prepare` has found them. */
+  get unvisited(): ReadonlyMap<string, StreamInfo> {
+    const fresh = [...this.#accounts].filter(([, { isStarted }]) => !isStarted);
+    return new Map(
+      fresh.flatMap(([account, owner]) =>
+        owner.withoutChain.flatMap((stream) => {
+          const info = owner.infoOf(stream);
+          return info ? [[keyOf({ account, stream }), info] as const] : [];
+        }),
+      ),
+    );
+  }
+
+  /** The streams that are behind and have not moved for a while. */
+  get stalls(): readonly Stall[] {
+    return this.#watchdog.stalls;
+  }
+
+  /** The same for the last second or longer. Most of them are about to move. */
+  get suspects(): readonly Stall[] {
+    return this.#watchdog.suspects;
   }
 
   /** The size of what was read and is not stored yet. */
@@ -122,21 +186,56 @@ export class Follower {
   /** For a backup that runs beside the follower: it reads only while the log has nothing to store. */
   readonly giveWay = (): Promise<unknown> => this.#second;
 
-  /** Call it before a backup. Buckets of new accounts then miss no value during that. Never rejects. */
+  /** Runs a backup of these streams, or of all, so that its progress and its failure explain them. Throws what it throws. */
+  beside<Result>(streams: readonly string[] | undefined, backUp: (beside: Beside) => Promise<Result>): Promise<Result> {
+    return this.#attempts.watch(streams, (moved) =>
+      backUp({ giveWay: () => this.#second.then(moved), onRead: moved, onResult: moved, signal: this.#stop.signal }),
+    );
+  }
+
+  /** Whether a backup of this very stream is running. `key`: "ACCOUNT/STREAM". */
+  isUnderWay(key: string): boolean {
+    return this.#attempts.isUnderWay(key);
+  }
+
+  /** Takes all streams that were seen in another way than by listing their accounts. */
+  expect(streams: readonly Named[]): void {
+    this.#state.strangers = streams.filter((one) => !this.#accounts.has(one.account) && this.#options.isWanted(one));
+  }
+
+  /** Takes all accounts that were named and could not be connected to. */
+  expectAccounts(failed: readonly FailedAccount[]): void {
+    for (const { account, error } of failed) this.#attempts.fail(account, error);
+    const unknown = failed.filter(({ account }) => !this.#accounts.has(account));
+    this.#state.strangers = unknown.map(({ account }) => ({ account, stream: "*" }));
+  }
+
+  /**
+   * Call it before a backup, when the servers are known to be the repository's site. Buckets of new accounts then miss no
+   * value during that, and the others go on with their new connections. Never rejects.
+   */
   async prepare(sessions: readonly NamedSession[]): Promise<void> {
     const fresh = sessions.filter(({ account }) => !this.#accounts.has(account));
+    for (const { account, session } of sessions) this.#accountOf(account, session).session = session;
     await inParallel(fresh, atOnce, ({ account, session }) => this.#accountOf(account, session).prepare());
   }
 
+  /** From now on, a stream of these accounts that has no chain waits for a snapshot of its own. */
+  start(sessions: readonly NamedSession[]): void {
+    for (const { account } of sessions) this.#accounts.get(account)?.start();
+  }
+
   /** Starts chains at a backup. `began`: before its run, by the monotonic clock. Throws the store's errors. */
-  async learn(
-    { snapshot, results }: RepositoryBackup,
-    sessions: readonly NamedSession[],
-    began: number,
-  ): Promise<void> {
+  async learn(backup: RepositoryBackup, sessions: readonly NamedSession[], began: number): Promise<void> {
+    const { snapshot, results } = backup;
+    this.#attempts.learn(backup);
     const storeTime = await this.#repository.store.now();
     this.#offsetMs = Math.max(storeTime.getTime(), Date.parse(snapshot.finished)) - this.#clock.monotonic();
-    for (const { account, session } of sessions) this.#accountOf(account, session).session = session;
+    for (const { account, session } of sessions) {
+      const owner = this.#accountOf(account, session);
+      // A long backup may have outlived its connections.
+      if (!session.api.connection.isClosed()) owner.session = session;
+    }
     const stored = results.filter((one) => one.status === "stored").filter(this.#options.isWanted);
     await inParallel(stored, atOnce, async ({ entry, how, unexpected }) => {
       const account = this.#accounts.get(entry.account);
@@ -144,6 +243,9 @@ export class Follower {
       const known = old && this.#chains.get(old);
       // A run that began before a chain's end may have seen neither that chain nor what ended it.
       if (!account || (old?.end && !((known?.storedAt ?? began) < began))) return;
+      // A later backup has overtaken this one.
+      if (known && !old?.end && began < known.began) return;
+      if (old && !old.end) account.standing.confirm(old, began);
       if (old && !old.end && isDeepStrictEqual(known?.place, entry.record)) return;
       const record = await this.#repository.readRecord(entry.record).catch((error: unknown) => {
         if (!isDamage(error)) throw error;
@@ -156,52 +258,111 @@ export class Follower {
         old.close("a backup has replaced its start");
       } else if (old && known?.storedAt === undefined) return;
       const stream = new FollowedStream(this.#context, entry, record);
-      account.add(stream);
+      account.add(stream, began);
       if (account.reconnectedAt > began) stream.feed.doubt();
-      this.#chains.set(stream, { place: entry.record });
+      this.#chains.set(stream, { place: entry.record, began });
     });
     this.#dropVanished(snapshot.streams);
-    for (const { account } of sessions) this.#accounts.get(account)?.start();
+    const keys = new Set(stored.map(keyOf));
+    this.#state.strangers = this.#state.strangers.filter((one) => !keys.has(keyOf(one)));
+    this.start(sessions);
   }
 
-  /** Follows until the signal is aborted, and then stores the last changes. Resolves with what the store lacks. */
-  async run(signal: AbortSignal): Promise<RelightError | undefined> {
+  /**
+   * Follows until the signal is aborted, and then stores all that has happened until then. Resolves with what the store
+   * lacks. Unless it `isPatient` then, it makes no more snapshots, and ends sooner.
+   */
+  async run(signal: AbortSignal, isPatient = (): boolean => true): Promise<RelightError | undefined> {
     while (!signal.aborted) {
       const next = this.#clock.sleep(tickMs, signal);
       const half = this.#clock.sleep(tickMs / 2, signal);
-      const stepped = this.#tick({ isLast: false });
+      this.#watch();
+      const stepped = Promise.all([...this.#accounts.values()].map((account) => account.tick()));
       this.#second = Promise.race([this.#store(stepped, signal), this.#clock.sleep(precedenceMs, signal)]);
       await Promise.race([stepped, this.#clock.sleep(patienceMs, signal)]);
       this.#noteEnds();
       void this.#confirm();
       await half;
+      if (!signal.aborted) this.#beginSnapshots(this.waiting);
       const accounts = [...this.#accounts.values()];
       const cost = accounts.reduce((sum, { listed }) => sum + streamsPerRequest + listed.size, 0);
       if (cost <= mostGlanced && !signal.aborted) for (const account of accounts) account.glance();
       await next;
+      if (!signal.aborted) this.#beginSnapshots(this.waiting);
     }
-    return await this.#end();
+    return await this.#end(isPatient());
   }
 
-  #tick(options: { readonly isLast: boolean }): Promise<unknown> {
-    return Promise.all([...this.#accounts.values()].map((account) => account.tick(options)));
+  #watch(): void {
+    const since = this.#watchedAt;
+    this.#watchedAt = this.#clock.monotonic();
+    const now = this.#context.now();
+    const { began, ended } = this.#watchdog.look(unmovedSince(this.#state, since), now);
+    const namesOf = ({ streams }: Stall): string => shortNameList(streams.map(keyOf));
+    for (const stall of ended) this.#options.onEvent?.({ kind: "recovered", what: namesOf(stall), stall });
+    for (const stall of began)
+      this.#options.onEvent?.({ kind: "trouble", what: namesOf(stall), error: stall.cause, stall });
+    const { stalls } = this.#watchdog;
+    // A follower whose first snapshot fails has never followed, and leaves no note that says so.
+    if (stalls.length > 0 || [...this.#accounts.values()].some(({ isStarted }) => isStarted))
+      this.#notes?.tell(stalls, now);
   }
 
-  async #end(): Promise<RelightError | undefined> {
-    const { writer, now } = this.#context;
-    const endsAt = this.#clock.monotonic() + endMs;
-    const inTime = (work: Promise<unknown>): Promise<boolean> =>
-      endsWithin(work, endsAt - this.#clock.monotonic(), this.#context);
-    await endsWithin(this.#tick({ isLast: true }), endMs / 2, this.#context);
+  #waitingIn(isMeant: (account: FollowedAccount) => boolean): readonly WaitingStream[] {
+    return [...this.#accounts].flatMap(([account, owner]) =>
+      (isMeant(owner) ? owner.withoutChain : []).flatMap((stream) => {
+        const [chain, info] = [owner.streams.get(stream), owner.infoOf(stream)];
+        if (chain ? !Number.isFinite(this.#chains.get(chain)?.storedAt) : !info) return [];
+        const isNew = info !== undefined && info.created !== chain?.info.created;
+        const bytes = Math.min(info?.state.bytes ?? Infinity, isNew ? Infinity : (chain?.feed.backlog.bytes ?? 0));
+        return { account, key: keyOf({ account, stream }), isGone: !owner.listed.has(stream), bytes };
+      }),
+    );
+  }
+
+  #beginSnapshots(waiting: readonly WaitingStream[]): void {
+    const { snapshot, mostSnapshotBytes = Number.POSITIVE_INFINITY } = this.#options;
+    if (!snapshot) return;
+    // Regular snapshots try again what one of these has reported.
+    const strangers = this.#state.strangers
+      .filter((one) => one.stream !== "*" && !this.#attempts.isReported(one))
+      .map((one) => ({ account: one.account, key: keyOf(one), isGone: false, bytes: laneBytes.medium }));
+    const reachable = waiting.filter(({ account }) => this.#accounts.get(account)?.isConnected);
+    const own = [...reachable, ...strangers].filter(({ bytes }) => bytes <= mostSnapshotBytes);
+    this.#snapshots.begin(own, (key) => this.#attempts.isUnderWay(key));
+  }
+
+  async #end(isPatient: boolean): Promise<RelightError | undefined> {
+    const { writer, now, signal } = this.#context;
+    const limits = isPatient ? endMs.patient : endMs.brief;
+    const storedBy = this.#clock.monotonic() + limits.stored;
+    this.#snapshots.hurry();
+    const also = {
+      look: async () => await this.#options.lookAtEnd?.(signal),
+      beginSnapshots: () => {
+        this.#noteEnds();
+        this.#beginSnapshots(this.#waitingIn(({ isStarted }) => isStarted || !this.#attempts.isWholeUnderWay));
+      },
+    };
+    const lagging = await readLastChanges(this.#state, {
+      clock: this.#clock,
+      withinMs: limits.read,
+      ...(isPatient && also),
+    });
+    const unread = isPatient ? this.#watchdog.stallsOf(lagging, now()) : [];
     const confirmed = this.#confirmed();
     for (const account of this.#accounts.values()) account.close("stopped");
-    const unstored = (await inTime(writer.flush())) ? undefined : writer.unstored;
+    const isStored = await endsWithin(writer.flush(), storedBy - this.#clock.monotonic(), this.#context);
+    const unstored = isStored ? undefined : writer.unstored;
     this.#stop.abort();
-    if (unstored || writer.lastStored === undefined) return unstored;
     // Nothing else shows where the log ends. No restore needs it, so it may fail.
     const note = { streams: confirmed, last: writer.lastStored };
-    await inTime(new ConfirmationWriter(this.#repository).write(note, new Date(now())).catch(() => {}));
-    return undefined;
+    const writing = () => [
+      note.last && new ConfirmationWriter(this.#repository).write(note, new Date(now())).catch(() => {}),
+      this.#notes?.end(unread, now()),
+    ];
+    if (!unstored) await endsWithin(Promise.all([...writing(), this.#attempts.settled()]), notesMs, this.#context);
+    return lacksError(unread, unstored);
   }
 
   #confirmed(): readonly ConfirmedStream[] {
@@ -272,6 +433,8 @@ export class Follower {
         isWanted: (stream) => this.#options.isWanted({ account, stream }),
         onTrouble: (stream, error) => this.#trouble(stream ? keyOf({ account, stream }) : `account ${account}`, error),
       });
+    if (!this.#accounts.has(account))
+      this.#state.strangers = this.#state.strangers.filter((one) => one.account !== account);
     this.#accounts.set(account, known);
     return known;
   }

@@ -3,7 +3,7 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { overwritesMessages } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
-import type { SeenState } from "../../repository/log/change.ts";
+import type { ChainEnd, SeenState } from "../../repository/log/change.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { Clock } from "../../system/clock.ts";
 import { findLoss } from "../repository/find-loss.ts";
@@ -55,6 +55,19 @@ export class LiveSet {
     this.#isDoubted = true;
   }
 
+  /**
+   * The last message that was read after the last state, and that the server no longer has; 0: there is none. `live`:
+   * what it still has.
+   */
+  lastLost(live = new SequenceRanges()): number {
+    return this.#came.above(this.through).difference(live).last;
+  }
+
+  /** For a state whose deletions are not listed. */
+  get exactThrough(): number {
+    return this.#exact.exactThrough ?? this.#exact.through;
+  }
+
   /** Takes the outlines of a later backup, which are fewer. */
   absorb({ segments, through }: StreamRecord): void {
     this.#segments = [...segments, ...this.#segments.filter(({ last }) => last > through)];
@@ -98,7 +111,7 @@ export class LiveSet {
     const lacksValues = Boolean(unread?.count) && overwritesMessages(info.config);
     if (!stored || lacksValues || through < info.state.last_seq) {
       this.isBehind ||= stored !== undefined;
-      return { through, gone: new SequenceRanges(), exactThrough: exact.exactThrough ?? exact.through };
+      return { through, gone: new SequenceRanges(), exactThrough: this.exactThrough };
     }
     const there = live.intersection(stored);
     const gone = exact.live.union(range(exact.through + 1, through)).difference(there);
@@ -117,7 +130,8 @@ export class LiveSet {
   }
 }
 
-export const ended = (reason: string): RelightError => new RelightError("HISTORY_DIVERGED", reason);
+export const ended = (reason: string, { wentBack }: Pick<ChainEnd, "wentBack"> = {}): RelightError =>
+  new RelightError("HISTORY_DIVERGED", reason, { context: { wentBack } });
 
 export const stateOf = ({ state: { deleted: _deleted, ...state } }: StreamInfo): StreamInfo["state"] =>
   state as StreamInfo["state"];

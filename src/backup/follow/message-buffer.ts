@@ -69,7 +69,8 @@ export class MessageBuffer {
     const known = this.marks.find(({ sequence }) => sequence === batch.rows.sequence[row]);
     if (known === undefined) return;
     if (known.mark !== markOf(batch, row, this.#hash)) {
-      throw new RelightError("HISTORY_DIVERGED", `"${this.#stream}" has a different message ${known.sequence} now`);
+      const message = `"${this.#stream}" has a different message ${known.sequence} now`;
+      throw new RelightError("HISTORY_DIVERGED", message, { context: { wentBack: true } });
     }
     this.isConfirmed = true;
   }

@@ -44,4 +44,17 @@ describe("a store that takes nothing", () => {
     const { damages, messages } = await verifyRepository(story.repository, { share: 1 });
     assert.deepEqual({ damages, messages }, { damages: [], messages: 2_401 });
   });
+
+  it("FO-8: streams that fill the memory together, and none of which fills a segment, catch up", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { nc, session } = story.server;
+    const names = Array.from({ length: 24 }, (_, index) => `S${index}`);
+    for (const name of names) await createStream(nc, { name, subjects: [name], retention: "workqueue" });
+    const following = new Following(story.repository, session);
+    await following.snapshot();
+    const payload = new Uint8Array(600_000);
+    for (const subject of names) await publishAll(nc, [...Array(3).fill({ subject, payload })]);
+    await using _running = following.run();
+    for (const name of names) await following.caughtUp(name);
+  });
 });

@@ -1,11 +1,18 @@
 import { isRelightError, RelightError } from "../../errors.ts";
-import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { checkSameStream } from "../../jetstream/capture/capture-stream.ts";
+import { consumersBlockLimits } from "../../jetstream/capture/own-consumers.ts";
+import { mostInFlight } from "../../jetstream/capture/read-by-message-get.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { clockOf, type EndlessContext } from "../../system/context.ts";
 import { type MessageSink, readFromSequence } from "../repository/read-messages.ts";
+import { Backlog } from "./backlog.ts";
+import { isRefusedChange, isSameLimits, needsConsumer } from "./consumer-limits.ts";
 import type { EarlyTail } from "./early-tails.ts";
 import type { LogWriter } from "./log-writer.ts";
 import type { MessageBuffer } from "./message-buffer.ts";
+import type { Turn } from "./reading-turns.ts";
 import { allowsTail, type Lane, Tail } from "./tail.ts";
 
 export interface FeedOptions extends EndlessContext {
@@ -19,6 +26,10 @@ export interface FeedOptions extends EndlessContext {
 const segmentBytes = 2 * 1024 * 1024;
 /** A tail that delivers nothing for this long is not waited for. */
 const stallMs = 400;
+/** What the leader has said is checked again before a reading that begins so much later. */
+const staleMs = 1_000;
+/** Somebody whose update was refused has this long to send it again. */
+const asideMs = 60_000;
 
 /** Brings the messages of one stream into its buffer: through a tail if it has one, and else by asking. */
 export class StreamFeed {
@@ -27,12 +38,21 @@ export class StreamFeed {
   /** The server has refused a consumer. */
   #isRefused = false;
   #isClosed = false;
+  /** It has no tail until that time, by the monotonic clock, unless the stream gets other limits than these. */
+  #aside: { readonly until: number; readonly limits: StreamConfig["consumer_limits"] } | undefined;
   #divergence: RelightError | undefined;
   /** The server may have another history now, so no new message is taken before it has confirmed an old one. */
   needsProof = false;
+  readonly backlog: Backlog;
+  /** When `reach` last got new messages, and when it last came to its end; by the monotonic clock. */
+  readAt = Number.NEGATIVE_INFINITY;
+  reachedAt = Number.NEGATIVE_INFINITY;
+  /** It waits for its turn to read. */
+  isQueued = false;
 
   constructor(options: FeedOptions) {
     this.#options = options;
+    this.backlog = new Backlog(clockOf(options), () => options.buffer.last);
   }
 
   get tail(): Tail | undefined {
@@ -45,7 +65,23 @@ export class StreamFeed {
   }
 
   mayTail(session: Session, info: Pick<StreamInfo, "config" | "state" | "created">): boolean {
+    if (consumersBlockLimits(session.api) && (!needsConsumer(info) || this.#standsAside(info.config))) return false;
     return allowsTail(session, info) && !this.#isRefused && this.#tail?.end?.outcome !== "unsuitable";
+  }
+
+  /** Somebody has asked for these limits. If the tail has made the server refuse them, it makes way for the next try. */
+  makeWay({ consumer_limits: limits }: StreamConfig, asked: StreamConfig["consumer_limits"]): void {
+    if (!isRefusedChange(limits, asked)) return;
+    this.#aside = { until: clockOf(this.#options).monotonic() + asideMs, limits };
+    this.closeTail();
+  }
+
+  #standsAside({ consumer_limits }: StreamConfig): boolean {
+    const aside = this.#aside;
+    const lasts =
+      aside && clockOf(this.#options).monotonic() < aside.until && isSameLimits(aside.limits, consumer_limits);
+    if (!lasts) this.#aside = undefined;
+    return lasts === true;
   }
 
   /** Goes on with a tail from before the backup, if that has read the same history. Otherwise closes it. */
@@ -65,8 +101,12 @@ export class StreamFeed {
     }
   }
 
-  /** Replaces the tail, unless the server has to confirm the history first. */
+  /**
+   * Replaces the tail, unless the server has to confirm the history first. A stream that is far behind gets none: nothing
+   * paces a tail, so it catches up in turns.
+   */
   openTail(session: Session, { config }: Pick<StreamInfo, "config">, lane: Lane): void {
+    if (!this.backlog.isShort || this.#options.writer.isOverfull) return;
     this.closeTail();
     if (this.needsProof) return;
     this.#tail = new Tail(session, config, { from: this.#start(), sink: this.#sink, lane, clock: this.#options.clock });
@@ -96,12 +136,20 @@ export class StreamFeed {
    * reading throws.
    */
   async reach(session: Session, info: StreamInfo, last: number): Promise<void> {
+    await this.#reach(session, info, last);
+    this.reachedAt = clockOf(this.#options).monotonic();
+  }
+
+  async #reach(session: Session, info: StreamInfo, last: number): Promise<void> {
     const { buffer, writer, signal } = this.#options;
     const clock = clockOf(this.#options);
+    const toldAt = clock.monotonic();
+    this.backlog.see(info.state);
     for (let [seen, quietMs] = [buffer.last, 0]; this.tail && buffer.last < last && quietMs < stallMs; ) {
       await clock.sleep(10);
       await writer.room();
       signal.throwIfAborted();
+      if (buffer.last > seen) this.readAt = clock.monotonic();
       [seen, quietMs] = [buffer.last, buffer.last > seen ? 0 : quietMs + 10];
     }
     if (!this.tail) this.closeTail();
@@ -109,10 +157,38 @@ export class StreamFeed {
     // Nothing that was read is left in the stream, so nothing can be mistaken.
     if (info.state.messages === 0 || info.state.first_seq > buffer.last) this.needsProof = false;
     if (buffer.last >= last && !this.needsProof) return;
-    await readFromSequence(session, info, this.#start(), { sink: this.#sink, signal });
+    // A consumer sends all that it has, and requests bring one message each.
+    const mostAtOnce = allowsTail(session, info) ? Number.POSITIVE_INFINITY : mostInFlight * this.backlog.averageBytes;
+    for (let isAll = false; !isAll; ) {
+      this.isQueued = true;
+      isAll = await writer.turns.take(Math.min(this.backlog.bytes, mostAtOnce), async (turn) => {
+        this.isQueued = false;
+        await writer.room();
+        this.#refuseClosed();
+        if (clock.monotonic() - toldAt > staleMs) checkSameStream(info, await session.api.streamInfo(info.config.name));
+        return await this.#read(session, info, turn);
+      });
+    }
     // A cluster on 2.10 removes such consumers without a word, and only heartbeats would show that.
     if (this.tail && clock.monotonic() - this.tail.heardAt > 2 * stallMs) this.closeTail();
     this.#checkProof();
+  }
+
+  /** Returns false if it has ended early. It always takes some new messages, so that no stream starves. */
+  async #read(session: Session, info: StreamInfo, turn: Turn): Promise<boolean> {
+    const { buffer, writer, signal } = this.#options;
+    const before = buffer.last;
+    const messages = (batch: EntryBatch): void => {
+      turn.took(this.#take(batch));
+      if (buffer.last > before) this.readAt = clockOf(this.#options).monotonic();
+    };
+    return await readFromSequence(session, info, this.#start(), {
+      sink: { room: this.#sink.room, messages },
+      isEnough: (sequence) =>
+        buffer.last > before && sequence < info.state.last_seq && (writer.isOverfull || turn.isOver()),
+      sparesConsumer: consumersBlockLimits(session.api),
+      signal,
+    });
   }
 
   /** Each reading begins at the marked messages, which show whether it is the same history. */
@@ -123,18 +199,31 @@ export class StreamFeed {
     return buffer.marks[0]?.sequence ?? buffer.last + 1;
   }
 
+  /** For tails. */
   readonly #sink: MessageSink = {
     room: () => this.#options.writer.room(),
     messages: (batch) => {
-      const { buffer, writer, spill, signal } = this.#options;
-      signal.throwIfAborted();
-      if (writer.isOverfull || this.#isClosed) throw new RelightError("CANCELLED", "no more messages are wanted now");
-      const before = buffer.last;
-      writer.hold(buffer.take(batch));
-      if (buffer.last > before) this.#checkProof();
-      if (buffer.bytes >= segmentBytes) spill();
+      if (this.#options.writer.isOverfull) throw unwanted();
+      this.#take(batch);
     },
   };
+
+  /** Returns the size of the new messages. */
+  #take(batch: EntryBatch): number {
+    const { buffer, writer, spill } = this.#options;
+    this.#refuseClosed();
+    // Whatever the buffer takes is stored, even if the chain ends.
+    if (this.needsProof && buffer.compare(batch) < batch.count) this.#checkProof();
+    const bytes = buffer.take(batch);
+    writer.hold(bytes);
+    if (buffer.bytes >= segmentBytes) spill();
+    return bytes;
+  }
+
+  #refuseClosed(): void {
+    this.#options.signal.throwIfAborted();
+    if (this.#isClosed) throw unwanted();
+  }
 
   #checkProof(): void {
     if (this.#options.buffer.isConfirmed) this.needsProof = false;
@@ -147,3 +236,5 @@ export class StreamFeed {
     if (error) throw error;
   }
 }
+
+const unwanted = (): RelightError => new RelightError("CANCELLED", "no more messages are wanted now");

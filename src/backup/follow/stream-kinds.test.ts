@@ -43,7 +43,6 @@ describe("following each kind of stream", () => {
         for (const name of names) await following.caughtUp(name);
       }
       assert.equal((await api.streamInfo("I")).state.messages, 0);
-      const eventsWhileSlotIsFree = following.events.length;
       for (const name of ["SLOT", "Q"]) await addConsumer(name);
       for (const { reply } of await fetchMessages(nc, "Q", "C", 10)) await nc.request(reply, "+ACK");
       await api.updateStream({ ...(await api.streamInfo("COUNT")).config, description: "changed" });
@@ -60,12 +59,12 @@ describe("following each kind of stream", () => {
         following.events.filter(({ kind }) => kind !== "following"),
         [],
       );
-      const polled = following.events.flatMap((one, at) => {
-        if (one.kind !== "following" || one.mayGetConsumer) return [];
-        // Before 2.15 a full stream takes no consumer of ours. Promises are revised every 10 s, so a slow run sees that.
-        return version === "2.10" && one.stream === "SLOT" && at >= eventsWhileSlotIsFree ? [] : one.stream;
-      });
-      assert.deepEqual(polled.sort(), ["I", "Q"]);
+      const polled = following.events.flatMap((one) =>
+        one.kind === "following" && !one.mayGetConsumer ? one.stream : [],
+      );
+      // On an old single server, a consumer would get in the way of `consumer_limits`.
+      const expected = version === "2.10" ? ["COUNT", "I", "Q", "SIZE", "SLOT"] : ["I", "Q"];
+      assert.deepEqual([...new Set(polled)].sort(), expected);
       assert.deepEqual((await following.snapshot()).snapshot.unexpected, []);
       assert.deepEqual(followed, await Array.fromAsync(names, (name) => momentOf(repository, name)));
     });

@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { isRelightError, type RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { EntryBatcher } from "../../formats/archive/entry-batcher.ts";
@@ -5,6 +6,7 @@ import { Kernels } from "../../formats/kernels/kernels.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { CaptureEnd } from "../../jetstream/capture/capture-sink.ts";
 import { chooseMethods, isImported } from "../../jetstream/capture/choose-method.ts";
+import { consumersBlockLimits } from "../../jetstream/capture/own-consumers.ts";
 import { readByConsumer } from "../../jetstream/capture/read-by-consumer.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Wire } from "../../jetstream/wire/wire.ts";
@@ -74,6 +76,10 @@ export class Tail {
       from,
       through: Number.MAX_SAFE_INTEGER,
       isEndless: true,
+      // The server's refusal names the consumer, and that is all that the person who gets it sees of us.
+      consumer: consumersBlockLimits(api)
+        ? { name: `relight-follower-try-again-${randomBytes(4).toString("hex")}` }
+        : undefined,
       anyCopy: false,
       fitsThrough: Number.POSITIVE_INFINITY,
       averageBytes: 0,

@@ -2,10 +2,13 @@ import { tmpdir } from "node:os";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { siteOf } from "../../jetstream/site-of.ts";
 import { readSuspects } from "../../repository/reports/differences.ts";
+import { reportRepack } from "../../repository/reports/repacks.ts";
+import { ifWritable } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { UnreleasedLoss } from "../../repository/retention/unreleased-losses.ts";
 import { Run } from "../../repository/runs/run.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { damagedPacks } from "../../repository/verify/verify-repository.ts";
 import { isNamed } from "../../source/select-streams.ts";
@@ -22,11 +25,21 @@ import { type AccountSource, accountsOfRun } from "./accounts-of-run.ts";
 import { defaultCompareWithinMs } from "./due-slice.ts";
 import { FollowedLosses } from "./followed-losses.ts";
 import { MergeBudget } from "./merge-levels.ts";
-import { type AccountsOfRun, type FailedAccount, missingStreams, vanishedSince } from "./named-accounts.ts";
+import {
+  type AccountsOfRun,
+  type FailedAccount,
+  missingStreams,
+  type NamedSession,
+  type Visited,
+  vanishedSince,
+} from "./named-accounts.ts";
 import { PackUsage } from "./pack-usage.ts";
 import { ProgressNotes, type ProgressOptions } from "./progress-notes.ts";
+import { repackInRun } from "./repack-in-run.ts";
+import type { Repack } from "./repack-streams.ts";
 import { RestoreWatch } from "./restore-watch.ts";
 import { newTurns, type StreamInRun, storeAccount } from "./store-account.ts";
+import type { StoreContext } from "./store-context.ts";
 
 export type { FailedAccount } from "./named-accounts.ts";
 export type { StreamInRun } from "./store-account.ts";
@@ -43,6 +56,8 @@ export interface RepositoryBackupOptions extends Context, BackupSelection, Progr
   readonly refuseUnknown?: boolean | undefined;
   /** Every stored message is compared with the server once in this time. Default: a week. 0: in this run. */
   readonly compareWithinMs?: number | undefined;
+  /** Write again at once what shares a pack with deleted messages. Otherwise that happens within `compareWithinMs`. */
+  readonly repack?: boolean | undefined;
   /** Directory for snapshots of large streams. Default: the system's temporary directory. */
   readonly scratch?: string | undefined;
   readonly onResult?: ((result: StreamInRun) => void) | undefined;
@@ -51,6 +66,7 @@ export interface RepositoryBackupOptions extends Context, BackupSelection, Progr
 export interface RepositoryBackup {
   readonly snapshot: Snapshot;
   readonly results: readonly StreamInRun[];
+  readonly repack: Repack;
   /** Accounts in which no stream could be backed up, and servers that did not answer the system account. */
   readonly failedAccounts: readonly FailedAccount[];
   /** The losses of the selected streams that are neither undone nor released, whichever run found them. */
@@ -111,28 +127,29 @@ export async function backupToRepository(
   // A restore waits for its safety backup.
   const mergeBudget = options.listed ? undefined : new MergeBudget();
   const turns = newTurns();
-  const visited = await ofRun.visit(run.known, options, (one) => {
-    const context = {
-      ...one,
-      repository,
-      signal,
-      clock,
-      started: run.started.toISOString(),
-      now,
-      restores,
-      isSafety: options.isSafety,
-      run,
-      progress,
-      damaged: outOfReach,
-      packUsage,
-      mergeBudget,
-      expectPurges: options.expectPurges ?? [],
-      isSuspect,
-      compareWithinMs: options.compareWithinMs ?? defaultCompareWithinMs,
-      scratch: options.scratch ?? tmpdir(),
-    };
-    return storeAccount(context, run.known, { ...options, followed, turns });
-  });
+  const compareWithinMs = options.compareWithinMs ?? defaultCompareWithinMs;
+  const shared: Omit<StoreContext, keyof NamedSession> = {
+    repository,
+    signal,
+    clock,
+    started: run.started.toISOString(),
+    now,
+    restores,
+    isSafety: options.isSafety,
+    run,
+    progress,
+    damaged: outOfReach,
+    packUsage,
+    lasting: run.newWriter(),
+    mergeBudget,
+    expectPurges: options.expectPurges ?? [],
+    isSuspect,
+    compareWithinMs,
+    scratch: options.scratch ?? tmpdir(),
+  };
+  const visited = await ofRun.visit(run.known, options, (one) =>
+    storeAccount({ ...shared, ...one }, run.known, { ...options, followed, turns }),
+  );
   const { done, failedAccounts, accounts, present } = visited;
   await progress.settled();
   const gone = await restores.reallyGone([...done.flatMap((one) => one.vanished), ...visited.vanished]);
@@ -150,31 +167,42 @@ export async function backupToRepository(
   const isAllSlips = nowhere.length === options.streams?.length && nowhere.every(isSlip) && failedAccounts.length === 0;
   for (const result of [...visited.failed, ...nowhere]) onResult?.(result);
   if (options.refuseUnknown && isAllSlips && nowhere[0]) throw nowhere[0].error;
-  const results = [...done.flatMap((one) => one.results), ...visited.failed, ...nowhere];
-  const content = contentOf({
-    results,
-    known: run.known,
-    vanished,
-    failedAccounts,
-    started: run.started.toISOString(),
+  const first = [...done.flatMap((one) => one.results), ...visited.failed, ...nowhere];
+  const ofRest = { known: run.known, vanished, failedAccounts, started: shared.started };
+  const { repack, packs, results, known } = await repackInRun(shared, {
+    accounts: ofRun,
+    present,
+    results: first,
+    // A restore waits for its safety backup.
+    entries: options.listed ? [] : contentOf({ ...ofRest, results: first }).streams,
+    withinMs: options.repack ? 0 : compareWithinMs,
   });
+  await progress.settled();
+  const content = contentOf({ ...ofRest, known, results });
   const { blocked = [], restoring } = Object.groupBy(
     done.flatMap((one) => one.blocked),
     (one) => (one.run === "killed" || (one.run === "unknown" && !restores.isBusy(one)) ? "blocked" : "restoring"),
   );
   const named = ({ account, stream }: Pick<StreamEntry, "account" | "stream">) => ({ account, stream });
+  const raftGroups = done.flatMap((one) => one.raftGroups).slice(0, 30);
   const server = parseServerVersion(connection?.info?.version ?? "")?.text ?? "";
+  const snapshot = await run.commit({
+    tool,
+    server,
+    site,
+    serverIds: connection?.info && [connection.info.server_id],
+    raftGroups: raftGroups.length > 0 ? Object.fromEntries(raftGroups) : undefined,
+    whole: options.listed ? undefined : wholeAccounts(visited, content, { shard: run.shard, isSite: !!siteRecord }),
+    siteRecord,
+    blocked: options.listed ? undefined : blocked.map(named),
+    restoring: restoring?.map(named),
+    beforeReplacing: options.beforeReplacing,
+    ...content,
+  });
+  if (options.repack) await ifWritable(reportRepack(repository, { snapshot: snapshot.id, packs: [...packs] }));
   return {
-    snapshot: await run.commit({
-      tool,
-      server,
-      site,
-      siteRecord,
-      blocked: options.listed ? undefined : blocked.map(named),
-      restoring: restoring?.map(named),
-      beforeReplacing: options.beforeReplacing,
-      ...content,
-    }),
+    snapshot,
+    repack,
     results,
     failedAccounts,
     postponed,
@@ -215,6 +243,19 @@ function contentOf(run: {
     unexpected.push(...result.unexpected);
   }
   return { unexpected, streams: [...entries.values()].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)) };
+}
+
+/** A stream that these accounts had and no snapshot lists is a sign of another site. Pure. */
+function wholeAccounts(
+  { present, failedAccounts }: Pick<Visited<unknown>, "present" | "failedAccounts">,
+  { streams }: RunContent,
+  { shard, isSite }: { readonly shard: Shard | undefined; readonly isSite: boolean },
+): readonly string[] {
+  const stored = new Set(streams.map(keyOf));
+  const lacking = present.filter((one) => isInShard(one, shard) && !stored.has(keyOf(one)));
+  const partial = new Set([...lacking, ...failedAccounts].map(({ account }) => account));
+  if (isSite && partial.size === 0) return ["*"];
+  return [...new Set(present.map(({ account }) => account))].filter((account) => !partial.has(account));
 }
 
 function archiveWarning(packs: number): string | undefined {

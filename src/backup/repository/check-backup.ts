@@ -3,6 +3,7 @@ import { sequenceDifference } from "../../formats/compare-outlines.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Difference } from "../../repository/reports/differences.ts";
+import type { CutSegment } from "../../repository/snapshots/segment-cutter.ts";
 import type { Compared, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { compareSegments, type SegmentComparison } from "./compare-segments.ts";
@@ -29,12 +30,14 @@ export type CheckedBackup =
   /** The whole stream has to be read, for example because deleted messages came back. */
   | { readonly kind: "unconfirmed" };
 
+type Range = Pick<Slice, "first" | "last">;
+
 /** A store's clock has whole seconds, and a backup notes its time before it asks the server. */
 const marginMs = 1_000;
 
 /**
  * Compares the slice of a backup that is due with the stream's leader, or all of it if `isInDoubt`. One difference puts
- * all of it in doubt. Throws what reading the stream and the repository throw.
+ * all of it in doubt. Segments that have to leave their packs are compared too, and replaced. Throws what reading the stream and the repository throw.
  */
 export async function checkBackup(
   context: StoreContext,
@@ -46,11 +49,12 @@ export async function checkBackup(
   const whole = wholeSlice(record, now);
   const slice = isInDoubt ? whole : dueSlice(record, entry, { now, withinMs: context.compareWithinMs });
   const { compared } = slice;
-  if (slice.first > slice.last) return { kind: "unread", compared };
+  const ranges = [...(slice.first > slice.last ? [] : [slice]), ...leavingRanges(context, record, slice)];
+  if (ranges.length === 0) return { kind: "unread", compared };
   try {
     const { other } = isInDoubt ? await compareEnd(context, record, info) : {};
     if (other !== undefined) return { kind: "diverged", reason: other };
-    const { found, repaired } = await compareSlice(context, { record, info }, slice);
+    const { found, repaired } = await compareRanges(context, { record, info }, ranges);
     const lacking = lackingIn(record, found.arrived);
     if (found.changed.count + lacking.count === 0) return { kind: "confirmed", compared, record: repaired };
     if (!isInDoubt) return await checkBackup(context, last, { info, isInDoubt: true });
@@ -61,34 +65,53 @@ export async function checkBackup(
   } catch (error) {
     if (!isRelightError(error, "SNAPSHOT_UNSUPPORTED")) throw error;
     // A snapshot has the whole stream, so it waits until the whole stream is due.
-    const isDue = slice.last === record.through;
+    const isDue = slice.last === record.through || context.leaving !== undefined;
     return isDue ? { kind: "unconfirmed" } : { kind: "unread", compared: { ...compared, next: slice.first } };
   }
 }
 
-async function compareSlice(
+/** The ranges of neighbouring segments that have to leave their packs, and that the slice lacks. Pure. */
+function leavingRanges({ leaving }: StoreContext, { segments }: StreamRecord, slice: Range): readonly Range[] {
+  const ranges: { first: number; last: number }[] = [];
+  for (const [index, { pack, first, last }] of leaving ? segments.entries() : []) {
+    if (!leaving?.packs.has(pack) || Math.max(first, slice.first) <= Math.min(last, slice.last)) continue;
+    const open = ranges.at(-1);
+    if (open && open.last === segments[index - 1]?.last) open.last = last;
+    else ranges.push({ first, last });
+  }
+  return ranges;
+}
+
+async function compareRanges(
   context: StoreContext,
   { record, info }: { readonly record: StreamRecord; readonly info: StreamInfo },
-  { first, last }: Slice,
+  ranges: readonly Range[],
 ): Promise<{ readonly found: SegmentComparison; readonly repaired: StreamRecord }> {
+  const { leaving, run } = context;
   const replaced = new Map<Segment, Segment[]>();
-  const found = await compareSegments(
-    context,
-    { record, info },
-    {
-      first,
-      last,
-      // What cannot be compared is stored again, so that it is right in any case.
-      onUnreadable: async (stored, current) => {
-        replaced.set(stored, []);
-        for (const { content, marks: _marks, ...about } of current) {
-          replaced.get(stored)?.push({ ...about, ...(await context.run.survivors.add(content)) });
-        }
-      },
-    },
-  );
+  const replace = async (stored: Segment, current: readonly CutSegment[]): Promise<void> => {
+    const writer = leaving?.packs.has(stored.pack) ? leaving.writer : run.survivors;
+    replaced.set(stored, []);
+    for (const { content, marks: _marks, ...about } of current) {
+      replaced.get(stored)?.push({ ...about, ...(await writer.add(content)) });
+    }
+  };
+  const onCompared = async (stored: Segment, current: readonly CutSegment[]): Promise<void> => {
+    if (leaving?.packs.has(stored.pack)) await replace(stored, current);
+  };
+  let found: SegmentComparison = { arrived: new SequenceRanges(), changed: new SequenceRanges(), sinceMs: Infinity };
+  for (const { first, last } of ranges) {
+    // What cannot be compared is stored again, so that it is right in any case.
+    const one = await compareSegments(context, { record, info }, { first, last, onUnreadable: replace, onCompared });
+    found = {
+      arrived: found.arrived.union(one.arrived),
+      changed: found.changed.union(one.changed),
+      sinceMs: Math.min(found.sinceMs, one.sinceMs),
+    };
+  }
   if (replaced.size === 0) return { found, repaired: record };
-  const gone = SequenceRanges.from([...replaced.keys()].map((one) => [one.first, one.last])).difference(found.arrived);
+  const spans = record.segments.filter((one) => replaced.has(one)).map((one) => [one.first, one.last] as const);
+  const gone = SequenceRanges.from(spans).difference(found.arrived);
   const segments = record.segments.flatMap((segment) => replaced.get(segment) ?? segment);
   return { found, repaired: { ...record, segments, live: record.live.difference(gone) } };
 }

@@ -29,6 +29,8 @@ export interface ComparedRange {
    * read it or it is damaged. Without this function, such a segment throws.
    */
   readonly onUnreadable?: ((stored: Segment, current: readonly CutSegment[]) => Promise<void>) | undefined;
+  /** Gets the server's messages of each other segment, after the comparison. */
+  readonly onCompared?: ComparedRange["onUnreadable"];
   readonly onMessages?: ((count: number) => void) | undefined;
 }
 
@@ -123,8 +125,8 @@ export class SegmentComparer implements SegmentComparison {
   }
 
   async #compare(stored: Segment, current: readonly CutSegment[]): Promise<void> {
-    if (current.length === 1 && current[0]?.name === stored.name) return;
-    const { onUnreadable } = this.#range;
+    const { onUnreadable, onCompared } = this.#range;
+    if (current.length === 1 && current[0]?.name === stored.name) return await onCompared?.(stored, current);
     const content = await this.#read(stored);
     const hasAll =
       !this.#repository.readsMessages && current.reduce((sum, { messages }) => sum + messages, 0) === stored.messages;
@@ -135,6 +137,7 @@ export class SegmentComparer implements SegmentComparison {
       this.changed.append(run.first);
       this.#differsSince(run.time);
     }
+    await onCompared?.(stored, current);
   }
 
   /** One run for each message. */

@@ -96,9 +96,11 @@ const rewritten = (stream: string, sequence: number): string =>
 
 /** Why the stream with this name cannot be the stored one; undefined if it can be. Pure. */
 export function otherStream(before: StreamRecord, { created, state }: StreamInfo): string | undefined {
-  if (state.last_seq >= before.state.last_seq) return undefined;
+  // A backup may have read on after the state that it saw.
+  const ended = Math.max(before.state.last_seq, before.live.last);
+  if (state.last_seq >= ended) return undefined;
   const again = created === before.created ? "" : ` (created again on ${created})`;
-  return `it ends at sequence ${state.last_seq}${again}, but ended at ${before.state.last_seq} on ${before.takenAt}`;
+  return `it ends at sequence ${state.last_seq}${again}, but ended at ${ended} on ${before.takenAt}`;
 }
 
 export interface StreamEnd {

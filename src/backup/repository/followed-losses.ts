@@ -1,31 +1,44 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { unlessTooLarge } from "../../jetstream/link-limit.ts";
-import { withFollowed } from "../../repository/log/latest-followed.ts";
+import { type LatestState, latestStates, withFollowed } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { isUnreadable, keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { storeRecord } from "../../repository/snapshots/record-index.ts";
 import type { Shard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import type { Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { EarlierStream, Segment } from "../../repository/snapshots/stream-record.ts";
 import { StreamReader } from "../../source/stream-reader.ts";
-import { compareStates } from "../loss/compare-states.ts";
 import { compareEnd } from "./continue-stream.ts";
-import { findLoss } from "./find-loss.ts";
+import { findLoss, type Loss } from "./find-loss.ts";
 import { exactState, seeStream } from "./live-messages.ts";
 import { SegmentStore } from "./segment-store.ts";
 import type { StoreContext } from "./store-context.ts";
 
 type Storing = Pick<StoreContext, "repository" | "run" | "now" | "signal">;
 
+/** What the server lacks of a followed state. */
+export interface FollowedLoss extends Pick<EarlierStream, "followed"> {
+  /** Why the stream does not continue that state. */
+  readonly diverged?: string | undefined;
+  /** It continues it, and has lost messages. */
+  readonly lost?: Loss | undefined;
+}
+
+/** What a stream is compared with. */
+export interface JudgedBy {
+  readonly entry: StreamEntry;
+  readonly loss?: FollowedLoss | undefined;
+}
+
 /**
- * The log expires, but the last backup before a loss must not. So where the server no longer has what a follower has
- * stored, that state becomes an ordinary backup, and the run judges the stream by it.
+ * A run judges each stream by the last state that a follower has stored. The log expires, but the last backup before a
+ * loss must not. So such a state becomes an ordinary backup, unless the key cannot read its messages.
  */
 export class FollowedLosses {
-  readonly #followed: ReadonlyMap<string, StreamEntry>;
+  readonly #states: ReadonlyMap<string, LatestState>;
 
-  private constructor(followed: ReadonlyMap<string, StreamEntry>) {
-    this.#followed = followed;
+  private constructor(states: ReadonlyMap<string, LatestState>) {
+    this.#states = states;
   }
 
   /** `known`: the last backups. Throws the store's errors. */
@@ -34,49 +47,46 @@ export class FollowedLosses {
     known: ReadonlyMap<string, StreamEntry>,
     shard?: Shard,
   ): Promise<FollowedLosses> {
-    return new FollowedLosses(repository.readsMessages ? await withFollowed(repository, known, shard) : new Map());
+    return new FollowedLosses(await latestStates(repository, known, { shard }));
   }
 
-  /** The backup to compare a stream with. Throws what reading the stream and writing to the repository throw. */
-  async lastBackup(
-    context: StoreContext,
-    listed: StreamInfo,
-    last: StreamEntry | undefined,
-  ): Promise<StreamEntry | undefined> {
-    const followed = last && this.#followed.get(keyOf(last));
-    if (!last || !followed?.record.followed || context.restores.isBusy(last)) return last;
-    return await orElse(last, async () => {
-      const isLost = await hasLost(context, listed, await context.repository.readRecord(followed.record));
-      return isLost ? await storeNewest(context, last) : last;
-    });
+  /** Throws what reading the stream and writing to the repository throw. */
+  async lastBackup(context: StoreContext, listed: StreamInfo, last: StreamEntry): Promise<JudgedBy> {
+    const state = this.#states.get(keyOf(last));
+    if (!state?.entry.record.followed || context.restores.isBusy(last)) return { entry: last };
+    const loss = await lossOf(context, listed, state).catch(unlessUnreadable);
+    return { entry: loss ? await newestOrLast(context, last) : last, loss };
   }
 
   /** The last backup of a stream that is gone. Throws the store's errors. */
   async ofVanished(context: Storing, last: StreamEntry): Promise<StreamEntry> {
-    if (!this.#followed.get(keyOf(last))?.record.followed) return last;
-    return await orElse(last, () => storeNewest(context, last));
+    return this.#states.get(keyOf(last))?.entry.record.followed ? await newestOrLast(context, last) : last;
   }
 }
 
 /** A damaged log must not stop a backup. `verify` reports it. */
-async function orElse(last: StreamEntry, work: () => Promise<StreamEntry>): Promise<StreamEntry> {
-  try {
-    return await work();
-  } catch (error) {
-    if (isUnreadable(error)) return last;
-    throw error;
-  }
-}
+const newestOrLast = async (context: Storing, last: StreamEntry): Promise<StreamEntry> =>
+  (context.repository.readsMessages && (await storeNewest(context, last).catch(unlessUnreadable))) || last;
 
-async function hasLost(context: StoreContext, { config }: StreamInfo, known: StreamRecord): Promise<boolean> {
-  const { session, now } = context;
+/** Undefined if the server still has that state, as far as its limits let it. */
+async function lossOf(
+  context: StoreContext,
+  { config }: StreamInfo,
+  { entry, end }: LatestState,
+): Promise<FollowedLoss | undefined> {
+  const { repository, session, now } = context;
+  const { chain, number } = entry.record.followed as NonNullable<StreamEntry["record"]["followed"]>;
+  const followed = { chain, number };
+  const known = await repository.readRecord(entry.record);
   const seen = await seeStream(session, config.name, now, context);
-  const { created, state } = seen.info;
-  const later = { isOther: created !== known.created, lastSeq: state.last_seq };
-  if (compareStates({ lastSeq: known.state.last_seq }, later)) return true;
-  if ((await unlessTooLarge(compareEnd(context, known, seen.info)))?.other !== undefined) return true;
+  const compared = await unlessTooLarge(compareEnd(context, known, seen.info));
+  // The messages that proved a rollback to the follower may be overwritten by now.
+  const isHidden = end?.wentBack && !compared?.live.has(known.marks.at(-1)?.sequence ?? 0);
+  const diverged = compared?.other ?? (isHidden ? end.reason : undefined);
+  if (diverged !== undefined) return { followed, diverged };
   const exact = await exactState(session, seen, { known, now });
-  return exact !== undefined && findLoss(known, exact, context) !== undefined;
+  const lost = exact && findLoss(known, exact, context);
+  return lost || seen.info.created !== known.created ? { followed, lost } : undefined;
 }
 
 /** Stores the last followed state after a backup, with its messages in packs. */

@@ -24,6 +24,8 @@ type Context = Pick<StoreContext, "session" | "signal" | "expectPurges" | "now" 
 
 export interface JudgedStream extends SeenAfterRestore {
   readonly checked: CheckedBackup | undefined;
+  /** A loss of messages that a follower has stored after the last backup. */
+  readonly lostOfLog?: Loss | undefined;
 }
 
 /**
@@ -75,7 +77,9 @@ async function withoutRestores(
 ): Promise<History> {
   const { checked, info } = current;
   const ofMessages =
-    checked?.kind === "diverged" ? newBranch(record, info, checked.reason) : findLoss(record, current, context);
+    checked?.kind === "diverged"
+      ? newBranch(record, info, checked.reason)
+      : (findLoss(record, current, context) ?? current.lostOfLog);
   // A purge of the stream and deleted keys can come together, and an undo has to know of both.
   const ofKeys = checked?.kind === "diverged" ? undefined : await findDeletedKeys(context, record, current);
   const loss = ofMessages ?? ofKeys?.loss;

@@ -1,4 +1,5 @@
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { countIn } from "../../repository/snapshots/segment-sieve.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
 
 const kib = 1024;
@@ -20,8 +21,8 @@ export interface SegmentGroup {
   liveBytes: number;
 }
 
-export const liveShare = ({ first, last, messages }: Segment, live: SequenceRanges): number =>
-  (live.countUpTo(last) - live.countUpTo(first - 1)) / messages;
+export const liveShare = (segment: Segment, live: SequenceRanges): number =>
+  countIn(segment, live) / Math.max(1, segment.messages);
 
 /** A segment of full size in a large pack is fast to read, also if other streams share that pack. */
 const isSettled = ({ bytes, offset, length }: Segment): boolean => bytes >= mib && offset + length >= 4 * mib;

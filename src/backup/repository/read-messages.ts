@@ -15,7 +15,7 @@ export interface MessageSink {
 /** Larger reads use a separate connection. */
 const largeBytes = 1024 * 1024;
 
-export interface SequenceReading extends Pick<CaptureOptions, "signal" | "further"> {
+export interface SequenceReading extends Pick<CaptureOptions, "signal" | "further" | "sparesConsumer"> {
   readonly sink: MessageSink;
   /** Gets the last sequence that has arrived. The reading ends early if it returns true. */
   readonly isEnough?: (sequence: number) => boolean;
@@ -31,7 +31,7 @@ export async function readFromSequence(
   { api, apiOptions, dedicate }: Session,
   info: StreamInfo,
   from: number,
-  { sink, signal, further, isEnough }: SequenceReading,
+  { sink, signal, further, isEnough, sparesConsumer }: SequenceReading,
 ): Promise<boolean> {
   const { state } = info;
   const first = Math.max(from, state.first_seq);
@@ -60,6 +60,7 @@ export async function readFromSequence(
     inboxPrefix: apiOptions.inboxPrefix,
     signal,
     further,
+    sparesConsumer,
   }).catch((error: unknown) => {
     if (error !== enough) throw error;
     isAll = false;

@@ -32,13 +32,16 @@ export class SiteAccounts implements AccountsOfRun {
   readonly #seen: ReadonlyMap<string, readonly string[]>;
   /** The survey, with what the last record knows of the parts that do not answer. */
   readonly #site: RecordedSite;
+  /** The ids of the accounts that the site no longer has. */
+  readonly #deleted: ReadonlySet<string>;
   readonly names: AccountNames;
 
   private constructor(source: SiteSource, survey: SiteSurvey, site: RecordedSite, signal: AbortSignal | undefined) {
     this.#source = source;
     this.#survey = survey;
     this.#signal = signal;
-    this.#seen = streamsOfSite(survey);
+    this.#deleted = new Set(site.accounts.filter(({ vanishedAt }) => vanishedAt).map(({ id }) => id));
+    this.#seen = streamsOfSite({ accounts: survey.accounts.filter(({ id }) => !this.#deleted.has(id)) });
     this.#site = site;
     this.names = new AccountNames(site.accounts);
   }
@@ -73,7 +76,7 @@ export class SiteAccounts implements AccountsOfRun {
   ): Promise<Visited<Result>> {
     const listed = new Set<string>();
     const vanished: StreamEntry[] = [];
-    const existing = new Set(this.#survey.accounts.map(({ id }) => id));
+    const existing = new Set(this.#survey.accounts.map(({ id }) => id).filter((id) => !this.#deleted.has(id)));
     const failedAccounts: FailedAccount[] = this.#survey.gaps.map(({ about, text }) => {
       return { account: about, error: new RelightError("SITE_INCOMPLETE", text) };
     });
@@ -167,8 +170,10 @@ export class SiteAccounts implements AccountsOfRun {
 
   /** Whether all servers that may hold streams of the account have answered. */
   #isSeenWhole(identity: string): boolean {
-    const { domain } = splitIdentity(identity);
+    const { account, domain } = splitIdentity(identity);
     const { gaps, servers } = this.#survey;
+    // The leaf node of a deleted account never answers again.
+    if (this.#deleted.has(account)) return gaps.length === 0;
     return gaps.length === 0 && servers.some((server) => server.jetstream !== null && server.domain === domain);
   }
 

@@ -5,6 +5,7 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { inParallel, inTurns, type Turns } from "../../system/in-parallel.ts";
 import { type AccountStreams, accountStreams, type BackupSelection, type FailedStream } from "./account-streams.ts";
+import { bytesAbove } from "./bytes-above.ts";
 import type { FollowedLosses } from "./followed-losses.ts";
 import type { StoreContext } from "./store-context.ts";
 import { type StoredInRun, storeStream } from "./store-stream.ts";
@@ -16,6 +17,8 @@ export type StreamInRun =
 /** What a run did for one account. */
 interface AccountInRun extends Pick<AccountStreams, "present" | "vanished" | "blocked"> {
   readonly results: readonly StreamInRun[];
+  /** Of a few streams, by "ACCOUNT/STREAM". */
+  readonly raftGroups: readonly (readonly [key: string, group: string])[];
 }
 
 interface AccountOptions extends BackupSelection {
@@ -64,7 +67,8 @@ export async function storeAccount(
     signal?.throwIfAborted();
     const stream = info.config.name;
     try {
-      const last = await options.followed.lastBackup(context, info, known.get(keyOf({ account, stream })));
+      const entry = known.get(keyOf({ account, stream }));
+      const last = entry && (await options.followed.lastBackup(context, info, entry));
       const stored = await storeStream(context, info, last);
       if (stored) settle({ account, stream, status: "stored", ...stored });
       // The notice of a killed restore postpones its stream for a while.
@@ -89,12 +93,8 @@ export async function storeAccount(
       inParallel(own, lanes[kind], (info) => options.turns[kind](() => store(info))),
     ),
   );
-  return { results, present, vanished, blocked: [...blocked, ...held] };
-}
-
-/** Estimates a stream's bytes after a sequence. A stream that ends before it has diverged, and counts in full. */
-function bytesAbove({ state }: StreamInfo, sequence: number): number {
-  const { bytes, first_seq: first, last_seq: last } = state;
-  if (last < sequence) return bytes;
-  return (bytes * Math.min(last - sequence, last - first + 1)) / Math.max(1, last - first + 1);
+  const groups = streams.flatMap(({ config, cluster }) =>
+    cluster?.raft_group ? [[keyOf({ account, stream: config.name }), cluster.raft_group] as const] : [],
+  );
+  return { results, raftGroups: groups.slice(0, 3), present, vanished, blocked: [...blocked, ...held] };
 }

@@ -1,6 +1,7 @@
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Run } from "../../repository/runs/run.ts";
+import type { PieceWriter } from "../../repository/snapshots/catalogue.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Context } from "../../system/context.ts";
 import type { MergeBudget } from "./merge-levels.ts";
@@ -27,6 +28,10 @@ export interface StoreContext extends Context {
   readonly packUsage: PackUsage;
   /** Without it, small segments are not merged. */
   readonly mergeBudget?: MergeBudget | undefined;
+  /** Stores the new messages of large streams that delete only their oldest ones. */
+  readonly lasting: PieceWriter;
+  /** Set in a repack: the segments in these packs are read from the server, and go to this writer. */
+  readonly leaving?: { readonly packs: ReadonlySet<string>; readonly writer: PieceWriter } | undefined;
   /** Names of streams whose messages are deleted on purpose. */
   readonly expectPurges: readonly string[];
   /** When the run began, by the store's clock; RFC 3339. */

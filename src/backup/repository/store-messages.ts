@@ -107,7 +107,10 @@ export async function readStream(context: StoreContext, first: SeenStream, readi
   if (bySequence) return bySequence;
   const takenAt = now();
   const { sink, live, lastSequence } = await readBySnapshot(session, info, { ...reading, signal, scratch });
-  const read = await readOn(context, { info, takenAt, live, sink, through: lastSequence }, { hasMissed: true });
+  // The server's time has gone on as much since it was asked.
+  const ts = info.ts && new Date(Date.parse(info.ts) + Date.parse(takenAt) - Date.parse(first.takenAt)).toISOString();
+  const taken = { info: { ...info, ...(ts && { ts }) }, takenAt, live, sink, through: lastSequence };
+  const read = await readOn(context, taken, { hasMissed: true });
   const missing = await undelivered(context, info, { arrived: live, through: lastSequence });
   if (!missing?.count) return read;
   const [lacking] = sequenceDifference(missing, "missing");

@@ -17,6 +17,7 @@ import { readConsumerStates } from "./consumer-states.ts";
 import { compareEnd } from "./continue-stream.ts";
 import { sizeDisagrees } from "./disagreement.ts";
 import { comparedInFull, overdue } from "./due-slice.ts";
+import type { JudgedBy } from "./followed-losses.ts";
 import { readIntact } from "./intact-record.ts";
 import { hasOpenLoss, judgeHistory } from "./judge-history.ts";
 import { type SeenStream, seeStream } from "./live-messages.ts";
@@ -34,16 +35,17 @@ export interface StoredInRun {
 }
 
 /**
- * Stores the current state of one stream. `listed`: the stream from the account's list. `before`: its entry from the
- * last run. Returns undefined if a restore is changing the stream.
+ * Stores the current state of one stream. `listed`: the stream from the account's list. `judgedBy`: its last backup.
+ * Returns undefined if a restore is changing the stream.
  *
  * Throws what reading the stream and writing to the repository throw.
  */
 export async function storeStream(
   context: StoreContext,
   listed: StreamInfo,
-  before: StreamEntry | undefined,
+  judgedBy: JudgedBy | undefined,
 ): Promise<StoredInRun | undefined> {
+  const { entry: before, loss } = judgedBy ?? {};
   const { session, repository, account, isSafety } = context;
   const { name } = listed.config;
   const intact = before && (await readIntact(repository, before.record, context.damaged));
@@ -63,7 +65,10 @@ export async function storeStream(
   if ((disagrees || (before && hasOpenLoss(before))) && context.restores.postpones({ account, stream: name }))
     return undefined;
   const isInDoubt = disagrees || (before !== undefined && context.isSuspect(before));
-  const early = last && (await checkBackup(context, last, { info: seen.info, isInDoubt }));
+  const early: CheckedBackup | undefined =
+    last && loss?.diverged !== undefined
+      ? { kind: "diverged", reason: loss.diverged }
+      : last && (await checkBackup(context, last, { info: seen.info, isInDoubt }));
   const isRight = early?.kind === "unread" || (early?.kind === "confirmed" && early.record === known);
   if (before && intact?.isWhole && isUnchanged && isRight && context.restores.since(before).length === 0) {
     const entry = { ...before, takenAt: context.started, vanishedAt: null, compared: early.compared, isSafety };
@@ -78,7 +83,8 @@ export async function storeStream(
       ? await storeChanges(context, first, { last, checked: early, isInDoubt })
       : await storeFirst(context, first);
   const { info, takenAt, live, through, exactThrough, marks } = stored;
-  const history = last && (await judgeHistory(context, last, { ...stored, checked, isContinued: how === "continued" }));
+  const judged = { ...stored, checked, isContinued: how === "continued", lostOfLog: loss?.lost };
+  const history = last && (await judgeHistory(context, last, judged));
   if (last && history === undefined) return undefined;
   const { notes = [], difference, pinned, beforeLosses = before?.beforeLosses } = history ?? {};
   if (difference) await ifWritable(markDifference(repository, difference));
@@ -88,7 +94,7 @@ export async function storeStream(
   if (pinned && before && known) {
     // The older losses name their own packs.
     const packs = intact.isWhole ? packsOfRecord({ ...known, before: [] }) : before.packs;
-    earlier.unshift({ record: before.record, packs, takenAt: known.takenAt, ...pinned });
+    earlier.unshift({ record: before.record, packs, takenAt: known.takenAt, followed: loss?.followed, ...pinned });
   }
   const segments = await compactSegments(context, stored);
   const merged = await mergeSegments(context, { ...stored, segments }, known);
@@ -102,6 +108,7 @@ export async function storeStream(
     consumers: exactConsumers ?? consumers,
     cluster: info.cluster?.name,
     takenAt,
+    serverTime: info.ts,
     live,
     through,
     exactThrough,

@@ -1,10 +1,11 @@
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { storedBytes } from "../../jetstream/limit-of.ts";
+import { overwritesMessages, removesAcknowledged, storedBytes } from "../../jetstream/limit-of.ts";
 import { marked } from "../../repository/snapshots/keyed-hash.ts";
 import { firstRowAfter, rowsOf } from "../../repository/snapshots/segment-reader.ts";
 import type { MessageMark, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { bytesAbove } from "./bytes-above.ts";
 import type { Continuation, ContinuityCheck } from "./continue-stream.ts";
 import type { MessageSink } from "./read-messages.ts";
 import { SegmentStore } from "./segment-store.ts";
@@ -37,7 +38,11 @@ export class StreamSink implements MessageSink {
     this.#base = base;
     this.#info = info;
     this.#keptLive = known?.live.upTo(plan.keptThrough);
-    this.#store = new SegmentStore(run.messages, repository.hash, { known: known?.segments ?? [], progress });
+    const staying = (known?.segments ?? []).filter(({ pack }) => !context.leaving?.packs.has(pack));
+    this.#store = new SegmentStore(isLasting(info, known) ? context.lasting : run.messages, repository.hash, {
+      known: staying,
+      progress,
+    });
     this.writes = new UnfinishedWrites(info.config);
     const stream = info.config.name;
     // Checkpoints let the next run resume if this one is killed.
@@ -105,6 +110,15 @@ export class StreamSink implements MessageSink {
     return { segments, marks: inOrder([...older, ...lastOf(this.#store.marks, live)]) };
   }
 }
+
+/** Less than this is merged later, and so written again anyway. */
+const lastingBytes = 4 * 1024 * 1024;
+
+/** Whether the stream adds so much that it should not be repacked for the deletions of buckets and queues. */
+const isLasting = (info: StreamInfo, known: StreamRecord | undefined): boolean =>
+  !overwritesMessages(info.config) &&
+  !removesAcknowledged(info.config) &&
+  bytesAbove(info, known?.through ?? 0) >= lastingBytes;
 
 const lastOf = (marks: readonly MessageMark[], live: SequenceRanges): readonly MessageMark[] =>
   inOrder(marks.filter(({ sequence }) => live.has(sequence))).slice(-2 * marked);

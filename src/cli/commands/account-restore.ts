@@ -66,7 +66,7 @@ function restore(
   const pending = { near: [path, ...(flags.safetyDir ? [flags.safetyDir] : [])], command: restoreCommand(command) };
   return withSession(context, { pending }, async (connected) => {
     const { restoreAccountBackup } = await import("../../restore/restore-account-backup.ts");
-    const recordIn = flags.dryRun ? undefined : await configuredRepository(command);
+    const recordIn = flags.dryRun ? undefined : await configuredRepository(command, connected.session);
     return await restoreAccountBackup(context, connected.session, {
       path,
       words: accountWords([resolve(path)], flags),

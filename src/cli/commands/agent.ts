@@ -1,13 +1,13 @@
 import { type Command, Option } from "commander";
 import type { AgentHost } from "../../agent/agent-host.ts";
-import type { AgentEvent } from "../../agent/job-context.ts";
+import type { AgentEnd, AgentEvent } from "../../agent/job-context.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
 import { ExitCode } from "../../errors.ts";
 import { errorJson } from "../../results/error-json.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import type { Context } from "../../system/context.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
-import { openRepository, storeOf } from "../options/repository-options.ts";
+import { openWhole, storeOf } from "../options/repository-options.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { jsonOption } from "../options/shared-options.ts";
 import { printJson, printSummary, printText } from "../output/print-text.ts";
@@ -58,6 +58,7 @@ export function registerAgent(parent: Command): void {
       stopping: "stopping",
       onHangUp: () => reload.now(),
       call: (context) => run(context, flags, reload),
+      exitCode: exitCodeAt,
       renderer: logRenderer,
     });
   });
@@ -90,7 +91,7 @@ export function registerAgent(parent: Command): void {
 const host: AgentHost = {
   tool,
   openStore: storeOf,
-  openRepository: (settings, wrap) => openRepository(settings, { wrap }),
+  openRepository: (settings, wrap) => openWhole(settings, { wrap }),
   preparePage: async (settings) => {
     const { prepareAgentPage } = await import("../../web/server/agent-page.ts");
     return await prepareAgentPage(settings, tool);
@@ -104,18 +105,23 @@ async function run(
   context: CommandContext<AgentEvent>,
   { config, shard }: AgentFlags,
   reload: { now: () => void },
-): Promise<void> {
+): Promise<AgentEnd> {
   keepHeapSmall();
   const { keepAgent } = await import("../../agent/keep-agent.ts");
   // Neither a store that does not answer nor work that was left behind may hold up the end.
+  const end: AgentEnd = { signal: context.signal };
   const leaveAfter = (ms: number): unknown =>
-    context.clock.after(ms, () => process.exit(ExitCode.ok), { inBackground: true });
+    context.clock.after(ms, () => process.exit(exitCodeAt(end)), { inBackground: true });
   context.signal.addEventListener("abort", () => leaveAfter(endMs.all));
-  await keepAgent(context, { path: config, host, reload, shard });
+  await keepAgent({ ...context, end }, { path: config, host, reload, shard });
   leaveAfter(endMs.rest);
+  return end;
 }
 
-const logRenderer: Renderer<void, AgentEvent> = {
+/** The log has said what is missing. */
+const exitCodeAt = ({ unstored }: AgentEnd): ExitCode => unstored?.exitCode ?? ExitCode.ok;
+
+const logRenderer: Renderer<AgentEnd, AgentEvent> = {
   eventJson: ({ kind, at, text, hint, failed }) => printJson({ type: kind, time: at, text, hint, failed }),
   eventText({ kind, at, text, hint, failed }) {
     // A log can go on for days, so each line has its date. Further lines are indented, so that no

@@ -7,7 +7,7 @@ import { recoveryOutcomeJson } from "../../results/cluster-plan-json.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
 import {
   addRecoveryOptions,
-  openBackupSources,
+  openRecoverySources,
   operatorWords,
   type RecoveryFlags,
 } from "../options/recovery-options.ts";
@@ -17,7 +17,7 @@ import { durationOption } from "../options/values.ts";
 import { printJson, printMessage, printText, useColor } from "../output/print-text.ts";
 import { suggestForSite } from "../output/suggest.ts";
 import { performCommand } from "../perform-command.ts";
-import { connectCluster, redraws } from "../run-command.ts";
+import { redraws } from "../run-command.ts";
 import { tool } from "../version.ts";
 import { showClusterPlan } from "./cluster-plan.ts";
 
@@ -71,7 +71,7 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
   let printPlan: ReturnType<typeof planPrinter> | undefined;
   await performCommand<RecoveryOutcome, ApplyStart | Extract<RecoveryEvent, { kind: "planned" }>>(command, {
     validate: () => validate(flags),
-    call: async ({ signal, onEvent }) => {
+    call: async ({ signal, use, onEvent }) => {
       const { applyRecovery } = await import("../../cluster/apply/apply-recovery.ts");
       const { confirmStep } = await import("../confirm.ts");
       const { readPlanFile } = await import("../read-plan-file.ts");
@@ -83,9 +83,8 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
       };
       return await applyRecovery(
         {
-          connect: () => connectCluster(command, signal),
           words: operatorWords(flags),
-          ...(await openBackupSources(flags)),
+          ...(await openRecoverySources({ command, signal, use }, flags)),
           accept: flags.accept ?? [],
           ledger: flags.ledger,
           liftInactiveThreshold: flags.liftInactiveThreshold,

@@ -4,13 +4,12 @@ import { ExitCode } from "../../errors.ts";
 import { examinationJson } from "../../results/cluster-status-json.ts";
 import { groupDigits } from "../../text/text.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
-import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/recovery-options.ts";
+import { addRepositorySource, type BackupSourceFlags, openRecoverySources } from "../options/recovery-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";
 import { printJson, printMessage, printNotice, printText, useColor } from "../output/print-text.ts";
 import { suggestForSite } from "../output/suggest.ts";
 import { performCommand } from "../perform-command.ts";
-import { connectCluster } from "../run-command.ts";
 import { reportReading } from "./cluster-plan.ts";
 
 interface DoctorFlags extends BackupSourceFlags {
@@ -47,12 +46,12 @@ export function registerClusterDoctor(parent: Command): void {
   addLedgerOptions(addRepositorySource(command));
   addSiteOptions(addClusterOptions(command)).action((flags: DoctorFlags) =>
     performCommand(command, {
-      call: async ({ signal }) => {
+      call: async ({ signal, use }) => {
         const { examineCluster } = await import("../../cluster/status/read-cluster-status.ts");
         const { blindSpots } = await import("../../cluster/state/blind-spots.ts");
-        const { backups, repository } = await openBackupSources(flags);
+        const { backups, repository, connect } = await openRecoverySources({ command, signal, use }, flags);
         const { examination, clusterState } = await examineCluster({
-          connect: () => connectCluster(command, signal),
+          connect,
           ledger: flags.ledger,
           once: flags.once ?? false,
           backups: flags.backups && backups,

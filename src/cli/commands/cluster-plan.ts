@@ -6,7 +6,7 @@ import { countText, formatBytes } from "../../text/text.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
 import {
   addRecoveryOptions,
-  openBackupSources,
+  openRecoverySources,
   operatorWords,
   type RecoveryFlags,
 } from "../options/recovery-options.ts";
@@ -15,7 +15,6 @@ import { addSiteOptions } from "../options/site-options.ts";
 import { printJson, printMessage, printNotice, printText, useColor } from "../output/print-text.ts";
 import { suggestForSite } from "../output/suggest.ts";
 import { performCommand } from "../perform-command.ts";
-import { connectCluster } from "../run-command.ts";
 
 export function registerClusterPlan(parent: Command): void {
   const command = parent
@@ -45,13 +44,12 @@ export function registerClusterPlan(parent: Command): void {
 /** Plans a recovery and prints the plan: `cluster plan`, and `cluster apply --dry-run`. */
 export function showClusterPlan(command: Command, flags: RecoveryFlags): Promise<void> {
   return performCommand(command, {
-    call: async ({ signal }) => {
+    call: async ({ signal, use }) => {
       const { planRecovery } = await import("../../cluster/apply/plan-recovery.ts");
       const { tellNewLedger } = await import("../../cluster/status/probe-request.ts");
       const planned = await planRecovery({
-        connect: () => connectCluster(command, signal),
         ledger: flags.ledger,
-        ...(await openBackupSources(flags)),
+        ...(await openRecoverySources({ command, signal, use }, flags)),
         accept: flags.accept ?? [],
         words: operatorWords(flags),
         signal,

@@ -107,10 +107,10 @@ async function watchAsTyped(
   const { checkLedger, openLedger } = await import("../../cluster/ledger/open-ledger.ts");
   const { tellNewLedger } = await import("../../cluster/status/probe-request.ts");
   await checkLedger(flags.ledger);
-  const sources = await openBackupSources(flags);
   const open = (told?: readonly string[]): Promise<ClusterSession> => connectCluster(command, signal, told);
   await using opening = new AsyncDisposableStack();
   const first = opening.use(await open());
+  const sources = await openBackupSources({ signal }, flags, () => first);
   if (auto && !first.system) {
     throw new RelightError("USAGE", "--auto needs a credential of the system account, to ask the servers", {
       hint: "Give --system-context, --system-creds, --system-nkey or --system-user.",

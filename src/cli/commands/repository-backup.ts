@@ -3,16 +3,17 @@ import type { FollowEvent } from "../../backup/follow/follower.ts";
 import type { BackupSelection } from "../../backup/repository/account-streams.ts";
 import type { RepositoryBackup } from "../../backup/repository/backup-to-repository.ts";
 import type { BackupPlan } from "../../backup/repository/plan-backup.ts";
-import { RelightError } from "../../errors.ts";
+import { ExitCode, isRelightError, RelightError } from "../../errors.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import type { AccountSessions } from "../open-session.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
-import { addRepositoryOptions, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { addRepositoryOptions, openWhole, type RepositoryFlags } from "../options/repository-options.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { dryRunOption, jsonLinesOption, progressOption } from "../options/shared-options.ts";
+import { siteNameOf } from "../options/site-choice.ts";
 import { addSiteOptions, checkSiteFlags, type SiteFlags, usesSite } from "../options/site-options.ts";
 import { durationOption, streamNames, streamToBackUp } from "../options/values.ts";
 import { type FollowedSnapshot, followRenderer } from "../output/follow-report.ts";
@@ -27,6 +28,7 @@ import {
   type ShownPlan,
 } from "../output/repository-backup-report.ts";
 import { shownNames } from "../output/shown-names.ts";
+import { printNewSite } from "../output/site-notices.ts";
 import { type CommandContext, type CommandDefinition, performCommand } from "../perform-command.ts";
 import type { DryRunFlags, ProgressFlags } from "../run-command.ts";
 import { tool } from "../version.ts";
@@ -35,6 +37,7 @@ interface Flags extends RepositoryFlags, ProgressFlags, DryRunFlags, ShardFlags,
   readonly exclude?: readonly string[];
   readonly expectPurges?: readonly string[];
   readonly compareWithin: number;
+  readonly repack?: boolean;
   readonly failUntilReleased?: boolean;
   readonly allowEmpty?: boolean;
   readonly follow?: boolean;
@@ -58,9 +61,15 @@ export function registerRepositoryBackup(parent: Command): void {
     .addOption(
       durationOption(
         "--compare-within <time>",
-        "compare every stored message with the server once in this time; 0: in this run",
+        "compare every stored message with the server, and repack, once in this time; 0: in this run",
         "7d",
       ),
+    )
+    .addOption(
+      new Option(
+        "--repack",
+        "write again what is stored beside deleted messages, so that a prune can remove those",
+      ).conflicts(["dryRun", "follow"]),
     )
     .option("--fail-until-released", "exit with 16 after earlier losses too, until they are undone or released")
     .option("--allow-empty", "succeed when the account has no streams, which is an error otherwise")
@@ -82,7 +91,7 @@ export function registerRepositoryBackup(parent: Command): void {
         "  relight backup --follow -r /backups/nats\n" +
         "  relight backup --context app --account-context billing audit -r /backups/nats\n" +
         "  relight backup --all-accounts --system-creds sys.creds --signing-keys ./keys\n" +
-        "\nExit codes: 0 all backed up, 3 some failed, 1 all failed, 16 a stream has lost data, 14 server\n" +
+        "\nExit codes: 0 all backed up, 3 some failed or were not repacked, 1 all failed, 16 a stream has lost data, 14 server\n" +
         "unreachable, 12 wrong password, 10 no repository, 130 cancelled.\n",
     );
   addSiteOptions(addConnectionOptions(command)).action(async (streams: readonly string[], flags: Flags) => {
@@ -107,11 +116,16 @@ const backingUp = (selection: Selection, flags: Flags): CommandDefinition<ShownB
   call: async (context) => {
     const { signal, clock, onEvent } = context;
     const load = () =>
-      Promise.all([import("../open-session.ts"), import("../../backup/repository/backup-to-repository.ts")]);
-    const repository = await openRepository(flags, { meanwhile: load });
-    const [, { backupToRepository }] = await load();
+      Promise.all([
+        import("../connect-site.ts"),
+        import("../../backup/repository/backup-to-repository.ts"),
+        import("../open-session.ts"),
+      ]);
+    const whole = await openWhole(flags, { meanwhile: load });
+    const [{ siteOfServers }, { backupToRepository }] = await load();
     const began = clock.monotonic();
     const { source, unreachable, shown } = await openAccounts(context);
+    const { repository, news } = await siteOfServers(context, whole, source, flags);
     const progress = context.showProgress();
     const backup = await backupToRepository(repository, source, {
       ...selection,
@@ -120,16 +134,19 @@ const backingUp = (selection: Selection, flags: Flags): CommandDefinition<ShownB
       tool,
       refuseUnknown: true,
       compareWithinMs: flags.compareWithin,
+      repack: flags.repack,
       onRead: (done, total) => progress.update({ label: "streams", phase: "reading", done, total }),
       onResult: (result) => onEvent({ result, name: shown.nameOf(result) }),
     });
     progress.clear();
     await warnOfSlips(flags, backup);
-    return { backup, accounts: shown, seconds: (clock.monotonic() - began) / 1_000 };
+    const seconds = (clock.monotonic() - began) / 1_000;
+    return { backup, site: repository.site.name, news, accounts: shown, seconds, isRepack: flags.repack };
   },
-  exitCode: ({ backup: { results, failedAccounts, snapshot, blocked, losses }, accounts: { isSite } }) => {
+  exitCode: ({ backup: { results, failedAccounts, snapshot, blocked, losses, repack }, accounts: { isSite } }) => {
     const hasLoss = blocked.length > 0 || (Boolean(flags.failUntilReleased) && losses.length > 0);
-    return exitCodeOfRun({ results, failedAccounts, unexpected: snapshot.unexpected, hasLoss, isSite });
+    const code = exitCodeOfRun({ results, failedAccounts, unexpected: snapshot.unexpected, hasLoss, isSite });
+    return code === ExitCode.ok && flags.repack && repack.left.length > 0 ? ExitCode.incomplete : code;
   },
   renderer: backupRenderer,
 });
@@ -137,13 +154,14 @@ const backingUp = (selection: Selection, flags: Flags): CommandDefinition<ShownB
 /** Its exit code is the one that the backup would have. */
 const planning = (selection: Selection, flags: Flags): CommandDefinition<ShownPlan, never> => ({
   call: async (context) => {
-    const load = () => Promise.all([import("../open-session.ts"), import("../../backup/repository/plan-backup.ts")]);
-    const repository = await openRepository(flags, { meanwhile: load });
-    const [, { planBackup }] = await load();
+    const load = () => Promise.all([import("../connect-site.ts"), import("../../backup/repository/plan-backup.ts")]);
+    const whole = await openWhole(flags, { meanwhile: load });
+    const [{ siteOfServers }, { planBackup }] = await load();
     const { source, unreachable, shown } = await openAccounts(context);
+    const { repository, news } = await siteOfServers(context, whole, source, flags);
     const plan = await planBackup(repository, source, { ...selection, unreachable, signal: context.signal });
     await warnOfSlips(flags, plan);
-    return { plan, accounts: shown };
+    return { plan, site: repository.site.name, news, accounts: shown };
   },
   exitCode: ({ plan, accounts: { isSite } }) =>
     exitCodeOfRun({ ...plan, isSite, hasLoss: Boolean(flags.failUntilReleased) && plan.losses.length > 0 }),
@@ -157,29 +175,50 @@ const following = (
 ): CommandDefinition<RepositoryBackup, FollowEvent | FollowedSnapshot> => ({
   stopping: "storing the last changes",
   storesAtStop: true,
-  call: async ({ command, signal, onEvent, use }) => {
+  call: async ({ command, signal, clock, onEvent, use }) => {
     const loading = Promise.all([
       import("../../backup/follow/follow-streams.ts"),
       import("../../backup/follow/reconnecting-accounts.ts"),
       import("../../jetstream/accounts/kept-sessions.ts"),
       import("../open-session.ts"),
       import("../open-site.ts"),
+      import("../connect-site.ts"),
     ]);
-    const repository = await openRepository(flags);
-    const [{ followStreams }, { ReconnectingAccounts }, { KeptSessions }, { openAccountSessions }, { openSite }] =
-      await loading;
+    const whole = await openWhole(flags);
+    const [
+      { followStreams },
+      { ReconnectingAccounts },
+      { KeptSessions },
+      { openAccountSessions },
+      { openSite },
+      { siteOfServers },
+    ] = await loading;
     const accounts = use(new ReconnectingAccounts((connecting) => openAccountSessions(command, connecting)));
     const site = usesSite(command) ? use(new KeptSessions(use(await openSite(command, signal)))) : undefined;
-    return await followStreams(repository, {
-      ...selection,
-      tool,
-      signal,
-      compareWithinMs: flags.compareWithin,
-      snapshotEveryMs: flags.snapshotEvery,
-      connect: async () => site ?? (await accounts.connect(signal)),
-      onEvent,
-      onSnapshot: (backup) => onEvent({ backup }),
-    });
+    const connect = async () => site ?? (await accounts.connect(signal));
+    for (;;) {
+      const connected = await connect();
+      const servers = "survey" in connected ? connected : connected.sessions;
+      const { repository, news } = await siteOfServers({ signal }, whole, servers, flags);
+      printNewSite(news);
+      try {
+        return await followStreams(repository, {
+          ...selection,
+          tool,
+          signal,
+          siteName: siteNameOf(flags),
+          compareWithinMs: flags.compareWithin,
+          snapshotEveryMs: flags.snapshotEvery,
+          connect,
+          onEvent,
+          onSnapshot: (backup) => onEvent({ backup }),
+        });
+      } catch (error) {
+        if (!isRelightError(error, "SITE_CHANGED") || signal.aborted) throw error;
+        printMessage(`${error.message}, so following begins anew.\n`);
+        await clock.sleep(1_000, signal);
+      }
+    }
   },
   renderer: followRenderer,
 });

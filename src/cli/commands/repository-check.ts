@@ -1,24 +1,35 @@
 import type { Command } from "commander";
-import { ExitCode } from "../../errors.ts";
+import { ExitCode, hintOf } from "../../errors.ts";
 import type { SetupCheck } from "../../maintenance/check/setup-check.ts";
+import type { StoreReport } from "../../maintenance/check/try-store.ts";
+import { isStoreUrl } from "../../repository/store/store-kinds.ts";
 import { errorJson } from "../../results/error-json.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import {
   addRepositoryOptions,
   examples,
-  openRepository,
+  openWhole,
   type RepositoryFlags,
   repositoryAddress,
+  storeOf,
 } from "../options/repository-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
+import { siteNameOf } from "../options/site-choice.ts";
 import { addSiteOptions, checkSiteFlags } from "../options/site-options.ts";
 import { printSummary, printText } from "../output/print-text.ts";
 import type { Renderer } from "../output/renderer.ts";
+import { reportTool, storeReportText } from "../output/store-report.ts";
 import { suggest } from "../output/suggest.ts";
 import { performCommand } from "../perform-command.ts";
 
 interface Flags extends RepositoryFlags {
   readonly allowEmpty?: boolean;
+  readonly thorough?: boolean;
+}
+
+interface Checked {
+  readonly checks: readonly SetupCheck[];
+  readonly report?: StoreReport | undefined;
 }
 
 export function registerRepositoryCheck(parent: Command): void {
@@ -32,6 +43,7 @@ export function registerRepositoryCheck(parent: Command): void {
       ),
   )
     .option("--allow-empty", "accept an account without streams")
+    .option("--thorough", "also test the store in depth, and print a report that is fit for a bug")
     .addOption(jsonOption())
     .addHelpText(
       "after",
@@ -39,42 +51,54 @@ export function registerRepositoryCheck(parent: Command): void {
         "Exit codes: 0 all checks passed. Otherwise the first failure decides: 10 no repository, 12 wrong password, 14 the\n" +
         "server or the store cannot be reached or refuses something, 1 anything else.\n",
     );
-  addSiteOptions(addConnectionOptions(command)).action(async ({ allowEmpty, ...flags }: Flags) => {
+  addSiteOptions(addConnectionOptions(command)).action(async ({ allowEmpty, thorough, ...flags }: Flags) => {
     await performCommand(command, {
       validate: () => checkSiteFlags(command, { isWhole: true }),
       renderer,
-      exitCode: (checks) => checks.find(({ error }) => error)?.error?.exitCode ?? ExitCode.ok,
+      exitCode: ({ checks }) => checks.find(({ error }) => error)?.error?.exitCode ?? ExitCode.ok,
       call: async (context) => {
         const { openAccounts } = await import("../open-session.ts");
         const { checkSetup } = await import("../../maintenance/check/check-setup.ts");
         const checks: SetupCheck[] = [];
         const setup = {
           address: repositoryAddress(flags),
-          openRepository: () => openRepository(flags),
+          openRepository: () => openWhole(flags),
           openAccounts: () => openAccounts(command, context.signal),
+          siteName: siteNameOf(flags),
           allowEmpty,
         };
         for await (const check of checkSetup(context, setup)) {
-          // A wrong flag or a fault of Relight says nothing about the setup.
-          if (check.error?.exitCode === ExitCode.usage || check.error?.code === "INTERNAL") throw check.error;
+          // A wrong flag or a fault of Relight says nothing about the setup. One account's fault stops no other's check.
+          const isSlip = check.error?.exitCode === ExitCode.usage || check.error?.code === "INTERNAL";
+          if (isSlip && check.account === undefined) throw check.error;
           checks.push(check);
           context.onEvent(check);
         }
-        return checks;
+        // The trials would make the directory that a mistyped path names.
+        const isMissing = !isStoreUrl(setup.address) && checks[0]?.error?.code === "REPOSITORY_NOT_FOUND";
+        if (!thorough || isMissing) return { checks };
+        const { tryStore } = await import("../../maintenance/check/try-store.ts");
+        const { report, error } = await tryStore(context, setup.address, (repository) =>
+          storeOf({ ...flags, repository }),
+        );
+        const check = { name: "conformance", text: error?.message ?? "the store passes every trial", error } as const;
+        context.onEvent(check);
+        return { checks: [...checks, check], report };
       },
     });
   });
 }
 
-const renderer: Renderer<readonly SetupCheck[], SetupCheck> = {
-  eventText({ name, text, error }) {
-    printText(`${error ? "FAILED" : "ok    "}  ${name}: ${text}\n`);
-    if (error) printText(`        ${suggest(error.hint)}\n`);
+const renderer: Renderer<Checked, SetupCheck> = {
+  eventText({ name, text, warning, error }) {
+    printText(`${error ? "FAILED" : warning ? "note  " : "ok    "}  ${name}: ${text}\n`);
+    if (error || warning) printText(`        ${error ? suggest(hintOf(error)) : warning}\n`);
   },
-  json(results, exitCode) {
-    const checks = results.map(({ name, text, error }) => {
-      return { name, ok: error === undefined, text, error: error && errorJson(error) };
+  text: ({ report }) => report && printText(storeReportText(report)),
+  json({ checks: results, report }, exitCode) {
+    const checks = results.map(({ name, text, warning, error }) => {
+      return { name, ok: error === undefined, text, warning, error: error && errorJson(error) };
     });
-    printSummary("check", exitCode, { checks });
+    printSummary("check", exitCode, { checks, store_report: report && { tool: reportTool(), ...report } });
   },
 };

@@ -6,7 +6,8 @@ import { errorsOf, exitCodeOf } from "../../results/exit-code-of.ts";
 import { copiedSnapshotJson } from "../../results/repository-json.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import { snapshotName } from "../options/moments.ts";
-import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { openSites } from "../options/open-sites.ts";
+import { addRepositoryOptions, examples, openWhole, type RepositoryFlags } from "../options/repository-options.ts";
 import { dryRunOption, jsonLinesOption, progressOption } from "../options/shared-options.ts";
 import { addTargetStoreOptions, targetStoreSettings } from "../options/store-options.ts";
 import { collect } from "../options/values.ts";
@@ -47,17 +48,21 @@ export function registerCopy(parent: Command): void {
     return performCommand(command, {
       call: async ({ signal, onEvent, showProgress }) => {
         const { copySnapshots } = await import("../../maintenance/copy/copy-snapshots.ts");
-        const [source, target] = [await openRepository(flags), await openTarget(flags)];
+        const { siteInCopy } = await import("../../maintenance/copy/copy-sites.ts");
+        const [{ sites }, target] = [await openSites(flags), await openTarget(flags)];
         const progress = showProgress();
-        const copy = await copySnapshots(source, target, {
-          snapshots: snapshots.length > 0 ? snapshots : undefined,
-          tool,
-          dryRun,
-          signal,
-          onBytes: ({ id, done, total }) => progress.update({ label: id, phase: "copying", done, total }),
-          onResult: onEvent,
-        });
-        return { ...copy, address: target.store.address };
+        const copies = await Array.fromAsync(sites, async (source) =>
+          copySnapshots(source, await siteInCopy(source, target, dryRun), {
+            snapshots: snapshots.length > 0 ? snapshots : undefined,
+            tool,
+            dryRun,
+            signal,
+            onBytes: ({ id, done, total }) => progress.update({ label: id, phase: "copying", done, total }),
+            onResult: onEvent,
+          }),
+        );
+        const there = copies.reduce((sum, copy) => sum + copy.there, 0);
+        return { results: copies.flatMap(({ results }) => results), there, address: target.store.address };
       },
       exitCode: ({ results }) => exitCodeOf(errorsOf(results), results.length),
       renderer: copyRenderer(dryRun),
@@ -109,7 +114,7 @@ function openTarget(flags: TargetFlags & RepositoryFlags): Promise<Repository> {
     passwordFile: toPasswordFile,
     passwordCommand: toPasswordCommand,
   };
-  return openRepository(
+  return openWhole(
     { repository: to, ...own, identity: toIdentity, limitUpload, limitDownload },
     { source: { variable: "RELIGHT_TO_PASSWORD", question: `Password of ${to}: ` } },
   );

@@ -8,13 +8,14 @@ import {
   addRepositoryOptions,
   examples,
   newPassword,
-  openRepository,
+  openWhole,
   type RepositoryFlags,
   sameHolder,
   storeOf,
 } from "../options/repository-options.ts";
 import { dryRunOption, jsonOption } from "../options/shared-options.ts";
 import { collect } from "../options/values.ts";
+import { oldVersionsJson, warnOfOldVersions } from "../output/old-key-versions.ts";
 import { printMessage, printSummary, printText } from "../output/print-text.ts";
 import { suggest } from "../output/suggest.ts";
 import { renderTable } from "../output/table.ts";
@@ -74,7 +75,7 @@ async function init(command: Command, flags: InitFlags): Promise<Initialized> {
   const { Repository } = await import("../../repository/repository.ts");
   const store = await storeOf(flags);
   const { address } = store;
-  const found = flags.ifMissing ? await openRepository(flags).catch(ignoring("REPOSITORY_NOT_FOUND")) : undefined;
+  const found = flags.ifMissing ? await openWhole(flags).catch(ignoring("REPOSITORY_NOT_FOUND")) : undefined;
   if (found) return { address, id: found.config.id, wasThere: true };
   await Repository.refuseUsed(store);
   if (flags.dryRun) return { address, id: null, wasThere: false };
@@ -124,7 +125,7 @@ export function registerKey(parent: Command): void {
   add.action(({ dryRun = false, ...flags }: KeyFlags) =>
     performCommand(add, {
       call: async () => {
-        const { keyRing } = await openRepository(flags);
+        const { keyRing } = await openWhole(flags);
         const holder = flags.recipient?.length
           ? { recipients: flags.recipient }
           : await newPassword({ passwordFile: flags.newPasswordFile });
@@ -144,13 +145,16 @@ export function registerKey(parent: Command): void {
   list.action((flags: KeyFlags) =>
     performCommand(list, {
       call: async () => {
-        const { listKeys } = await import("../../repository/keys/key-ring.ts");
+        const { listKeys } = await import("../../repository/keys/key-files.ts");
         return await listKeys(await storeOf(flags));
       },
       renderer: {
         text: (keys) => {
           const rows = keys.map(({ id, opens, added }) => [id, opens, added.slice(0, 19)]);
           printText(renderTable(["Key", "Opens with", "Added"], rows));
+          for (const { id } of keys.filter(({ withdrawn }) => withdrawn)) {
+            printText(`${id} was removed, but the store keeps it. It still reads backups.\n`);
+          }
         },
         json: (keys, exitCode) => printSummary("key list", exitCode, { keys }),
       },
@@ -166,14 +170,15 @@ export function registerKey(parent: Command): void {
   remove.action((id: string, { dryRun = false, ...flags }: KeyFlags) =>
     performCommand(remove, {
       call: async () => {
-        const { refuseLosingKeys } = await import("../../repository/keys/key-ring.ts");
-        const repository = await openRepository(flags);
-        await refuseLosingKeys(repository);
-        await repository.keyRing.remove(id, { dryRun });
+        const { removeKey } = await import("../../maintenance/rotate-keys.ts");
+        return await removeKey(await openWhole(flags), id, { dryRun });
       },
       renderer: {
         text: () => printText(`${dryRun ? "Would remove" : "Removed"} key ${id}\n`),
-        json: (_removed, exitCode) => printSummary("key remove", exitCode, { dry_run: dryRun, id }),
+        json: (oldVersions, exitCode) =>
+          printSummary("key remove", exitCode, { dry_run: dryRun, id, old_versions: oldVersionsJson(oldVersions) }),
+        remarks: (oldVersions) =>
+          warnOfOldVersions(oldVersions, "It opens all backups, also new ones until you rotate the keys."),
       },
     }),
   );

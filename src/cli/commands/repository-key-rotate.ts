@@ -3,12 +3,13 @@ import {
   addRepositoryOptions,
   examples,
   newPassword,
-  openRepository,
+  openWhole,
   type RepositoryFlags,
   sameHolder,
 } from "../options/repository-options.ts";
 import { dryRunOption, jsonOption } from "../options/shared-options.ts";
 import { collect } from "../options/values.ts";
+import { oldVersionsJson, warnOfOldVersions } from "../output/old-key-versions.ts";
 import { printSummary, printText } from "../output/print-text.ts";
 import { performCommand } from "../perform-command.ts";
 import type { DryRunFlags } from "../run-command.ts";
@@ -40,9 +41,13 @@ export function registerKeyRotate(parent: Command): void {
     );
   command.action(({ dryRun = false, removeOthers = false, ...flags }: Flags) =>
     performCommand(command, {
-      call: async () => {
+      call: async (context) => {
         const { rotateKeys } = await import("../../maintenance/rotate-keys.ts");
-        return await rotateKeys(await openRepository(flags), { dryRun, removeOthers, holder: () => holderOf(flags) });
+        return await rotateKeys(context, await openWhole(flags), {
+          dryRun,
+          removeOthers,
+          holder: () => holderOf(flags),
+        });
       },
       renderer: {
         text: ({ id, removed }) => {
@@ -51,7 +56,13 @@ export function registerKeyRotate(parent: Command): void {
             `${lost}${id === null ? "New keys would be made.\n" : `New keys are in use. The only key is ${id}.\n`}`,
           );
         },
-        json: (rotation, exitCode) => printSummary("key rotate", exitCode, { dry_run: dryRun, ...rotation }),
+        json: ({ oldVersions, ...rotation }, exitCode) =>
+          printSummary("key rotate", exitCode, {
+            dry_run: dryRun,
+            ...rotation,
+            old_versions: oldVersionsJson(oldVersions),
+          }),
+        remarks: ({ oldVersions }) => warnOfOldVersions(oldVersions, "It opens the backups from before this rotation."),
       },
     }),
   );

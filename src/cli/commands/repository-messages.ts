@@ -4,7 +4,8 @@ import type { StreamSource } from "../../source/repository-source.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
 import { keyHelp, type MessageFlags, wantedValue } from "../options/message-options.ts";
 import { parseMoment, snapshotName } from "../options/moments.ts";
-import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { openRepository } from "../options/open-sites.ts";
+import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
 import { parsePositive, streamInRepository } from "../options/values.ts";
 import { messageLine } from "../output/message-lines.ts";
@@ -47,7 +48,11 @@ export function registerRepositoryList(parent: Command): void {
         const { statesOf } = await import("../../source/choose-state.ts");
         return [...(await statesOf(await openRepository(flags), { snapshot, at: flags.at })).values()];
       },
-      renderer: { text: printEntries, json: (states) => printEntriesJson("ls", states), remarks: warnOfOtherTimes },
+      renderer: {
+        text: printEntries,
+        json: (states) => printEntriesJson("ls", [{ states }]),
+        remarks: warnOfOtherTimes,
+      },
     });
   });
 }

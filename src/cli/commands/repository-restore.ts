@@ -1,7 +1,6 @@
 import { dirname, join, resolve } from "node:path";
 import { type Command, Option } from "commander";
 import { RelightError } from "../../errors.ts";
-import type { Repository } from "../../repository/repository.ts";
 import type { AccountEvent, RestoredAccount } from "../../restore/repository/restore-account.ts";
 import type { RestoredAccounts, SiteEvent } from "../../restore/repository/restore-all-accounts.ts";
 import { exitCodeOfRestore } from "../../results/restore-result-json.ts";
@@ -15,12 +14,14 @@ import { addConnectionOptions } from "../options/connection-options.ts";
 import { salvageHelp } from "../options/edit-options.ts";
 import { parseMoment, snapshotName } from "../options/moments.ts";
 import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../options/one-stream-options.ts";
-import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { openRepository } from "../options/open-sites.ts";
+import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags, restoreOptionsOf } from "../options/restore-options.ts";
-import { accountWords, shardOf, siteWords, timesPrinter } from "../options/run-words.ts";
+import { accountWords, routeWords, shardOf, siteWords, timesPrinter } from "../options/run-words.ts";
 import { addRestoreShardOptions, type RestoreShardFlags } from "../options/shard-option.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
+import { toSiteOption } from "../options/site-choice.ts";
 import { usesSite } from "../options/site-options.ts";
 import {
   addSiteRestoreOptions,
@@ -33,6 +34,7 @@ import { exitCodeOfSalvage, lostJson, printGone, printLost } from "../output/lef
 import { printSummary, printText, printWarnings } from "../output/print-text.ts";
 import { accountRenderer, exitCodeOfEnd, siteRenderer } from "../output/repository-restore-report.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
+import { restoreSites } from "../restore-sites.ts";
 import { withSession } from "../run-command.ts";
 import { tool } from "../version.ts";
 
@@ -72,6 +74,7 @@ export function registerRepositoryRestore(parent: Command): void {
         "safetyDir",
       ),
     )
+    .addOption(toSiteOption())
     .option("--salvage", salvageHelp)
     .addOption(dryRunOption("say what would happen; change nothing"))
     .addHelpText(
@@ -131,23 +134,23 @@ function restoreOne(
 ): Promise<RestoredAccount> {
   const { command } = context;
   const { at, salvage } = flags;
-  // The key from a password takes as long as connecting. A question for it waits until the server has answered.
-  let opening = flags.passwordFile || process.env.RELIGHT_PASSWORD ? openRepository(flags) : undefined;
-  opening?.catch(() => {});
-  const open = (): Promise<Repository> => (opening ??= openRepository(flags));
+  const sites = restoreSites(context, flags);
   const safetyDirectory = flags.safetyDir ?? besideRepository(flags);
   const suggested = restoreCommand(command, undefined, undefined, [typed, ...streams]);
   // A shard continues with the same command.
   const repeated: typeof suggested = (from, mode, isAll) =>
     suggested(from, isAll && flags.shard ? flags.ifExists : mode, isAll);
   const pending = { near: [safetyDirectory], command: repeated };
-  const restores = async () => ({ repository: await open(), snapshot, at, streams });
+  const restores = async () => ({ repository: (await sites()).repository, snapshot, at, streams });
   return withSession(context, { pending, restores }, async ({ session, ...opened }) => {
     const { restoreAccount } = await import("../../restore/repository/restore-account.ts");
     const { accountNameOf } = await import("../../jetstream/accounts/account-name.ts");
     const { connectedAs } = await import("../../jetstream/connected-as.ts");
     const { api } = session;
-    const [repository, connected] = await Promise.all([open(), connectedAs(api, { timeoutMs: api.timeoutMs })]);
+    const [{ repository, route }, connected] = await Promise.all([
+      sites(session),
+      connectedAs(api, { timeoutMs: api.timeoutMs }),
+    ]);
     if (!at && streams.length === 0) await printShardOnly(repository, snapshot);
     return await restoreAccount(context, session, repository, {
       snapshot,
@@ -155,8 +158,9 @@ function restoreOne(
       streams,
       salvage,
       connected,
-      words: accountWords([repository.config.id, typed, ...streams], flags, typed),
-      shard: shardOf(typed, [accountNameOf(connected), streams], flags),
+      route,
+      words: accountWords([repository.config.id, typed, ...streams, ...routeWords(route)], flags, typed),
+      shard: shardOf(typed, [accountNameOf(connected), streams, ...routeWords(route)], flags),
       options: {
         ...engineOptions(opened, flags),
         ...(await oneStreamOptions(flags)),
@@ -180,14 +184,16 @@ async function restoreAll(
   const { openSite } = await import("../open-site.ts");
   const { restoreAllAccounts } = await import("../../restore/repository/restore-all-accounts.ts");
   const access = use(await openSite(command, signal));
-  return await restoreAllAccounts(context, access, await openRepository(flags), {
+  const { repository, route } = await restoreSites(context, flags)(access);
+  return await restoreAllAccounts(context, access, repository, {
+    route,
     snapshot,
     at,
     streams,
     salvage,
     first,
-    words: siteWords(typed, streams, flags),
-    shard: shardOf(typed, ["all accounts", streams, mapAccount], flags),
+    words: siteWords(typed, [...streams, ...routeWords(route)], flags),
+    shard: shardOf(typed, ["all accounts", streams, mapAccount, ...routeWords(route)], flags),
     options: {
       ...restoreOptionsOf(flags),
       ifExists: flags.ifExists as "fail" | "skip" | "merge",

@@ -11,12 +11,14 @@ import type { Summary } from "../../results/summary-json.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import { ambiguousUnit, durationWords } from "../../time/duration.ts";
 import { snapshotName } from "../options/moments.ts";
-import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { openRepository, openSites } from "../options/open-sites.ts";
+import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
 import { typedOptions } from "../options/typed-options.ts";
 import { durationOption, parsePositive } from "../options/values.ts";
 import { printMessage, printSummary, printText, reportError } from "../output/print-text.ts";
 import type { Renderer } from "../output/renderer.ts";
+import { printSiteHeading } from "../output/site-notices.ts";
 import { renderTable } from "../output/table.ts";
 import type { CommandContext } from "../perform-command.ts";
 import { performCommand } from "../perform-command.ts";
@@ -70,13 +72,19 @@ export function registerForget(parent: Command): void {
       validate: () => validatePolicy(named, flags),
       call: async (context) => {
         if (flags.keepWithin !== undefined) await explainKeepWithin(context, flags.keepWithin, flags);
-        return await forget(await openRepository(flags), named, flags);
+        const { sites, showsNames } = await openSites(flags);
+        // A time or "latest" could mean a snapshot of each site.
+        if (named.length > 0 && sites.length > 1) return await forget(await openRepository(flags), named, flags, true);
+        return (await Array.fromAsync(sites, (site) => forget(site, named, flags, showsNames))).flat();
       },
       renderer: {
         eventText: ({ keepsMs }) => printMessage(`Keeping all snapshots of the last ${durationWords(keepsMs)}.\n`),
         text: (snapshots) => {
-          const rows = snapshots.map(({ id, kept, reasons }) => [id, kept ? "kept" : "forgotten", reasons.join(", ")]);
-          printText(renderTable(["Snapshot", "", "Why"], rows));
+          for (const [index, [site, own]] of [...Map.groupBy(snapshots, (one) => one.site)].entries()) {
+            if (site !== undefined) printSiteHeading(site, index);
+            const rows = own.map(({ id, kept, reasons }) => [id, kept ? "kept" : "forgotten", reasons.join(", ")]);
+            printText(renderTable(["Snapshot", "", "Why"], rows));
+          }
           if (flags.dryRun) printText("Nothing was changed.\n");
         },
         json: (snapshots, exitCode) => printSummary("forget", exitCode, { dry_run: flags.dryRun ?? false, snapshots }),
@@ -91,7 +99,9 @@ async function forget(
   repository: Repository,
   named: readonly string[],
   flags: ForgetFlags,
+  namesSite: boolean,
 ): Promise<readonly Forgotten[]> {
+  const site = namesSite ? { site: repository.site?.name } : {};
   const { forgetSnapshots } = await import("../../repository/retention/forget.ts");
   const ids = await Promise.all(
     named.map(async (name) => (await findSnapshot(repository, name, { exactTime: true })).id),
@@ -109,7 +119,7 @@ async function forget(
   const decisions = await forgetSnapshots(repository, policy, { dryRun: flags.dryRun });
   return decisions
     .filter(({ snapshot }) => policy.only?.includes(snapshot.id) ?? true)
-    .map(({ snapshot, reasons }) => ({ id: snapshot.id, kept: reasons.length > 0, reasons }));
+    .map(({ snapshot, reasons }) => ({ id: snapshot.id, ...site, kept: reasons.length > 0, reasons }));
 }
 
 /** "6m" is minutes here, and months in restic. On a terminal it asks before it deletes by that. Throws CANCELLED. */
@@ -165,11 +175,11 @@ export function registerPrune(parent: Command): void {
   command.action(({ grace: graceMs, dryRun = false, ...flags }: PruneFlags) =>
     performCommand(command, {
       call: async ({ showProgress }) => {
-        const { pruneRepository } = await import("../../repository/retention/prune.ts");
-        const repository = await openRepository(flags);
+        const { pruneSites } = await import("../../repository/retention/prune.ts");
+        const { sites } = await openSites(flags);
         const progress = showProgress();
         const phases = { snapshots: "reading", packs: "deleting" };
-        return await pruneRepository(repository, {
+        return await pruneSites(sites, {
           graceMs,
           dryRun,
           onProgress: (label, done, total) =>

@@ -1,19 +1,22 @@
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
+import type { OfSite } from "../../repository/repository.ts";
 import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { lateShards } from "../../repository/runs/late-shards.ts";
-import { siteJson } from "../../results/site-json.ts";
-import { parseMoment, snapshotName } from "../options/moments.ts";
-import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { isSnapshotName, parseMoment, snapshotName } from "../options/moments.ts";
+import { openSites } from "../options/open-sites.ts";
+import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
 import { passSiteOptions } from "../options/site-options.ts";
 import { printLateShards, printShardOnly } from "../output/late-shards.ts";
 import { printRestores, printUnreleasedLosses } from "../output/losses.ts";
-import { printSummary, writeStdout } from "../output/print-text.ts";
-import { printSite, printStreamsWithoutBackup } from "../output/site-report.ts";
+import { printMessage } from "../output/print-text.ts";
+import { printSiteHeading } from "../output/site-notices.ts";
+import { printStreamsWithoutBackup } from "../output/site-report.ts";
 import { snapshotsRenderer } from "../output/snapshots-report.ts";
 import { printEntries, printEntriesJson, warnOfOtherTimes } from "../output/stream-entries.ts";
 import { performCommand } from "../perform-command.ts";
+import { addShowSiteOptions, type ShowSiteFlags, showSite, showsSite } from "../show-site.ts";
 
 export function registerSnapshots(parent: Command): void {
   const command = addRepositoryOptions(
@@ -25,83 +28,78 @@ export function registerSnapshots(parent: Command): void {
       endsWithReader: true,
       call: async () => {
         const { listSnapshots } = await import("../../maintenance/inspect/list-snapshots.ts");
-        const repository = await openRepository(flags);
-        return { ...(await listSnapshots(repository)), store: repository.store };
+        const { sites, showsNames } = await openSites(flags);
+        const list = async (repository: OfSite) => ({ ...(await listSnapshots(repository)), repository });
+        return { lists: await Array.fromAsync(sites, list), showsNames };
       },
-      exitCode: ({ damaged }) => (damaged.length > 0 ? ExitCode.damaged : ExitCode.ok),
+      exitCode: ({ lists }) => (lists.some(({ damaged }) => damaged.length > 0) ? ExitCode.damaged : ExitCode.ok),
       renderer: snapshotsRenderer,
     }),
   );
 }
 
-interface ShowFlags extends RepositoryFlags {
-  readonly at?: Date;
-  readonly site?: boolean;
-  readonly accountJwt?: string;
-}
-
 export function registerShow(parent: Command): void {
-  const command = addRepositoryOptions(
-    parent
-      .command("show")
-      .argument("<snapshot>", "", snapshotName)
-      .summary("list the streams of a snapshot, or of `latest`")
-      .option("--at <time>", "use this time instead of the snapshot's", parseMoment)
-      .option("--site", "show the servers, the accounts and the operator's JWT instead")
-      .addOption(
-        new Option("--account-jwt <account>", "print only the JWT of this account").conflicts(["site", "json"]),
-      ),
-  ).addOption(jsonOption());
-  command.addHelpText("after", examples("show latest -r /backups/nats", "show latest --site"));
-  passSiteOptions(command).action((snapshot: string, flags: ShowFlags) =>
-    flags.site || flags.accountJwt !== undefined
-      ? showSite(command, snapshot, flags)
-      : showStreams(command, snapshot, flags),
+  const show = parent
+    .command("show")
+    .argument("[snapshot]", "default: latest", snapshotName)
+    .summary("list the streams of a snapshot, or of `latest`")
+    .option("--at <time>", "use this time instead of the snapshot's", parseMoment);
+  const command = addRepositoryOptions(addShowSiteOptions(show)).addOption(jsonOption());
+  command.addHelpText(
+    "after",
+    examples("show latest -r /backups/nats", "show latest --site", "show latest --site prod"),
   );
+  passSiteOptions(command).action((named: string | undefined, given: ShowSiteFlags) => {
+    const { site, siteSigns } = given;
+    // In `show --site latest` the word is no name, as before there were sites.
+    const isSwallowed = named === undefined && typeof site === "string" && isSnapshotName(site);
+    const snapshot = isSwallowed ? snapshotName(site) : (named ?? "latest");
+    const flags = isSwallowed ? { ...given, site: true, siteSigns: { ...siteSigns, snapshot } } : given;
+    return showsSite(flags) ? showSite(command, snapshot, flags) : showStreams(command, snapshot, flags);
+  });
 }
 
-function showStreams(command: Command, snapshot: string, { at, ...flags }: ShowFlags): Promise<void> {
+function showStreams(command: Command, snapshot: string, { at, ...flags }: ShowSiteFlags): Promise<void> {
   return performCommand(command, {
     endsWithReader: true,
     call: async () => {
       const { describeSnapshot } = await import("../../maintenance/inspect/describe-snapshot.ts");
-      const repository = await openRepository(flags);
-      return { ...(await describeSnapshot(repository, { snapshot, at })), repository };
+      const { sites, showsNames } = await openSites(flags);
+      const describe = async (repository: OfSite) => ({
+        ...(await describeSnapshot(repository, { snapshot, at })),
+        repository,
+      });
+      return { shown: await Array.fromAsync(sites, describe), showsNames };
     },
     renderer: {
-      text: ({ states, site, isLatest, restores }) => {
-        const entries = states.map(({ entry }) => entry);
-        printEntries(states);
-        warnOfOtherTimes(states);
-        if (site) printStreamsWithoutBackup(site, entries);
-        if (!isLatest) return;
-        printRestores(restores);
-        printUnreleasedLosses(unreleasedLosses(entries, restores));
+      text: ({ shown, showsNames }) => {
+        for (const [index, { states, site, isLatest, restores, repository }] of shown.entries()) {
+          const entries = states.map(({ entry }) => entry);
+          if (showsNames) printSiteHeading(repository.site.name, index);
+          printEntries(states);
+          warnOfOtherTimes(states);
+          if (site) printStreamsWithoutBackup(site, entries);
+          if (!isLatest) continue;
+          printRestores(restores);
+          printUnreleasedLosses(unreleasedLosses(entries, restores));
+        }
       },
-      json: ({ states, restores }) => {
-        printEntriesJson("show", states, restores);
-        warnOfOtherTimes(states);
+      json: ({ shown, showsNames }) => {
+        printEntriesJson(
+          "show",
+          shown.map(({ states, restores, repository }) => {
+            return { states, restores, site: showsNames ? repository.site.name : undefined };
+          }),
+        );
+        warnOfOtherTimes(shown.flatMap(({ states }) => states));
       },
-      remarks: async ({ isLatest, repository }) => {
-        if (isLatest) printLateShards(await lateShards(repository));
-        else if (!at) await printShardOnly(repository, snapshot);
+      remarks: async ({ shown }) => {
+        for (const { isLatest, repository } of shown) {
+          if (isLatest) printLateShards(await lateShards(repository));
+          else if (!at) await printShardOnly(repository, snapshot);
+        }
+        if (shown.length > 1) printMessage("Each site has its own backups. To choose one, add --site and its name.\n");
       },
-    },
-  });
-}
-
-function showSite(command: Command, snapshot: string, { at, accountJwt, ...flags }: ShowFlags): Promise<void> {
-  return performCommand(command, {
-    endsWithReader: true,
-    call: async () => {
-      const { accountJwtOf, describeSite } = await import("../../maintenance/inspect/describe-snapshot.ts");
-      const described = await describeSite(await openRepository(flags), { snapshot, at });
-      return { ...described, jwt: accountJwt === undefined ? undefined : accountJwtOf(described.site, accountJwt) };
-    },
-    renderer: {
-      text: ({ site, entries, jwt }) => (jwt === undefined ? printSite(site, entries) : writeStdout(`${jwt}\n`)),
-      json: ({ site }, exitCode) =>
-        printSummary("show", exitCode, { streams: [], unreleased_losses: [], restores: [], site: siteJson(site) }),
     },
   });
 }

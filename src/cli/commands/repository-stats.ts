@@ -1,8 +1,9 @@
 import type { Command } from "commander";
 import type { RepositoryStats } from "../../maintenance/inspect/repository-stats.ts";
 import { statsJson } from "../../results/repository-json.ts";
-import { countText, formatBytes, groupDigits } from "../../text/text.ts";
-import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { countText, formatBytes, groupDigits, shortCommaList, timeText } from "../../text/text.ts";
+import { openRepository } from "../options/open-sites.ts";
+import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
 import { parsePositive } from "../options/values.ts";
 import { printSummary, printText } from "../output/print-text.ts";
@@ -20,8 +21,8 @@ export function registerRepositoryStats(parent: Command): void {
       .command("stats")
       .summary("show what a repository holds, and how it grows")
       .description(
-        "Shows the original and stored size of the snapshots, the repository's growth, the space that a prune would free, and the\n" +
-          "largest streams. The messages themselves are not read.",
+        "Shows the original and stored size of the snapshots, the repository's growth, the space that a prune would free, the\n" +
+          "largest streams, and how many deleted messages are still stored. The messages themselves are not read.",
       )
       .option("--limit <n>", "show this many streams", parsePositive, 10)
       .addOption(jsonOption("one JSON document on stdout, with all streams")),
@@ -41,6 +42,26 @@ export function registerRepositoryStats(parent: Command): void {
       },
     }),
   );
+}
+
+function deletedRows({ deleted, streams }: RepositoryStats): readonly (readonly [string, string])[] {
+  const { restorable, leftOver, unlistedBytes, unlistedSince, unfinishedBytes, keptStreams, heldSnapshots } = deleted;
+  const most = streams.filter((one) => one.deleted > 0).sort((a, b) => b.deleted - a.deleted);
+  const rows: readonly (readonly [string, string | false])[] = [
+    ["Deleted Messages", groupDigits(restorable + leftOver)],
+    ["Of Streams", most.length > 0 && shortCommaList(most.map((one) => `${one.stream} (${groupDigits(one.deleted)})`))],
+    ["Restorable", restorable > 0 && `${groupDigits(restorable)}, until their snapshots and moments are forgotten`],
+    ["Left Over", leftOver > 0 && `${groupDigits(leftOver)} beside other messages, until a repack and a prune`],
+    [
+      "Not Counted",
+      unlistedSince !== undefined &&
+        `${formatBytes(unlistedBytes)} that no snapshot lists may hold more. The oldest of it was stored on ${timeText(unlistedSince)}`,
+    ],
+    ["Unfinished Runs", unfinishedBytes > 0 && `keep ${formatBytes(unfinishedBytes)} of that from a prune`],
+    ["Until Released", keptStreams.length > 0 && `earlier backups of ${shortCommaList(keptStreams)}`],
+    ["Held Snapshots", heldSnapshots.length > 0 && shortCommaList(heldSnapshots)],
+  ];
+  return rows.flatMap(([label, value]) => (value ? [[label, value] as const] : []));
 }
 
 function renderStats(address: string, stats: RepositoryStats, limit: number): string {
@@ -65,6 +86,7 @@ function renderStats(address: string, stats: RepositoryStats, limit: number): st
           : []),
       ],
     ],
+    ["Deleted on the server, and still stored", deletedRows(stats)],
     [
       "Added until the last snapshot",
       [

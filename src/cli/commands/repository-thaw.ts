@@ -3,13 +3,8 @@ import { ignoring } from "../../errors.ts";
 import type { ObjectCount } from "../../repository/verify/archived-objects.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import { snapshotName } from "../options/moments.ts";
-import {
-  addRepositoryOptions,
-  examples,
-  openRepository,
-  type RepositoryFlags,
-  storeOf,
-} from "../options/repository-options.ts";
+import { openRepository } from "../options/open-sites.ts";
+import { addRepositoryOptions, examples, type RepositoryFlags, storeOf } from "../options/repository-options.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
 import { printSummary, printText } from "../output/print-text.ts";
 import { performCommand } from "../perform-command.ts";

@@ -1,11 +1,13 @@
 import type { Command } from "commander";
+import { noBackupsOf } from "../../backup/site/first-backup.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { LiveStream } from "../../maintenance/verify/compare-live.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { lateShards } from "../../repository/runs/late-shards.ts";
 import { overlaps } from "../../repository/snapshots/shard-cover.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
-import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { openSites } from "../options/open-sites.ts";
+import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { addSiteOptions, checkSiteFlags, usesSite } from "../options/site-options.ts";
@@ -69,27 +71,29 @@ function validate(command: Command, { exclude, againstLive }: Flags): void {
 }
 
 async function verify(context: CommandContext<VerifyEvent>, flags: Flags): Promise<Verification> {
-  const { verifyAndReport } = await import("../../repository/verify/verify-repository.ts");
+  const { verifySites } = await import("../../repository/verify/verify-repository.ts");
   const { shard } = flags;
   const share = flags.readData ? 1 : (flags.subset ?? 0);
-  const repository = await openRepository(flags);
+  const { whole, sites } = await openSites(flags);
   const progress = context.showProgress();
-  const verified = await verifyAndReport(repository, {
+  const verified = await verifySites(sites, {
     share,
     signal: context.signal,
     shard,
     onRead: (what, done, total) =>
       progress.update({ label: what, phase: "reading", done, total, counted: what === "snapshots" }),
   });
-  const late = (await lateShards(repository)).filter((one) => overlaps(one.shard, shard));
+  const late = (await Array.fromAsync(sites, (site) => lateShards(site)))
+    .flat()
+    .filter((one) => overlaps(one.shard, shard));
   context.onEvent({ kind: "verified", verified, late });
   printLateShards(late);
-  return { verified, late, live: flags.againstLive ? await compare(context, repository, flags, share) : undefined };
+  return { verified, late, live: flags.againstLive ? await compare(context, whole, flags, share) : undefined };
 }
 
 async function compare(
   { command, signal, onEvent }: CommandContext<VerifyEvent>,
-  repository: Repository,
+  whole: Repository,
   flags: Flags,
   share: number,
 ): Promise<Verification["live"]> {
@@ -101,8 +105,12 @@ async function compare(
   using progress = showProgress(flags, { concurrent: true });
   const [unreachable] = accounts?.unreachable ?? [];
   if (unreachable) throw unreachable.error;
+  const servers = site ?? accounts?.sessions ?? [];
+  const { siteOfServers } = await import("../connect-site.ts");
+  const { repository, news } = await siteOfServers({ signal }, whole, servers, { ...flags, dryRun: true });
+  if (news) throw noBackupsOf(news);
   let isReported = true;
-  const streams = await compareLive(repository, site ?? accounts?.sessions ?? [], {
+  const streams = await compareLive(repository, servers, {
     onUnreported: () => {
       isReported = false;
     },

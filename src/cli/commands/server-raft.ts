@@ -57,7 +57,7 @@ export function registerServerRaft(parent: Command): void {
       connection: systemOf,
       change: async ({ connection, session, request, confirm, options }) => {
         const { removeServer } = await import("../../cluster/change/remove-server.ts");
-        const sources = await openBackupSources(flags);
+        const sources = await openBackupSources(options, flags, () => session);
         const { release: released = [], withoutSpare = false } = flags;
         const words = { released, restore: [], drain: [], withoutSpare };
         const { session: account, others, unopened, jwts } = session;

@@ -4,13 +4,18 @@ import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
 import { type Status, statusJson } from "../../results/status-json.ts";
+import type { Context } from "../../system/context.ts";
 import { countText, foldByCause, shortNameList, timeText } from "../../text/text.ts";
 import { momentText } from "../../time/moment.ts";
 import type { AlarmRow, PageState } from "../../web/server/api.ts";
-import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { enterSite, type OpenSites, openSites } from "../options/open-sites.ts";
+import { addRepositoryOptions, examples, openWhole, type RepositoryFlags } from "../options/repository-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
+import { siteNameOf } from "../options/site-choice.ts";
 import { whereaboutsOf } from "../options/whereabouts.ts";
 import { printSummary, printText } from "../output/print-text.ts";
+import type { Renderer } from "../output/renderer.ts";
+import { printSiteHeading } from "../output/site-notices.ts";
 import { suggest } from "../output/suggest.ts";
 import { performCommand } from "../perform-command.ts";
 
@@ -40,9 +45,9 @@ export function registerStatus(parent: Command): void {
   command.action(async (flags: RepositoryFlags) => {
     // The exit code matters also to somebody who reads only the first line, so this does not end with its reader.
     await performCommand(command, {
-      exitCode: ({ state }: Status) => exitCodes[state],
-      renderer: { text: printStatus, json: (status, exitCode) => printSummary("status", exitCode, statusJson(status)) },
-      call: async (context): Promise<Status> => {
+      exitCode: (sites: readonly SiteStatus[]) => exitCodes[worstOf(sites).status.state],
+      renderer,
+      call: async (context): Promise<readonly SiteStatus[]> => {
         if (!flags.repository && !process.env.RELIGHT_REPOSITORY) {
           throw new RelightError("USAGE", "no repository is named", {
             hint: hintWith`Pass -r <place>, or set RELIGHT_REPOSITORY or RELIGHT_CONFIG. For the servers: ${suggested`relight cluster status`}`,
@@ -50,23 +55,66 @@ export function registerStatus(parent: Command): void {
         }
         const { RepositoryView } = await import("../../agent/repository-view.ts");
         const { overviewDocument } = await import("../../web/server/documents/overview-document.ts");
-        const repository = await openRepository(flags, { wrap: readOnlyStore });
-        const view = new RepositoryView(repository, () => whereaboutsOf(command), context);
-        await view.refresh();
-        const { facts, now, whereabouts } = view;
-        return overviewDocument({
-          facts,
-          now,
-          whereabouts,
-          address: repository.store.address,
-          trouble: undefined,
-          // Only the page's graphs need the older snapshots.
-          histories: { since: "", pointsOf: () => [], bytesOf: () => null },
+        const { sites, showsNames } = await sitesToShow(context, flags);
+        return await Array.fromAsync(sites, async (repository) => {
+          const site = showsNames ? repository.site.name : undefined;
+          const view = new RepositoryView(
+            repository,
+            () => ({ ...whereaboutsOf(command), ...(site && { siteName: site }) }),
+            context,
+          );
+          await view.refresh();
+          const { facts, now, whereabouts } = view;
+          const status = overviewDocument({
+            facts,
+            now,
+            whereabouts,
+            address: repository.store.address,
+            trouble: undefined,
+            // Only the page's graphs need the older snapshots.
+            histories: { since: "", pointsOf: () => [], bytesOf: () => null },
+          });
+          return { site, status };
         });
       },
     });
   });
 }
+
+/** The agent's file may be that of a site which has never been backed up. Another site's streams must not stand in. */
+async function sitesToShow(context: Context, flags: RepositoryFlags): Promise<Omit<OpenSites, "whole">> {
+  const { connections } = flags.siteSigns ?? {};
+  if (!connections || siteNameOf(flags) !== undefined) return await openSites(flags, { wrap: readOnlyStore });
+  const { siteOfFile } = await import("../../agent/configured-site.ts");
+  const whole = await openWhole(flags, { wrap: readOnlyStore });
+  const { site, areMany } = await siteOfFile(context, whole, connections);
+  return { sites: [await enterSite(whole.ofSite(site), areMany)], showsNames: areMany };
+}
+
+interface SiteStatus {
+  /** Set if the repository has several, or a named one. */
+  readonly site: string | undefined;
+  readonly status: Status;
+}
+
+const worstOf = (sites: readonly SiteStatus[]): SiteStatus =>
+  ["wrong", "late", "safe"].flatMap(
+    (state) => sites.find(({ status }) => status.state === state) ?? [],
+  )[0] as SiteStatus;
+
+const renderer: Renderer<readonly SiteStatus[]> = {
+  text: (sites) => {
+    for (const [index, { site, status }] of sites.entries()) {
+      if (site !== undefined) printSiteHeading(site, index);
+      printStatus(status);
+    }
+  },
+  json: (sites, exitCode) => {
+    const { site, status } = worstOf(sites);
+    const all = sites.length > 1 ? sites.map((one) => ({ site: one.site ?? "", state: one.status.state })) : undefined;
+    printSummary("status", exitCode, { ...statusJson(status), site, sites: all });
+  },
+};
 
 const subjectOf = ({ account, accountName, stream }: AlarmRow): string =>
   `${accountName ?? account}${stream === null ? "" : `/${stream}`}`;

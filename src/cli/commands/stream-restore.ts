@@ -75,7 +75,7 @@ function restore(context: CommandContext<AccountEvent>, path: string, flags: Fla
       words: accountWords([resolve(path)], flags),
       sources: directorySources(stored),
       from: path,
-      recordIn: flags.dryRun ? undefined : await configuredRepository(command),
+      recordIn: flags.dryRun ? undefined : await configuredRepository(command, connected.session),
     });
   });
 }

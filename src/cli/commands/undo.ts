@@ -1,23 +1,26 @@
 import type { Command } from "commander";
+import type { AccountSource } from "../../backup/repository/accounts-of-run.ts";
 import { RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { shellCommand, suggested } from "../../hints/shell-command.ts";
 import { optionWords } from "../../hints/suggested-commands.ts";
-import type { Repository } from "../../repository/repository.ts";
+import type { ChosenSites } from "../../restore/choose/choose-sites.ts";
 import type { PendingRestoresOptions } from "../../restore/pending/pending-restores.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import type { StreamsToRestore } from "../open-account.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { parseMoment } from "../options/moments.ts";
-import { addRepositoryOptions, examples, openRepository, type RepositoryFlags } from "../options/repository-options.ts";
+import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addAppendOptions } from "../options/restore-options.ts";
 import { dryRunOption, jsonLinesOption, progressOption, yesOption } from "../options/shared-options.ts";
+import { toSiteOption } from "../options/site-choice.ts";
 import { addSiteOptions, usesSite } from "../options/site-options.ts";
 import { streamInRepository } from "../options/values.ts";
 import { whereaboutsOf } from "../options/whereabouts.ts";
 import { type UndoEvent, type UndoResult, undoRenderer } from "../output/undo-report.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
+import { restoreSites } from "../restore-sites.ts";
 import { withSession } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags {
@@ -57,6 +60,7 @@ export function registerUndo(parent: Command): void {
         "--safety-dir <dir>",
         "where to put the safety backup if the repository cannot take it (default with --as-of: the current directory)",
       )
+      .addOption(toSiteOption())
       .addOption(yesOption())
       .addOption(dryRunOption("show the plan; change nothing"))
       .addOption(progressOption())
@@ -100,33 +104,39 @@ async function undo(context: CommandContext<UndoEvent>, stream: string | undefin
   keepHeapSmall();
   const { command, signal, use, onEvent } = context;
   const { listAccidents, undoStream } = await import("../run-undo.ts");
+  // A list of accidents changes nothing.
+  const sites = restoreSites(context, { ...flags, dryRun: flags.dryRun || stream === undefined });
+  const open = async (servers?: AccountSource): Promise<ChosenSites> => {
+    const { acrossSites, isGuarded } = await import("../../restore/choose/choose-sites.ts");
+    const chosen = await sites(servers);
+    if (isGuarded(chosen.route)) throw acrossSites(chosen.route, "an undo");
+    return chosen;
+  };
   if (stream === undefined && usesSite(command)) {
-    const { openSite } = await import("../open-site.ts");
-    const repository = await openRepository(flags);
-    return await listAccidents(context, use(await openSite(command, signal)), repository);
+    const site = use(await (await import("../open-site.ts")).openSite(command, signal));
+    const { repository, route } = await open(site);
+    return { ...(await listAccidents(context, site, repository)), route };
   }
   // A repository that is opened as it was cannot take the safety backup.
   const safetyDir = flags.safetyDir ?? (flags.asOf ? process.cwd() : undefined);
   const pending = stream && safetyDir ? pendingIn(safetyDir, command, stream) : undefined;
-  let opened: Repository | undefined;
   const restores = async (): Promise<StreamsToRestore> => {
-    opened = await openRepository(flags);
-    return { repository: opened, snapshot: "latest", at: flags.to, streams: [stream ?? ""] };
+    return { repository: (await open()).repository, snapshot: "latest", at: flags.to, streams: [stream ?? ""] };
   };
   return await withSession<UndoResult>(context, { pending, restores }, async (connected) => {
-    const repository = opened ?? (await openRepository(flags));
-    return stream === undefined
-      ? await listAccidents(context, connected.session, repository)
-      : await undoStream({ ...connected, onEvent }, repository, stream, safetyDir ? { ...flags, safetyDir } : flags);
+    const { repository, route } = await open(connected.session);
+    if (stream === undefined) return { ...(await listAccidents(context, connected.session, repository)), route };
+    const own = safetyDir ? { ...flags, safetyDir } : flags;
+    return { ...(await undoStream({ ...connected, onEvent }, repository, stream, own)), route };
   });
 }
 
 /** The notes of an undo whose safety backup lies in `directory`. A killed one is finished by the same undo. */
 function pendingIn(directory: string, command: Command, stream: string): PendingRestoresOptions {
-  const { to, key, liftMaxAge, safetyDir } = command.opts<Flags>();
+  const { to, key, liftMaxAge, safetyDir, site: siteName, toSite } = command.opts<Flags>();
   const { repository, connection, asOf, site = [] } = whereaboutsOf(command);
   const typed = [
-    ...optionWords({ to: to?.toISOString(), key, liftMaxAge, asOf, safetyDir }),
+    ...optionWords({ to: to?.toISOString(), key, liftMaxAge, asOf, safetyDir, site: siteName, toSite }),
     ...repository,
     ...connection,
     ...site,

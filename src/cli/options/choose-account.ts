@@ -6,7 +6,8 @@ import { optionWords } from "../../hints/suggested-commands.ts";
 import { nameList } from "../../text/text.ts";
 import { hasOption } from "./configured-options.ts";
 import { connectionFlags } from "./connection-options.ts";
-import { openRepository } from "./repository-options.ts";
+
+import { openRepository } from "./open-sites.ts";
 
 /** What a server says of an account in the file. */
 interface Asked {

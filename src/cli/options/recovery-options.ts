@@ -1,12 +1,18 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type Command, Option } from "commander";
+import type { ClusterSession } from "../../cluster/apply/cluster-session.ts";
 import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import type { OperatorWords } from "../../cluster/plan/plan-request.ts";
 import { RelightError } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { addressForms, isStoreUrl } from "../../repository/store/store-kinds.ts";
-import { addRepositoryOptions, openRepository, type RepositoryFlags } from "./repository-options.ts";
+import type { Context } from "../../system/context.ts";
+import type { CommandContext } from "../perform-command.ts";
+import { connectCluster } from "../run-command.ts";
+import { enterSite } from "./open-sites.ts";
+import { addRepositoryOptions, openWhole, type RepositoryFlags } from "./repository-options.ts";
+import { siteNameOf } from "./site-choice.ts";
 import { streamNames } from "./values.ts";
 
 /** The flags that give backups to a command for clusters. */
@@ -27,11 +33,15 @@ export function addRepositorySource(command: Command): Command {
 }
 
 /**
- * Opens the repository that `-r` names, or that is among `--backups`. $RELIGHT_REPOSITORY does not count: a repository
- * does not say which cluster it is of, so a person has to, with the flag or in the agent's file.
- * Throws USAGE, and what opening a repository throws.
+ * Opens the cluster's site in the repository that `-r` names, or that is among `--backups`. $RELIGHT_REPOSITORY does not
+ * count: a person has to ask for restores, with the flag or in the agent's file.
+ * Throws USAGE, and what opening a repository and `siteOfCluster` throw.
  */
-export async function openBackupSources(flags: BackupSourceFlags): Promise<BackupSources> {
+export async function openBackupSources(
+  { signal }: Context,
+  flags: BackupSourceFlags,
+  session: () => Promise<ClusterSession> | ClusterSession,
+): Promise<BackupSources> {
   const { backups = [], repository: named } = flags;
   const [address, second] = new Set([...(named === undefined ? [] : [named]), ...backups.filter(isRepository)]);
   if (second !== undefined) {
@@ -39,10 +49,25 @@ export async function openBackupSources(flags: BackupSourceFlags): Promise<Backu
       hint: "Write the other one into a directory with relight export-dir, and pass that with --backups.",
     });
   }
-  return {
-    backups: backups.filter((path) => path !== address),
-    repository: address === undefined ? undefined : await openRepository({ ...flags, repository: address }),
-  };
+  const directories = backups.filter((path) => path !== address);
+  if (address === undefined) return { backups: directories, repository: undefined };
+  const whole = await openWhole({ ...flags, repository: address });
+  const { siteOfCluster } = await import("../../cluster/apply/site-of-cluster.ts");
+  const repository = await siteOfCluster({ signal }, whole, await session(), siteNameOf(flags));
+  return { backups: directories, repository: await enterSite(repository, false) };
+}
+
+/** The backups, and the way to the cluster. Its first connection is the one that has told the site. */
+export async function openRecoverySources(
+  { command, signal, use }: Pick<CommandContext, "command" | "signal" | "use">,
+  flags: BackupSourceFlags,
+): Promise<BackupSources & { readonly connect: () => Promise<ClusterSession> }> {
+  const opened: ClusterSession[] = [];
+  const sources = await openBackupSources({ signal }, flags, async () => {
+    opened.push(use(await connectCluster(command, signal)));
+    return opened[0] as ClusterSession;
+  });
+  return { ...sources, connect: async () => opened.pop() ?? (await connectCluster(command, signal)) };
 }
 
 /** An account may have streams with the names "config" and "keys". Their backups are directories with a backup.json. */

@@ -5,7 +5,8 @@ import { Command } from "commander";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
 import { Repository } from "../../repository/repository.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
-import { openRepository } from "./repository-options.ts";
+
+import { openRepository } from "./open-sites.ts";
 import { recordTypedOptions } from "./typed-options.ts";
 
 it("a wrong password gets another try, and --password is explained once", (context) =>

@@ -14,13 +14,13 @@ import { readSecretText } from "../../system/files/read-limited.ts";
 import { askSecret } from "../ask-secret.ts";
 import { commandPath } from "../command-path.ts";
 import { printMessage } from "../output/print-text.ts";
-import { showNames, shownNames } from "../output/shown-names.ts";
 import { parseMoment } from "./moments.ts";
+import { type SiteChoiceFlags, siteOption } from "./site-choice.ts";
 import { addStoreOptions, storeSettingsIn } from "./store-options.ts";
 import { typedOptions } from "./typed-options.ts";
 import { collect, parseRate } from "./values.ts";
 
-export interface RepositoryFlags extends StoreSettings {
+export interface RepositoryFlags extends StoreSettings, SiteChoiceFlags {
   readonly repository?: string | undefined;
   /** Opens the repository as it was at this time. */
   readonly asOf?: Date | undefined;
@@ -32,9 +32,13 @@ export interface RepositoryFlags extends StoreSettings {
   readonly limitDownload?: number | undefined;
 }
 
+/** These are for the whole repository, or have a `--site` of their own. */
+const withoutSite = /^(?:init|show|key .*|site .*)$/;
+
 /** Adds the options that name a repository and open it. */
 export function addRepositoryOptions(command: Command): Command {
   command.option("-r, --repository <place>", `${addressForms} (default: $RELIGHT_REPOSITORY)`);
+  if (!withoutSite.test(commandPath(command))) command.addOption(siteOption());
   if (!writingCommands.includes(commandPath(command))) {
     command.option(
       "--as-of <time>",
@@ -81,23 +85,16 @@ interface PasswordSource {
 
 const ownPassword: PasswordSource = { variable: "RELIGHT_PASSWORD", question: "Password of the repository: " };
 
-interface Opening extends Pick<Unlock, "meanwhile"> {
+export interface Opening extends Pick<Unlock, "meanwhile"> {
   readonly source?: PasswordSource;
   /** Intercepts all requests to the store. */
   readonly wrap?: ((store: Store) => Store) | undefined;
 }
 
-/** Throws REPOSITORY_NOT_FOUND, WRONG_KEY. */
-export async function openRepository(flags: RepositoryFlags, opening: Opening = {}): Promise<Repository> {
-  const repository = await unlockRepository(flags, opening);
-  const { readAccountNames } = await import("../../repository/sites/site-records.ts");
-  showNames(shownNames().with(await readAccountNames(repository)));
-  return repository;
-}
-
-async function unlockRepository(
+/** Opens the repository with all its sites. Throws REPOSITORY_NOT_FOUND, WRONG_KEY. */
+export async function openWhole(
   flags: RepositoryFlags,
-  { source = ownPassword, wrap = (store) => store, meanwhile }: Opening,
+  { source = ownPassword, wrap = (store) => store, meanwhile }: Opening = {},
 ): Promise<Repository> {
   const { Repository } = await import("../../repository/repository.ts");
   const store = wrap(await storeOf(flags));
@@ -147,7 +144,7 @@ export async function givenUnlock(flags: RepositoryFlags, variable?: string): Pr
 }
 
 async function takesPassword(store: Store): Promise<boolean> {
-  const { listKeys } = await import("../../repository/keys/key-ring.ts");
+  const { listKeys } = await import("../../repository/keys/key-files.ts");
   return (await listKeys(store)).some(({ opens }) => opens === "password" || opens === "unknown: not readable");
 }
 

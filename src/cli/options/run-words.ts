@@ -1,3 +1,4 @@
+import type { Route } from "../../restore/choose/choose-sites.ts";
 import type { Times } from "../../restore/journal/run-place.ts";
 import type { RunWords } from "../../restore/journal/run-record.ts";
 import type { ShardRequest } from "../../restore/repository/join-run.ts";
@@ -33,6 +34,9 @@ export const timesPrinter =
       if (times[name] !== keepMoment(word, undefined)) keepMoment(word, times[name], by);
     printMoments();
   };
+
+/** Servers of two sites may have the same names, and a run onto one must not pass for a run onto the other. */
+export const routeWords = (route: Route | undefined): readonly string[] => (route?.isAcross ? [`to ${route.to}`] : []);
 
 /** A restore into one account. `what`: its source and its streams. */
 export function accountWords(

@@ -3,14 +3,22 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import { withoutUsers } from "../../agent/configuration/accounts.ts";
 import { ConfigurationText } from "../../agent/configuration/configuration-text.ts";
-import { readChoice, readCopies, readRepository } from "../../agent/configuration/for-commands.ts";
+import {
+  readChoice,
+  readConnections,
+  readCopies,
+  readRepository,
+  readSiteName,
+} from "../../agent/configuration/for-commands.ts";
 import type { RepositorySettings } from "../../agent/configuration/settings.ts";
+import { isRelightError } from "../../errors.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import { isStoreUrl, storeSettingsOf } from "../../repository/store/store-kinds.ts";
 import { commandPath } from "../command-path.ts";
 import { takeConnection, takeDrillKeys } from "./configured-connection.ts";
 import { hasOption, setConfigured } from "./configured-options.ts";
 import type { BackupSourceFlags } from "./recovery-options.ts";
+import { addSiteSigns } from "./site-choice.ts";
 
 /** The image and the systemd units name this file, also where no agent runs and it is not there. */
 const usualPath = "/etc/relight/relight.yaml";
@@ -49,8 +57,31 @@ export async function takeFromConfiguration(command: Command, path: string): Pro
       await takeRepository(command, file, undefined).catch(() => {});
     }
   }
+  if (opens || connection?.isOwnServer) await takeSiteSigns(command, file, connection?.isOwnServer ?? !connects);
   const place = opens && !named ? command.getOptionValue("repository") : undefined;
   return [...(place ? [`repository ${place}`] : []), ...(connection?.labels ?? []).map(withoutUsers)];
+}
+
+/**
+ * The file's site counts for the repositories that the file names. Servers that a flag names may be any site, so it
+ * then tells only whose backups are restored.
+ */
+async function takeSiteSigns(
+  command: Command,
+  file: () => Promise<ConfigurationText>,
+  isOwnServer: boolean,
+): Promise<void> {
+  if (!isOwnServer && !/^(?:restore|undo|web)$/.test(commandPath(command))) return;
+  const address = command.getOptionValue("repository") ?? process.env.RELIGHT_REPOSITORY;
+  try {
+    const isThere = ({ repository }: RepositorySettings): boolean => placeOf(repository) === placeOf(address ?? "");
+    if (!isThere(readRepository(await file())) && !readCopies(await file()).some(isThere)) return;
+    addSiteSigns(command, { name: readSiteName(await file()) });
+    addSiteSigns(command, { connections: readConnections(await file()) });
+  } catch (error) {
+    // The parts of the file that the command needs have told their faults.
+    if (!isRelightError(error)) throw error;
+  }
 }
 
 function isMissing(path: string): boolean {

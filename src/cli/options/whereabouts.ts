@@ -20,15 +20,14 @@ export function whereaboutsOf(command: Command): Whereabouts {
     ],
     cluster: clusterWords(command),
     site: usesSite(command) ? siteWords(command) : [],
+    siteName: typeof typed.site === "string" ? typed.site : undefined,
+    toSiteName: typed.toSite,
     asOf: typed.asOf?.toISOString(),
     connection: hasPassword ? optionWords({ ...flags, user }) : connectionWords({ ...flags, user }),
   };
 }
 
-/** A credentials command that spells a secret out is left out, like such a password command. */
 function siteWords(command: Command): readonly string[] {
   const given = { ...siteFlags(command), ...systemFlags(command), ...accountFlags(command) };
-  const { credentialsCommand, ...flags } = withoutConfigured(command, given);
-  const isSecret = /\b(?:echo|printf)\b|<</.test(String(credentialsCommand));
-  return optionWords({ ...flags, credentialsCommand: isSecret ? "..." : credentialsCommand });
+  return optionWords(withoutConfigured(command, given));
 }

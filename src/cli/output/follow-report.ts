@@ -1,6 +1,8 @@
 import { followText } from "../../backup/follow/follow-text.ts";
 import type { FollowEvent } from "../../backup/follow/follower.ts";
 import type { RepositoryBackup } from "../../backup/repository/backup-to-repository.ts";
+import { repackWarnings } from "../../backup/repository/repack-warnings.ts";
+import { hintOf } from "../../errors.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isLoss } from "../../repository/snapshots/snapshot.ts";
 import { followEventJson, followedSnapshotJson } from "../../results/follow-event-json.ts";
@@ -9,6 +11,7 @@ import { countText, formatBytes } from "../../text/text.ts";
 import { printUndoCommands } from "./losses.ts";
 import { printJson, printMessage, printSummary, printText } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
+import { suggest } from "./suggest.ts";
 
 export interface FollowedSnapshot {
   readonly backup: RepositoryBackup;
@@ -18,7 +21,8 @@ export interface FollowedSnapshot {
 export const followRenderer: Renderer<RepositoryBackup, FollowEvent | FollowedSnapshot> = {
   eventText: (event) => {
     if ("backup" in event) printSnapshot(event.backup);
-    else (event.kind === "trouble" ? printMessage : printText)(`${followText(event)}\n`);
+    else if (event.kind !== "trouble") printText(`${followText(event)}\n`);
+    else printMessage(`${followText(event)}\n${event.stall ? `  ${suggest(hintOf(event.error))}\n` : ""}`);
   },
   eventJson: (event) => printJson("backup" in event ? followedSnapshotJson(event.backup) : followEventJson(event)),
   json: ({ snapshot: { id, addedBytes, unexpected }, results, losses }, exitCode) =>
@@ -31,7 +35,9 @@ export const followRenderer: Renderer<RepositoryBackup, FollowEvent | FollowedSn
     }),
 };
 
-function printSnapshot({ snapshot: { id, addedBytes, unexpected }, results, clockWarning }: RepositoryBackup): void {
+function printSnapshot({ snapshot, results, clockWarning, repack }: RepositoryBackup): void {
+  const { id, addedBytes, unexpected } = snapshot;
+  for (const warning of repackWarnings(repack)) printMessage(`warning: ${warning}\n`);
   if (clockWarning !== undefined) printMessage(`warning: ${clockWarning}\n`);
   for (const one of unexpected)
     printText(

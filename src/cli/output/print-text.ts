@@ -7,7 +7,8 @@ import type { Hint } from "../../hints/hint.ts";
 import type { JsonDocument } from "../../results/documents.ts";
 import { type StreamWarning, type SummaryCommand, summaryJson } from "../../results/summary-json.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
-import { visibleJson, visibleLines, visibleText } from "../../text/visible-text.ts";
+import { visibleLines, visibleText } from "../../text/visible-text.ts";
+import { jsonWithoutSecrets, withoutSecrets } from "../../text/without-secrets.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { shownNames } from "./shown-names.ts";
 import { suggest } from "./suggest.ts";
@@ -86,9 +87,12 @@ export const cellText = (text: string): string => betweenColors(text, visibleTex
 
 /**
  * Text as it is written to stdout or stderr: all text for people goes through here, once. Only line breaks and
- * Relight's own colours control the terminal. Lines are wrapped at `width`.
+ * Relight's own colours control the terminal. Secrets are hidden. Lines are wrapped at `width`.
  */
-export function terminalText(text: string, width = Number.POSITIVE_INFINITY): string {
+export const terminalText = (text: string, width?: number): string => shownData(withoutSecrets(text), width);
+
+/** The same for the content of messages, which is shown whatever it holds. */
+function shownData(text: string, width = Number.POSITIVE_INFINITY): string {
   return wrapText(
     betweenColors(text, visibleLines, (code) => `\x1b[${code}m`),
     width,
@@ -102,7 +106,7 @@ export function terminalWidth(stream: Partial<Pick<WriteStream, "isTTY" | "colum
 
 /** Waits for a slow reader of stdout. Bytes are data, and stay as they are. JSON has to come from `visibleJson`. */
 export async function writeStdout(text: string | Uint8Array, width?: number): Promise<void> {
-  if (!process.stdout.write(typeof text === "string" ? terminalText(text, width) : text))
+  if (!process.stdout.write(typeof text === "string" ? shownData(text, width) : text))
     await once(process.stdout, "drain");
 }
 
@@ -123,7 +127,7 @@ export async function writeEach(texts: Iterable<string>): Promise<void> {
 
 /** Writes a JSON document to stdout, on a line of its own. */
 export function printJson(document: JsonDocument): void {
-  process.stdout.write(`${visibleJson(document)}\n`);
+  process.stdout.write(`${jsonWithoutSecrets(document)}\n`);
 }
 
 /** Writes the last line of a command's JSON output. Returns the exit code, for the command to end with. */

@@ -1,6 +1,10 @@
 import type { RepositoryBackup } from "../../backup/repository/backup-to-repository.ts";
 import type { BackupPlan } from "../../backup/repository/plan-backup.ts";
+import { repackWarnings } from "../../backup/repository/repack-warnings.ts";
 import type { StreamInRun } from "../../backup/repository/store-account.ts";
+import type { NewSite } from "../../backup/site/first-backup.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isLoss } from "../../repository/snapshots/snapshot.ts";
@@ -13,6 +17,7 @@ import { printUndoCommands, printUnreleasedLosses } from "./losses.ts";
 import { printJson, printMessage, printSummary, printText } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { shownNames } from "./shown-names.ts";
+import { printNewSite } from "./site-notices.ts";
 import { suggest } from "./suggest.ts";
 
 /** How the accounts of a backup appear in its report. */
@@ -23,16 +28,25 @@ export interface ShownAccounts {
   readonly connections: () => Promise<ConnectionOf>;
 }
 
-export interface ShownBackup {
+interface ShownSite {
+  readonly site: string;
+  readonly news: NewSite | undefined;
+}
+
+export interface ShownBackup extends ShownSite {
   readonly backup: RepositoryBackup;
   readonly accounts: ShownAccounts;
   readonly seconds: number;
+  /** The user has asked for a repack. */
+  readonly isRepack?: boolean | undefined;
 }
 
 export interface NamedResult {
   readonly result: StreamInRun;
   readonly name: string;
 }
+
+const mostKept = 10;
 
 export const backupRenderer: Renderer<ShownBackup, NamedResult> = {
   eventText: ({ result, name }) => {
@@ -44,23 +58,28 @@ export const backupRenderer: Renderer<ShownBackup, NamedResult> = {
   },
   eventJson: ({ result }) => printJson({ type: "result", ...runResultJson(result) }),
   text: printBackup,
-  json: ({ backup }, exitCode) => {
-    const { snapshot, results, blocked, postponed, losses } = backup;
+  json: ({ backup, site, news }, exitCode) => {
+    const { snapshot, results, blocked, postponed, losses, repack } = backup;
     printBackupWarnings(backup);
     printSummary("backup", exitCode, {
       snapshot: snapshot.id,
+      site,
+      new_site: news !== undefined,
       added_bytes: snapshot.addedBytes,
       streams: results.map(runResultJson),
       unexpected: snapshot.unexpected,
       blocked: blocked.map(keyOf),
       postponed: postponed.map(keyOf),
+      repack: { ...repack, kept: repack.kept.map(keyOf) },
       account_names: shownNames().byKey,
       unreleased_losses: losses.map(unreleasedLossJson),
     });
   },
+  remarks: ({ news }) => printNewSite(news),
 };
 
-async function printBackup({ backup, accounts: { isSite, nameOf, connections }, seconds }: ShownBackup): Promise<void> {
+async function printBackup({ backup, accounts, seconds, isRepack }: ShownBackup): Promise<void> {
+  const { isSite, nameOf, connections } = accounts;
   const { snapshot, results, failedAccounts, losses, postponed, blocked } = backup;
   const { id, addedBytes, unexpected } = snapshot;
   printFailedAccounts(failedAccounts, isSite);
@@ -86,11 +105,36 @@ async function printBackup({ backup, accounts: { isSite, nameOf, connections }, 
   printText(
     `Snapshot ${id}: ${ofShard(snapshot.shard)}${covered}, ${formatBytes(addedBytes)} added in ${formatSeconds(seconds)}\n`,
   );
+  printRepack(backup, isRepack);
 }
 
-function printBackupWarnings({ clockWarning, archiveWarning }: RepositoryBackup): void {
+function printRepack({ repack: { packs, bytes, left, kept } }: RepositoryBackup, isAsked = false): void {
+  if (packs > 0)
+    printText(
+      `Repacked ${countText(packs, "pack")} with deleted or replaced messages: ${formatBytes(bytes)} written again\n`,
+    );
+  if (!isAsked) return;
+  if (packs + left.length === 0) printText("Nothing to repack: no live message is stored beside a deleted one\n");
+  if (kept.length > 0) {
+    const commands = kept
+      .slice(0, mostKept)
+      .map((one) => suggest(hintWith`  ${suggested`relight release ${keyOf(one)} --dry-run`}\n`));
+    const more =
+      kept.length > mostKept ? `  and ${countText(kept.length - mostKept, "more stream")}, which --json lists\n` : "";
+    printText(
+      `Kept backups may hold deleted messages of any stream, until they are released:\n${commands.join("")}${more}`,
+    );
+  }
+  const stats = suggested`relight stats`;
+  printText(
+    suggest(hintWith`Deleted messages stay in older snapshots until you forget and prune. Count them:\n  ${stats}\n`),
+  );
+}
+
+function printBackupWarnings({ clockWarning, archiveWarning, repack }: RepositoryBackup): void {
   if (clockWarning !== undefined) printMessage(`warning: ${clockWarning}\n`);
   if (archiveWarning !== undefined) printMessage(`warning: ${suggest(archiveWarning)}\n`);
+  for (const warning of repackWarnings(repack)) printMessage(`warning: ${warning}\n`);
 }
 
 /** `withHints`: each hint is printed once, after all failures. */
@@ -101,25 +145,28 @@ function printFailedAccounts(failed: BackupPlan["failedAccounts"], withHints: bo
   }
 }
 
-export interface ShownPlan {
+export interface ShownPlan extends ShownSite {
   readonly plan: BackupPlan;
   readonly accounts: ShownAccounts;
 }
 
 export const backupPlanRenderer: Renderer<ShownPlan> = {
   text: printBackupPlan,
-  json: ({ plan: { results, unexpected, failedAccounts } }, exitCode) => {
+  json: ({ plan: { results, unexpected, failedAccounts }, site, news }, exitCode) => {
     const failed = failedAccounts.map(({ account, error }) => {
       return { account, stream: "*", code: "failed", text: error.message } as const;
     });
     for (const one of results) printJson({ type: "result", ...runResultJson(one) });
     printSummary("backup", exitCode, {
       dry_run: true,
+      site,
+      new_site: news !== undefined,
       streams: results.map(runResultJson),
       unexpected: [...failed, ...unexpected],
       account_names: shownNames().byKey,
     });
   },
+  remarks: ({ news }) => printNewSite(news),
 };
 
 async function printBackupPlan({ plan, accounts: { isSite, nameOf, connections } }: ShownPlan): Promise<void> {

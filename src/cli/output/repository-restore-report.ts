@@ -13,10 +13,11 @@ import { printJson, printMessage, printNotice, printSummary, printText } from ".
 import type { Renderer } from "./renderer.ts";
 import { isNotice, type PrintTimes, printRunNotice, restoreEvents, showJobProgress } from "./restore-events.ts";
 import { printRestoreWarnings } from "./restore-report.ts";
+import { routeJson } from "./site-notices.ts";
 import { restoredSiteText, sitePlanText } from "./site-restore-report.ts";
 
 /** What the results of one account and of all have in common. */
-type RunEnd = Pick<RestoredAccount, "lost" | "late" | "isPartial" | "shard">;
+type RunEnd = Pick<RestoredAccount, "lost" | "late" | "isPartial" | "route" | "shard">;
 
 /** `alone`: the exit code of its streams, if it is no shard. */
 export const exitCodeOfEnd = ({ shard, isPartial }: RunEnd, alone: ExitCode): ExitCode =>
@@ -87,7 +88,8 @@ function printEnd({ late, lost, shard }: RunEnd, dryRun: boolean): void {
   if (shard && !dryRun) printUnfinishedShards(shardJson(shard));
 }
 
-const endJson = ({ lost, late, shard }: RunEnd) => ({
+const endJson = ({ lost, late, route, shard }: RunEnd) => ({
+  ...routeJson(route),
   lost: lost.map(lostJson),
   ...lateShardsJson(late),
   ...(shard && { shard: shardJson(shard) }),

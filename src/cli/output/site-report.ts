@@ -4,9 +4,10 @@ import { accountIdentity, type SiteServer, streamsOfSite } from "../../jetstream
 import type { SiteRecord } from "../../repository/sites/site-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { countText, formatBytes, groupDigits, shortNameList, timeText } from "../../text/text.ts";
+import type { WrittenConfig } from "../../restore/site/write-configs.ts";
+import { countText, formatBytes, groupDigits, shortCommaList, shortNameList, timeText } from "../../text/text.ts";
 import { printText, writeStdout } from "./print-text.ts";
-import { renderPages } from "./table.ts";
+import { renderPages, renderTable } from "./table.ts";
 
 /** Prints what a person needs to build the site again. Keys and JWTs stay whole, so that they can be copied. */
 export async function printSite(site: SiteRecord, entries: readonly StreamEntry[]): Promise<void> {
@@ -27,18 +28,27 @@ export async function printSite(site: SiteRecord, entries: readonly StreamEntry[
   });
   rows.sort(([a = ""], [b = ""]) => a.localeCompare(b));
   const system = site.accounts.find(({ id }) => id === site.systemAccount);
+  const { operators } = site;
   const trust = [
-    ...site.operators.map((jwt) => `# ${claimsOf(jwt).name}\noperator: ${jwt}\n`),
+    ...site.operators.map((jwt) => `# ${claimsOf(jwt).name}\n`),
+    ...(site.operators.length > 0
+      ? [`operator: ${operators.length > 1 ? `[${operators.join(", ")}]` : operators[0]}\n`]
+      : []),
     ...(system?.jwt ? [`system_account: ${system.id}\nresolver_preload {\n  ${system.id}: ${system.jwt}\n}\n`] : []),
   ];
   await writeStdout(
-    `The site since ${timeText(site.time.toISOString())}\n\n${site.servers.map(serverText).join("\n")}\n`,
+    `The site since ${timeText(site.time.toISOString())}\n\n${site.servers.map((one) => serverText(one, names)).join("\n")}\n`,
   );
-  await writeStdout([...renderPages(["Account", "Streams", "Domains", ""], [rows])].join(""));
+  const table = [...renderPages(["Account", "Streams", "Domains", ""], [rows])].join("");
+  // Scripts cut the configuration out from the first line that begins with "operator".
+  await writeStdout(/^operator/m.test(table) ? table.replace(/^(?=.)/gm, " ") : table);
   if (trust.length > 0) await writeStdout(`\nFor the configuration of each server:\n\n${trust.join("")}`);
 }
 
-function serverText({ name, version, cluster, domain, tags, jetstream, settings }: SiteServer): string {
+function serverText(
+  { name, version, cluster, domain, tags, jetstream, settings, leaves = [] }: SiteServer,
+  names: AccountNames,
+): string {
   const space =
     jetstream && `${formatBytes(jetstream.maxStorage)} of files, ${formatBytes(jetstream.maxMemory)} of memory`;
   const facts = [
@@ -47,6 +57,10 @@ function serverText({ name, version, cluster, domain, tags, jetstream, settings 
     ...(tags.length > 0 ? [`tags: ${tags.join(", ")}`] : []),
     `JetStream: ${space ?? "off"}`,
     ...settingLines(settings, ""),
+    ...leaves.map((leaf) => {
+      const where = leaf.domain === null ? "" : ` with the domain ${leaf.domain}`;
+      return `leaf node: ${leaf.name ?? "one"}${where}, for the account ${names.nameOf(leaf.account)}`;
+    }),
   ];
   return `Server ${name}, version ${version}\n${facts.map((line) => `  ${line}\n`).join("")}`;
 }
@@ -55,6 +69,30 @@ function settingLines(value: unknown, path: string): readonly string[] {
   if (typeof value !== "object" || value === null) return [`${path}: ${value}`];
   if (Array.isArray(value) && value.every((item) => typeof item !== "object")) return [`${path}: ${value.join(", ")}`];
   return Object.entries(value).flatMap(([key, item]) => settingLines(item, path ? `${path}.${key}` : key));
+}
+
+/** Lists the files, and what a person has to add to them. */
+export function printWrittenConfigs(directory: string, files: readonly WrittenConfig[]): void {
+  const rows = files.map(({ name, version, isKept }) => [
+    name,
+    version || "unknown",
+    isKept ? "not replaced: it was there, and differs" : "",
+  ]);
+  const lacks = Map.groupBy(
+    files.flatMap(({ name, lacks }) => lacks.map((text) => ({ name, text }))),
+    ({ text }) => text,
+  );
+  const items = [...lacks].map(([text, own]) => `  ${shortCommaList(own.map(({ name }) => name))}: ${text}\n`);
+  printText(
+    [
+      `The configuration of ${countText(files.length, "server")} is in ${directory}.\n`,
+      renderTable(["File", "nats-server", ""], rows),
+      ...(items.length > 0 ? [`To do:\n${items.join("")}`] : []),
+      "The files have the old addresses and directories. Change those that differ now.\n" +
+        "No server tells a key for its store or a default_sentinel. Add those you had.\n" +
+        "Start each server in that directory, with nats-server -c FILE.\n",
+    ].join("\n"),
+  );
 }
 
 /** Names the streams that the system account saw, and that have no backup. */

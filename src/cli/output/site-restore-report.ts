@@ -40,7 +40,7 @@ export function sitePlanText(plan: SitePlan, leftOut: readonly Finding[], isWhol
     ),
     listText("Not in the plan:", leftOut),
     listText("Changes:", joined(sentences(({ changes }) => changes))),
-    listText("Warnings:", joined([...warnings, ...sentences(({ warnings }) => warnings)])),
+    listText("Warnings:", joined([...plan.warnings, ...warnings, ...sentences(({ warnings }) => warnings)])),
   ]
     .filter((part) => part !== "")
     .join("\n");
@@ -112,7 +112,8 @@ function accountTable({ streams }: SitePlan, isWhole: boolean): string {
 }
 
 /** What was done, how the site compares with its backups, and what is left. */
-export function restoredSiteText({ pushed, results, comparison, remainders }: RestoredSite, seconds: number): string {
+export function restoredSiteText(restored: RestoredSite, seconds: number): string {
+  const { pushed, toPushAgain, results, comparison, remainders } = restored;
   const count = (status: string): number => results.filter((one) => one.status === status).length;
   const messages = results.reduce((all, one) => all + (one.status === "restored" ? one.messages : 0), 0);
   const rest = [
@@ -134,10 +135,16 @@ export function restoredSiteText({ pushed, results, comparison, remainders }: Re
       lines.push(`Copies that have reached their origins: ${groupDigits(reached)} of ${groupDigits(copies)}.`);
   }
   const kinds = [...Map.groupBy(remainders, ({ code }) => code).values()];
-  const left =
-    remainders.length === 0 ? "Nothing remains to do.\n" : `\nWhat remains for you:\n${kinds.map(itemsText).join("")}`;
-  return `${lines.join("\n")}\n${left}`;
+  const mustPush = toPushAgain.length > 0;
+  const nothing = `Nothing remains to do${mustPush ? " for the streams" : ""}.\n`;
+  const left = remainders.length === 0 ? nothing : `\nWhat remains for you:\n${kinds.map(itemsText).join("")}`;
+  return `${lines.join("\n")}\n${left}${mustPush ? pushAgainText : ""}`;
 }
+
+const pushAgainText = `
+The accounts are as in the backup, so users who were revoked since can log in.
+Before you open the site, push your accounts again, as with nsc push --all.
+`;
 
 function joined(findings: readonly Finding[]): Finding[] {
   const groups = [...Map.groupBy(findings, ({ text }) => text).values()];

@@ -1,6 +1,7 @@
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { ListedSnapshot, SnapshotList } from "../../maintenance/inspect/list-snapshots.ts";
+import type { OfSite } from "../../repository/repository.ts";
 import { shardText } from "../../repository/snapshots/shard.ts";
 import type { Store } from "../../repository/store/store.ts";
 import { emptiedHint } from "../../repository/store/store-as-of.ts";
@@ -13,42 +14,66 @@ import { printLateShards } from "./late-shards.ts";
 import { printRestores, printUnreleasedLosses } from "./losses.ts";
 import { printMessage, printSummary, printText } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
+import { printSiteHeading } from "./site-notices.ts";
 import { suggest } from "./suggest.ts";
 import { renderTable } from "./table.ts";
 
-/** For `relight snapshots`. The store is asked only to explain an empty list. */
-export const snapshotsRenderer: Renderer<SnapshotList & { readonly store: Store }> = {
-  text: async ({ snapshots, damaged, log, restores, losses, store }) => {
-    printText(renderSnapshots(snapshots, systemClock.now()));
-    const emptied = snapshots.length + damaged.length === 0 && (await emptiedHint(store, "snapshots/"));
-    if (emptied) printMessage(`There is no snapshot. ${suggest(emptied)}\n`);
-    const [since, until] = [log?.since, log?.until].map((time) => time && localTimeText(new Date(time)));
-    if (log) printText(`\nFollowed changes: ${since} to ${until}.\n\`latest\` and times include them.\n`);
-    printRestores(restores);
-    printUnreleasedLosses(losses);
-    for (const id of damaged) {
-      printText(suggest(hintWith`${id} is damaged. Delete it with: ${suggested`relight forget ${id}`}\n`));
+interface SiteLists {
+  readonly lists: readonly (SnapshotList & { readonly repository: OfSite })[];
+  readonly showsNames: boolean;
+}
+
+/** For `relight snapshots`. */
+export const snapshotsRenderer: Renderer<SiteLists> = {
+  text: async ({ lists, showsNames }) => {
+    for (const [index, { repository, ...list }] of lists.entries()) {
+      if (showsNames) printSiteHeading(repository.site.name, index);
+      await printList(list, repository.store);
     }
   },
-  json: ({ snapshots, damaged, late, log, restores, losses }, exitCode) =>
+  json: ({ lists, showsNames }, exitCode) => {
+    const ofAll = <One>(each: (list: SnapshotList) => readonly One[], isNamed = showsNames) =>
+      lists.flatMap((list) =>
+        each(list).map((one) => ({ ...one, site: isNamed ? list.repository.site.name : undefined })),
+      );
+    const log = lists.length === 1 ? lists[0]?.log : undefined;
     printSummary("snapshots", exitCode, {
-      snapshots: snapshots.map(({ id, shard, finished, streams, addedBytes, unexpected, differing }) => ({
-        id,
-        ...(shard && { shard: shardText(shard) }),
-        finished,
-        streams,
-        added_bytes: addedBytes,
-        unexpected,
-        differing,
-      })),
-      damaged,
-      ...lateShardsJson(late),
+      snapshots: ofAll(({ snapshots }) => snapshots.map(snapshotJson), true).sort((a, b) =>
+        a.finished.localeCompare(b.finished),
+      ),
+      damaged: lists.flatMap(({ damaged }) => damaged),
+      ...lateShardsJson(lists.flatMap(({ late }) => late)),
       ...(log && { log }),
-      unreleased_losses: losses.map(unreleasedLossJson),
-      restores: restores.map(restoreRecordJson),
-    }),
-  remarks: ({ late }) => printLateShards(late),
+      unreleased_losses: ofAll(({ losses }) => losses.map(unreleasedLossJson)),
+      restores: ofAll(({ restores }) => restores.map(restoreRecordJson)),
+    });
+  },
+  remarks: ({ lists }) => printLateShards(lists.flatMap(({ late }) => late)),
 };
+
+const snapshotJson = ({ id, shard, finished, streams, addedBytes, unexpected, differing }: ListedSnapshot) => ({
+  id,
+  ...(shard && { shard: shardText(shard) }),
+  finished,
+  streams,
+  added_bytes: addedBytes,
+  unexpected,
+  differing,
+});
+
+/** The store is asked only to explain an empty list. */
+async function printList({ snapshots, damaged, log, restores, losses }: SnapshotList, store: Store): Promise<void> {
+  printText(renderSnapshots(snapshots, systemClock.now()));
+  const emptied = snapshots.length + damaged.length === 0 && (await emptiedHint(store, "snapshots/"));
+  if (emptied) printMessage(`There is no snapshot. ${suggest(emptied)}\n`);
+  const [since, until] = [log?.since, log?.until].map((time) => time && localTimeText(new Date(time)));
+  if (log) printText(`\nFollowed changes: ${since} to ${until}.\n\`latest\` and times include them.\n`);
+  printRestores(restores);
+  printUnreleasedLosses(losses);
+  for (const id of damaged) {
+    printText(suggest(hintWith`${id} is damaged. Delete it with: ${suggested`relight forget ${id}`}\n`));
+  }
+}
 
 function renderSnapshots(snapshots: readonly ListedSnapshot[], now: number): string {
   const hasShards = snapshots.some(({ shard }) => shard);

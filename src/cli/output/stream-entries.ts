@@ -24,18 +24,28 @@ export function printEntries(states: readonly StreamState[]): void {
   }
 }
 
-/** `restores`: those since the snapshot. */
-export function printEntriesJson(
-  command: "show" | "ls",
-  states: readonly StreamState[],
-  restores: readonly RestoreRecord[] = [],
-): void {
-  const entries = states.map(({ entry }) => entry);
+/** What one site has at a moment. */
+interface ShownStreams {
+  readonly states: readonly StreamState[];
+  /** Those since the snapshot. */
+  readonly restores?: readonly RestoreRecord[];
+  /** Set if the repository has several, or a named one. */
+  readonly site?: string | undefined;
+}
+
+export function printEntriesJson(command: "show" | "ls", sites: readonly ShownStreams[]): void {
+  const lossesOf = ({ states, restores }: ShownStreams) =>
+    unreleasedLosses(
+      states.map(({ entry }) => entry),
+      restores,
+    );
   printSummary(command, ExitCode.ok, {
-    streams: entriesOf(states),
+    streams: sites.flatMap(({ states, site }) => entriesOf(states).map((one) => ({ ...one, site }))),
     account_names: shownNames().byKey,
-    unreleased_losses: unreleasedLosses(entries, restores).map(unreleasedLossJson),
-    restores: restores.map(restoreRecordJson),
+    unreleased_losses: sites.flatMap((one) =>
+      lossesOf(one).map((loss) => ({ ...unreleasedLossJson(loss), site: one.site })),
+    ),
+    restores: sites.flatMap(({ restores = [], site }) => restores.map((one) => ({ ...restoreRecordJson(one), site }))),
   });
 }
 

@@ -10,6 +10,11 @@ export function noteWhereabouts(whereabouts: Whereabouts): void {
   typed = whereabouts;
 }
 
+/** From now on, suggested commands name this site. */
+export function suggestSite(siteName: string | undefined): void {
+  typed = { ...typed, siteName };
+}
+
 /** Gives the commands in a hint the flags of the command that runs. `connection`: those of a further account. */
 export const suggest = (hint: Hint | string, connection = typed.connection): string =>
   withWhereabouts(hint, { ...typed, connection });

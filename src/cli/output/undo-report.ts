@@ -2,6 +2,7 @@ import type { FailedAccount } from "../../backup/repository/named-accounts.ts";
 import type { ExitCode, RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
+import type { Route } from "../../restore/choose/choose-sites.ts";
 import type { RestoreEvent } from "../../restore/restore-sources.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import type { Accident } from "../../restore/undo/find-accidents.ts";
@@ -10,6 +11,7 @@ import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { printMessage, printSummary, printText, reportError } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { restoreEvents } from "./restore-events.ts";
+import { routeJson } from "./site-notices.ts";
 import { suggest } from "./suggest.ts";
 
 interface StreamAccidents {
@@ -43,7 +45,7 @@ export interface UndoneStream extends StreamAccidents {
   readonly exitCode: ExitCode;
 }
 
-export type UndoResult = ListedAccidents | UndoneStream;
+export type UndoResult = (ListedAccidents | UndoneStream) & { readonly route?: Route | undefined };
 
 /** `accident`: the one that is about to be undone. */
 export type UndoEvent = RestoreEvent | { readonly kind: "accident"; readonly accident: Accident };
@@ -60,8 +62,8 @@ export const undoRenderer: Renderer<UndoResult, UndoEvent> = {
       "undo",
       exitCode,
       result.kind === "listed"
-        ? { accidents: result.streams.flatMap(({ accidents }) => accidents), streams: [] }
-        : { accidents: result.accidents, streams: result.results.map(restoreResultJson) },
+        ? { ...routeJson(result.route), accidents: result.streams.flatMap(({ accidents }) => accidents), streams: [] }
+        : { ...routeJson(result.route), accidents: result.accidents, streams: result.results.map(restoreResultJson) },
     ),
   remarks: (result) => {
     if (result.kind === "undone" && result.refusal) reportError(result.refusal);

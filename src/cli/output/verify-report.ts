@@ -4,6 +4,7 @@ import { suggested } from "../../hints/shell-command.ts";
 import type { LiveStream } from "../../maintenance/verify/compare-live.ts";
 import type { LateShard } from "../../repository/runs/late-shards.ts";
 import type { Shard } from "../../repository/snapshots/shard.ts";
+import { withinSite } from "../../repository/store/site-folder.ts";
 import type { Damage } from "../../repository/verify/findings.ts";
 import { findingsText } from "../../repository/verify/findings.ts";
 import type { VerifiedRepository } from "../../repository/verify/verification-reports.ts";
@@ -73,10 +74,10 @@ function printVerified(
     `${findingsText({ damages, unavailable }) || (lacksShard ? "Nothing is damaged, but a shard did not run" : "Nothing is wrong")} (${counts})\n`,
   );
   if (damages.some(({ code }) => code === "OBJECT_OVERWRITTEN")) printText(`${catalogue.OBJECT_OVERWRITTEN.hint}\n`);
-  if (damages.some(({ object }) => object.startsWith("sites/"))) {
+  if (damages.some(({ object }) => withinSite(object).startsWith("sites/"))) {
     printText("That is a record of the site. The next backup of all accounts stores what the servers still have.\n");
   }
-  if (damages.some(({ object }) => object.startsWith("packs/"))) {
+  if (damages.some(({ object }) => withinSite(object).startsWith("packs/"))) {
     printText("The next backup stores the damaged messages again, if the streams still have them.\n");
   }
   if (unavailable.some(({ code }) => code === "OBJECT_ARCHIVED")) {

@@ -4,7 +4,7 @@ import type { Context } from "../../system/context.ts";
 import { fileSystemError } from "../../system/files/file-system-error.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
 import { timestamp } from "../../system/timestamp.ts";
-import { visibleJson } from "../../text/visible-text.ts";
+import { jsonWithoutSecrets } from "../../text/without-secrets.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 
 /** One line of the audit log. */
@@ -60,7 +60,7 @@ export class AuditLog {
   /** Resolves when the line is on disk. Throws FILE_SYSTEM. */
   async write(entry: AuditEntry): Promise<void> {
     const { event, step, ...rest } = entry;
-    const line = visibleJson({
+    const line = jsonWithoutSecrets({
       time: timestamp(this.#context),
       run: this.#run,
       event,

@@ -1,6 +1,7 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { listReports, readReport, writeReport } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { deleteSpare } from "../../repository/store/deletions.ts";
 import type { Ledger } from "../state/ledger.ts";
 import { pendingStreams } from "../state/pending-work.ts";
 import { findLedgerPath } from "./find-ledger-path.ts";
@@ -51,7 +52,10 @@ const clusterLedger = "cluster-ledger";
 export async function shareLedger(repository: Repository, ledger: Ledger): Promise<void> {
   const before = await listReports(repository, clusterLedger);
   await writeReport(repository, clusterLedger, ledger);
-  for (const { name } of before) await repository.store.delete(name);
+  await deleteSpare(
+    repository.store,
+    before.map(({ name, time }) => ({ name, modified: time })),
+  );
 }
 
 /**

@@ -29,7 +29,8 @@ class OddStore extends DiskStore {
 
   /** As if its objects were locked. */
   override async delete(name: string): Promise<void> {
-    if (!name.startsWith("reports/")) await super.delete(name);
+    if (name.startsWith("reports/")) throw new RelightError("DELETION_REFUSED", "locked");
+    await super.delete(name);
   }
 }
 

@@ -5,6 +5,7 @@ import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
 import { type Attachment, readAttachment, writeAttachment } from "../../repository/reports/attachments.ts";
 import { writeReport } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { tryDelete } from "../../repository/store/deletions.ts";
 import { emptyLedger, type Ledger, type SharedMark } from "../state/ledger.ts";
 import { pendingStreams, recordedWork } from "../state/pending-work.ts";
 import { recoveryPlaces } from "./find-ledger-path.ts";
@@ -135,7 +136,8 @@ export class SharedRecovery {
     const needed = new Set(objectsOf(kept));
     for (const report of reports) {
       const names = [...objectsOf(report).filter((name) => !needed.has(name)), report.name];
-      for (const name of names) await this.#options.repository.store.delete(name);
+      // A report stays as long as its objects, because only it names them.
+      for (const name of names) if (!(await tryDelete(this.#options.repository.store, name))) break;
     }
   }
 }

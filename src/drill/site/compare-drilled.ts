@@ -1,5 +1,6 @@
 import { asRelightError, ignoring } from "../../errors.ts";
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
+import { accountIdentity, splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -16,21 +17,30 @@ import { notCompared } from "../read-stream.ts";
 import { compareRestored } from "../restore/compare-restored.ts";
 import type { RestoredStream } from "../restore/drilled-backup.ts";
 
-/** Adds to each stream what the restore's own comparison has found. `restored` is by key. Pure. */
+/**
+ * Adds to each stream what the restore's own comparison has found. `restored` is by key. `inFiles`: the accounts that
+ * have stand-ins. Pure.
+ */
 export function withFindings(
   restored: ReadonlyMap<string, RestoredStream>,
   { plan, comparison }: RestoredSite,
+  inFiles: ReadonlySet<string>,
 ): readonly RestoredStream[] {
   const differing = Map.groupBy(comparison?.differences ?? [], ({ about }) => about);
   const waiting = Map.groupBy(comparison?.waiting ?? [], ({ about }) => about);
   const textsOf = (found: typeof waiting, name: string): string[] => (found.get(name) ?? []).map(({ text }) => text);
+  const accountOf = (key: string): string => splitIdentity(key.slice(0, key.lastIndexOf("/"))).account;
+  // A stand-in has no way to other accounts.
+  const isCutOff = (copy: string, origin: string): boolean =>
+    copy !== origin && (inFiles.has(copy) || inFiles.has(origin));
   return plan.streams.flatMap(({ key, name, origins }) => {
     const one = restored.get(key);
     if (one === undefined) return [];
     const { mirror, sources } = one.planned.record.config;
     // An origin that no backup has is not in the drill, and one that has failed has its own result.
     const shouldReach =
-      origins.length >= (mirror ? 1 : (sources?.length ?? 0)) && !origins.some((origin) => restored.get(origin)?.error);
+      origins.length >= (mirror ? 1 : (sources?.length ?? 0)) &&
+      !origins.some((origin) => restored.get(origin)?.error || isCutOff(accountOf(key), accountOf(origin)));
     const waits = textsOf(waiting, name);
     return {
       ...one,
@@ -49,12 +59,16 @@ export async function compareAll(
   const { repository, backup } = options;
   const run = new SiteRun(access, options);
   for (const { id, jwt } of backup.accounts) if (jwt !== null) run.jwts.set(id, jwt);
+  const targets = new Map(options.accountMap);
   const streams: DrilledStream[] = [];
   for (const [account, own] of Map.groupBy(restored, ({ planned }) => planned.record.account)) {
     await using opened = new AsyncDisposableStack();
+    const { account: id, domain } = splitIdentity(account);
     const isThere = own.some(({ error }) => !error);
     const session = isThere
-      ? await run.openWhenReady(account, []).then((one) => opened.use(one), asRelightError)
+      ? await run
+          .openWhenReady(accountIdentity(targets.get(id) ?? id, domain), [])
+          .then((one) => opened.use(one), asRelightError)
       : undefined;
     for (const one of own) {
       throwIfCancelled(options);

@@ -1,9 +1,10 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { SiteAccessOptions } from "../../jetstream/accounts/site-access.ts";
-import type { ConnectionSettings, Credentials } from "../../jetstream/connection/connection-settings.ts";
+import type { ConnectionSettings } from "../../jetstream/connection/connection-settings.ts";
 import { resolveConnectionSettings } from "../../jetstream/connection/resolve-connection-settings.ts";
 import type { SiteBackup } from "../../restore/site/select-site.ts";
+import { shortNameList } from "../../text/text.ts";
 import type { OperatorConfig } from "../servers/server-config.ts";
 import { DrillOperator } from "./drill-operator.ts";
 import type { SiteLayout } from "./site-layout.ts";
@@ -31,6 +32,8 @@ export interface DrillKeys {
   readonly operator: OperatorConfig;
   /** With the JWTs that the restore is to push. */
   readonly accounts: SiteBackup["accounts"];
+  /** The keys of the accounts that stand in for those of a leaf node's file, by the names of those. */
+  readonly standIns: ReadonlyMap<string, string>;
   /** As sentences. */
   readonly unproven: readonly string[];
   /** The path of the credentials with which a leaf node connects an account to the hub. */
@@ -45,20 +48,26 @@ export interface DrillKeys {
  */
 export async function makeDrillKeys(
   { operators, system, accounts }: SiteTrust,
-  { leaves }: SiteLayout,
+  { hub, leaves }: SiteLayout,
   given: GivenKeys,
   directory: string,
 ): Promise<DrillKeys> {
   const { users = [], signingKeys, credentialsCommand } = given;
   const hasKeys = users.length > 0 || signingKeys !== undefined || credentialsCommand !== undefined;
   const own = new DrillOperator(operators);
+  const withStreams = new Set([hub, ...leaves].flatMap((domain) => domain.accounts));
+  const inFiles = accounts.filter(({ id, jwt }) => jwt === null && withStreams.has(id));
+  const made = new Map(await Array.fromAsync(inFiles, async ({ id }) => [id, await own.standIn(id)] as const));
+  const standIns = new Map([...made].map(([name, { id }]) => [name, id]));
   const withUser = new Set([
-    ...leaves.flatMap((leaf) => leaf.accounts),
+    ...standIns.values(),
+    ...leaves.flatMap((leaf) => leaf.accounts).filter((id) => !standIns.has(id)),
     ...(leaves.length > 0 || !given.system ? [system.id] : []),
   ]);
   const isAdopted = (id: string): boolean => withUser.has(id) || (!hasKeys && id !== system.id);
   const systemJwt = isAdopted(system.id) ? await own.adopt(system.jwt) : system.jwt;
-  const pushed = await Array.fromAsync(accounts, async ({ id, name, jwt }) => {
+  const needed = accounts.filter(({ id, jwt }) => jwt !== null || withStreams.has(id));
+  const pushed = await Array.fromAsync(needed, async ({ id, name, jwt }) => {
     return { id, name, jwt: id === system.id ? systemJwt : jwt !== null && isAdopted(id) ? await own.adopt(jwt) : jwt };
   });
   const linkCreds = (account: string): string => join(directory, `${encodeURIComponent(account)}.creds`);
@@ -66,19 +75,26 @@ export async function makeDrillKeys(
   const ownKeys = join(directory, "keys");
   await mkdir(ownKeys);
   await writeFile(join(ownKeys, "signing.nk"), own.seed, { mode: 0o600 });
-  const ownSystem: Credentials = { kind: "creds", file: { value: linkCreds(system.id), origin: "the drill" } };
+  const ownUser = (account: string): GivenUser => ({
+    credentials: { kind: "creds", file: { value: linkCreds(account), origin: "the drill" } },
+  });
+  const names = shortNameList([...standIns.keys()]);
   return {
     linkCreds,
+    standIns,
     accounts: pushed,
     operator: {
       jwts: withUser.size > 0 || !hasKeys ? [...operators, await own.jwt()] : operators,
       systemAccount: system.id,
-      preload: { [system.id]: systemJwt },
+      preload: { [system.id]: systemJwt, ...Object.fromEntries([...made.values()].map(({ id, jwt }) => [id, jwt])) },
     },
     unproven: [
       ...(hasKeys ? [] : ["that your keys open the accounts: the drill used a key of its own; pass --signing-keys"]),
       ...(given.system ? [] : ["that you have a user of the system account: pass --system-creds"]),
       ...(leaves.length > 0 ? ["that your leaf nodes connect: the drill used users of its own for that"] : []),
+      ...(made.size > 0
+        ? [`that the users, limits and imports of ${names} come back: they are in a leaf node's file`]
+        : []),
     ],
     accessTo: (server) => {
       // Neither the environment nor a context may name another server.
@@ -88,8 +104,9 @@ export async function makeDrillKeys(
         credentials,
         inboxPrefix,
       });
-      const ways = hasKeys ? { users: users.map(here), signingKeys, credentialsCommand } : { signingKeys: ownKeys };
-      return { base, system: here(given.system ?? { credentials: ownSystem }), ...ways };
+      const all = [...[...standIns.values()].map(ownUser), ...users].map(here);
+      const ways = hasKeys ? { users: all, signingKeys, credentialsCommand } : { signingKeys: ownKeys };
+      return { base, system: here(given.system ?? ownUser(system.id)), ...ways };
     },
   };
 }

@@ -5,11 +5,12 @@ import {
   createOperator,
   createUser,
   encode,
+  encodeAccount,
   encodeOperator,
-  encodeUser,
   fmtCreds,
 } from "@nats-io/jwt";
-import { claimsOf } from "../../jetstream/accounts/account-jwt.ts";
+import { claimsOf, signersOf } from "../../jetstream/accounts/account-jwt.ts";
+import { signUser, unlimited } from "../../jetstream/accounts/issue-user.ts";
 import { nativeKey } from "../../jetstream/connection/native-key.ts";
 
 /**
@@ -23,7 +24,7 @@ export class DrillOperator {
 
   /** `operators`: the JWTs of the real ones. */
   constructor(operators: readonly string[]) {
-    this.#trusted = new Set(operators.map(claimsOf).flatMap(({ sub, nats }) => [sub, ...(nats?.signing_keys ?? [])]));
+    this.#trusted = new Set(operators.flatMap(signersOf));
   }
 
   /** The seed of the signing key that {@link adopt} adds. */
@@ -50,10 +51,20 @@ export class DrillOperator {
     return await encode(Algorithms.v2, { ...claims, nats: adopted } as unknown as ClaimsData<unknown>, this.#key);
   }
 
-  /** The credentials file of a user of an adopted account, who may do everything. */
+  /** A new account without limits, in the place of one from a server's file. */
+  async standIn(name: string): Promise<{ readonly id: string; readonly jwt: string }> {
+    const id = createAccount().getPublicKey();
+    const ofClients = { subs: -1, data: -1, payload: -1, conn: -1, leaf: -1 };
+    const limits = { ...ofClients, mem_storage: -1, disk_storage: -1, streams: -1, consumer: -1 };
+    const claims = { limits, signing_keys: [this.#signingKey.getPublicKey()] };
+    return { id, jwt: await encodeAccount(name, id, claims, { signer: this.#key }) };
+  }
+
+  /** The credentials file of a user of an adopted account or a stand-in, who may do everything. */
   async creds(account: string): Promise<Uint8Array> {
     const user = nativeKey(createUser().getSeed());
-    const rights = { pub: { allow: [">"] }, sub: { allow: [">"] } };
-    return fmtCreds(await encodeUser("relight-drill", user, account, rights, { signer: this.#signingKey }), user);
+    const claims = { name: "relight-drill", sub: user.getPublicKey() };
+    const rights = { ...unlimited, pub: { allow: [">"] }, sub: { allow: [">"] } };
+    return fmtCreds(await signUser({ account, key: this.#signingKey }, claims, rights), user);
   }
 }

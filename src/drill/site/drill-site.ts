@@ -113,6 +113,7 @@ async function runSiteDrill(
     signal,
     ifExists: "fail",
     whatFits: true,
+    accountMap: [...keys.standIns],
     isRecorded: false,
     liftInactiveThreshold: true,
     backup: { ...backup, accounts: keys.accounts, states: planned.map(({ state }) => state), others: [] },
@@ -129,7 +130,7 @@ async function runSiteDrill(
   const restore = sinceRestore();
 
   const sinceComparison = stopwatch(options);
-  const all = withFindings(restored, result);
+  const all = withFindings(restored, result, new Set(keys.standIns.keys()));
   const isInMemory = ({ planned: { record } }: RestoredStream): boolean => record.config.storage === "memory";
   // Streams in memory do not outlive the kill.
   const streams = await compareAll(access, restoreOptions, all.filter(isInMemory));

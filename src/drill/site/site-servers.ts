@@ -14,6 +14,8 @@ export interface SiteServerOptions {
   readonly operator: OperatorConfig;
   /** The path of the credentials with which a leaf node connects an account to the hub. */
   readonly linkCreds: (account: string) => string;
+  /** See `DrillKeys`. */
+  readonly standIns: ReadonlyMap<string, string>;
 }
 
 const connectingMs = 60_000;
@@ -34,7 +36,8 @@ export class SiteServers implements AsyncDisposable {
     );
     const urls = ports.map((port) => `nats://127.0.0.1:${port}`);
     for (const [index, leaf] of leaves.entries()) {
-      const remotes = [options.operator.systemAccount, ...leaf.accounts].map((account) => {
+      const accounts = leaf.accounts.map((id) => options.standIns.get(id) ?? id);
+      const remotes = [options.operator.systemAccount, ...accounts].map((account) => {
         return { urls, account, credentials: options.linkCreds(account) };
       });
       await site.#start(leaf, `leaf${index + 1}`, options, () => `leafnodes { remotes: ${JSON.stringify(remotes)} }`);

@@ -1,15 +1,19 @@
 import { jsonIn } from "../../formats/json/server-json.ts";
-
-interface Rule {
-  readonly allow?: readonly string[] | null;
-  readonly deny?: readonly string[] | null;
-}
+import { idOfKey } from "../connection/post-quantum.ts";
+import type { SubjectRule } from "../landing.ts";
 
 /** A signing key whose users all get the permissions of its template. */
 export interface ScopedKey {
   readonly key: string;
   readonly role?: string;
-  readonly template?: { readonly pub?: Rule; readonly sub?: Rule };
+  readonly template?: { readonly pub?: SubjectRule; readonly sub?: SubjectRule };
+}
+
+/** The auth callout of an account. It places all users of the account but its own. */
+export interface Callout {
+  readonly auth_users?: readonly string[] | null;
+  /** Where else it may put them: public keys, or "*". */
+  readonly allowed_accounts?: readonly string[] | null;
 }
 
 /** The claims of an operator's, account's or user's JWT, as far as Relight reads them. */
@@ -23,6 +27,9 @@ export interface Claims {
   readonly nats?: {
     readonly signing_keys?: readonly (string | ScopedKey)[] | null;
     readonly issuer_account?: string;
+    /** The post-quantum key of an operator or account. It signs in the place of `sub`, which never changes. */
+    readonly public_key?: string;
+    readonly authorization?: Callout | null;
     readonly [other: string]: unknown;
   };
 }
@@ -37,9 +44,27 @@ export function accountOfUser(jwt: string): string | undefined {
   return nats?.issuer_account ?? iss;
 }
 
+/** The keys that may sign for an operator or account, as the `iss` of a JWT names them. */
+export function signersOf(jwt: string): readonly string[] {
+  const { sub, nats } = claimsOf(jwt);
+  const listed = (nats?.signing_keys ?? []).map((one) => (typeof one === "string" ? one : one.key));
+  return [nats?.public_key || sub, ...listed].flatMap((key) => (key ? idOfKey(key) : []));
+}
+
+/** Undefined if the account has none. */
+export function calloutOf(accountJwt: string | undefined): Callout | undefined {
+  const callout = claimsOf(accountJwt ?? "").nats?.authorization;
+  return callout?.auth_users?.length ? callout : undefined;
+}
+
 /** Whether the first JWT was issued before the second. */
 export const isOlderJwt = (one: string, other: string): boolean =>
   (claimsOf(one).iat ?? 0) < (claimsOf(other).iat ?? 0);
 
 export const isExpiredJwt = (jwt: string, now: number): boolean =>
   (claimsOf(jwt).exp || Number.POSITIVE_INFINITY) * 1_000 <= now;
+
+/** Whether one of these operators has signed an account's JWT. */
+export function isSignedByOperator(jwt: string, operators: readonly string[]): boolean {
+  return operators.flatMap(signersOf).includes(claimsOf(jwt).iss ?? "");
+}

@@ -1,12 +1,13 @@
 import { RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import { accountKey } from "./account-key.ts";
 import { accountIdentity, type SiteAccount, splitIdentity } from "./site.ts";
 
 /** A key that stands for its account. One in a path, in a stream's name or after the word "key" does not. */
-const alone = /(?<=^|[\s"'(])(?<!\bkeys? |--map-account )A[A-Z2-7]{55}(?![\w=-]|\.\w)/;
+const alone = String.raw`(?<=^|[\s"'(])(?<!\bkeys? |--map-account )${accountKey.source}(?![\w=-]|\.\w)`;
 /** The id of a recovery's step, such as "restore:KEY/ORDERS". */
-const inStep = /(?<=(?:^|\s)(?:[a-z-]+:)+)A[A-Z2-7]{55}(?=\/)/;
-const publicKey = new RegExp(`${alone.source}|${inStep.source}`, "g");
+const inStep = String.raw`(?<=(?:^|\s)(?:[a-z-]+:)+)${accountKey.source}(?=/)`;
+const publicKey = new RegExp(`${alone}|${inStep}`, "g");
 type NamedAccount = Pick<SiteAccount, "id" | "name"> & Partial<Pick<SiteAccount, "domains">>;
 
 /** Letters of a key that tell namesakes apart. */

@@ -43,7 +43,8 @@ export async function openNamedAccount(
     return await site.open(identity, { ...context, ...needs });
   }
   return await logIn(context, { settings: user.settings(), identity }).catch((error: unknown) => {
-    if (!isRelightError(error, "NO_CREDENTIALS")) throw error;
-    throw new RelightError("USAGE", `the connection leads to account ${error.context.reached}, and not to ${identity}`);
+    if (!isRelightError(error, "NO_CREDENTIALS") || error.context.reached === undefined) throw error;
+    const message = `the connection leads to account ${error.context.reached}, and not to ${identity}`;
+    throw new RelightError("USAGE", message, { hint: error.hint });
   });
 }

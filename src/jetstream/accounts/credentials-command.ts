@@ -1,10 +1,10 @@
 import { spawn } from "node:child_process";
 import { RelightError } from "../../errors.ts";
 import { jsonIn } from "../../formats/json/server-json.ts";
-import { type Context, clockOf } from "../../system/context.ts";
+import { isRepeatable } from "../../hints/shell-command.ts";
+import { type Context, clockOf, throwIfCancelled } from "../../system/context.ts";
 import type { Credentials } from "../connection/connection-settings.ts";
 import { findJwt, findSeed } from "../connection/load-credentials.ts";
-import { accountOfUser } from "./account-jwt.ts";
 import type { Purpose } from "./user-permissions.ts";
 
 export interface CredentialsRequest {
@@ -19,7 +19,7 @@ const mostBytes = 1024 * 1024;
 
 /**
  * Runs the user's command in a shell, and reads the credentials that it prints. The account reaches it as an argument
- * and in variables, never as a part of the shell's text. Throws CREDENTIALS_INVALID.
+ * and in variables, never as a part of the shell's text. Throws CREDENTIALS_INVALID, CANCELLED.
  */
 export async function runCredentialsCommand(
   context: Context,
@@ -29,14 +29,11 @@ export async function runCredentialsCommand(
   const output = await outputOf(context, command, request);
   const sourced = (value: string) => ({ value, origin });
   const [jwt, seed] = [findJwt(output), findSeed(output)];
-  if (jwt !== undefined) {
-    const owner = accountOfUser(jwt);
-    if (owner !== request.id) throw failed(`printed a user of another account, ${owner}`);
+  if (jwt !== undefined)
     return { kind: "jwt", jwt: sourced(jwt), seed: seed === undefined ? undefined : sourced(seed) };
-  }
   if (seed !== undefined) return { kind: "nkey", file: sourced(`data:;base64,${btoa(seed)}`) };
   const { user, password } = jsonIn<{ user?: unknown; password?: unknown } | null>(output) ?? {};
-  if (typeof user !== "string" || typeof password !== "string") throw failed("printed no credentials");
+  if (typeof user !== "string" || typeof password !== "string") throw commandFailed("printed no credentials");
   return { kind: "user", user: sourced(user), password: sourced(password) };
 }
 
@@ -47,11 +44,13 @@ function outputOf(context: Context, command: string, { id, name, purpose }: Cred
   const child = spawn("sh", ["-c", line, "sh", id], { env, stdio: ["ignore", "pipe", "pipe"] });
   const printed = { stdout: "", stderr: "" };
   const giveUp = (why: string): void => {
-    reject(failed(why));
+    reject(commandFailed(why));
     child.kill("SIGKILL");
     // A child of the shell may keep the pipes open.
     for (const pipe of [child.stdout, child.stderr]) pipe.destroy();
   };
+  const cancel = (): void => giveUp("was cancelled");
+  context.signal?.addEventListener("abort", cancel, { once: true });
   const cancelTimer = clockOf(context).after(longestMs, () => giveUp("did not end within a minute"));
   for (const pipe of ["stdout", "stderr"] as const) {
     child[pipe].setEncoding("utf8").on("data", (text: string) => {
@@ -59,17 +58,28 @@ function outputOf(context: Context, command: string, { id, name, purpose }: Cred
       if (printed[pipe].length > mostBytes) giveUp("printed more than 1 MiB");
     });
   }
-  child.on("error", (error) => reject(failed(`cannot be started: ${error.message}`)));
+  child.on("error", (error) => reject(commandFailed(`cannot be started: ${error.message}`)));
   child.on("close", (code, signal) => {
     if (code === 0) return resolve(printed.stdout);
-    // The message is stored in the snapshot, so it has only what a command says about its failure, without keys.
-    const said = (printed.stderr.trim().split("\n").at(-1) ?? "").replace(/[\w.+/=-]{58,}/g, "...").slice(0, 200);
-    reject(failed(`ended with ${code ?? signal}${said && `: ${said}`}`));
+    const said = withoutTokens(printed.stderr.trim().split("\n").at(-1) ?? "", command).slice(0, 200);
+    reject(commandFailed(`ended with ${code ?? signal}${said && `: ${said}`}`));
   });
-  return promise.finally(cancelTimer);
+  return promise.finally(() => {
+    cancelTimer();
+    context.signal?.removeEventListener("abort", cancel);
+    throwIfCancelled(context);
+  });
 }
 
-const failed = (why: string): RelightError =>
+/** The message is stored in the snapshot, and shells and programs repeat their arguments when they fail. */
+function withoutTokens(said: string, command: string): string {
+  const words = isRepeatable(origin, command) ? [] : command.replace(/^[\w./~-]+\s/, "").split(/[^\w.+/-]+/);
+  return words
+    .filter((word) => word.length >= 6)
+    .reduce((text, word) => text.replaceAll(word, "..."), said.replace(/[\w.+/=-]{58,}/g, "..."));
+}
+
+export const commandFailed = (why: string): RelightError =>
   new RelightError("CREDENTIALS_INVALID", `the credentials command ${why}`, {
     hint: 'It must print a credentials file, the seed of a user, or {"user": "...", "password": "..."}.',
   });

@@ -1,19 +1,26 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
 import type { Context } from "../../system/context.ts";
+import { landingOf } from "../account-guard.ts";
+import type { ConnectionSettings } from "../connection/connection-settings.ts";
+import { loadCredentials } from "../connection/load-credentials.ts";
 import type { Session } from "../session.ts";
 import type { AccountAccess, AccountList } from "./account-access.ts";
 import { logIn } from "./log-in.ts";
 import type { Logins } from "./logins.ts";
 
+type Given = Pick<Logins, "users" | "told" | "homes">;
+
 /** The accounts of the users that a person has named. A single user makes a list of one. */
 export class GivenUsers implements AccountAccess {
-  readonly #logins: Pick<Logins, "users" | "told">;
+  readonly #logins: Given;
+  readonly #homes: Map<string, string>;
   readonly system: NatsConnection | undefined;
 
   /** It closes `system` in the end. */
-  constructor(logins: Pick<Logins, "users" | "told">, system?: NatsConnection) {
+  constructor(logins: Given, system?: NatsConnection) {
     this.#logins = logins;
+    this.#homes = logins.homes ?? new Map();
     this.system = system;
   }
 
@@ -25,7 +32,27 @@ export class GivenUsers implements AccountAccess {
     const { users, told } = this.#logins;
     const user = users.find(({ label }) => label === account);
     if (user === undefined) throw new RelightError("INTERNAL", `no user has the label ${account}`);
-    return await logIn(context, { settings: user.settings(), told });
+    const settings = user.settings();
+    await using opening = new AsyncDisposableStack();
+    const session = opening.use(await logIn(context, { settings, told }));
+    await this.#requireHome(settings, landingOf(session.api.connection)?.account);
+    opening.move();
+    return session;
+  }
+
+  /** Otherwise a follower or an agent would go on in another account, and say that all is well. */
+  async #requireHome(settings: ConnectionSettings, landed: string | undefined): Promise<void> {
+    if (landed === undefined) return;
+    // A person who changes the credentials may mean another account.
+    const { jwt } = await loadCredentials(settings, process.env);
+    const key = JSON.stringify([settings.servers, settings.credentials, settings.token, jwt]);
+    const home = this.#homes.get(key) ?? landed;
+    this.#homes.set(key, home);
+    if (home === landed) return;
+    throw new RelightError("NO_CREDENTIALS", `the user now lands in the account ${landed}, and no longer in ${home}`, {
+      context: { reached: landed },
+      hint: "If the servers have an auth callout, check where it puts this user. If the change is meant, start Relight again.",
+    });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

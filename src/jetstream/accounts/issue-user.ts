@@ -1,9 +1,11 @@
-import { createUser, encodeUser, type KeyPair } from "@nats-io/jwt";
+import { Algorithms, type ClaimsData, createUser, encode, type KeyPair } from "@nats-io/jwt";
+import { advisorySubjects } from "../advisory-subjects.ts";
 import type { Credentials } from "../connection/connection-settings.ts";
 import { nativeKey } from "../connection/native-key.ts";
-import { claimsOf, type ScopedKey } from "./account-jwt.ts";
+import type { SubjectRule } from "../landing.ts";
+import { type Claims, claimsOf, type ScopedKey } from "./account-jwt.ts";
 import type { SigningKeys } from "./signing-keys.ts";
-import { type UserNeeds, userPermissions } from "./user-permissions.ts";
+import { isAllowed, type UserNeeds, userPermissions } from "./user-permissions.ts";
 
 /** A key that may issue users of an account. */
 export interface Issuer {
@@ -23,7 +25,9 @@ export function issuersOf(
 ): readonly Issuer[] {
   const listed = (jwt && claimsOf(jwt).nats?.signing_keys) || [];
   const scoped = listed.filter((one) => typeof one !== "string").sort((a, b) => fit(b, needs) - fit(a, needs));
-  return [...listed.filter((one) => typeof one === "string"), account, ...scoped].flatMap((one) => {
+  // An account that has moved to a post-quantum key keeps its id, but the old key signs for it no more.
+  const own = jwt && claimsOf(jwt).nats?.public_key ? [] : [account];
+  return [...listed.filter((one) => typeof one === "string"), ...own, ...scoped].flatMap((one) => {
     const key = keys.get(typeof one === "string" ? one : one.key);
     return key ? [{ account, key, scope: typeof one === "string" ? undefined : one }] : [];
   });
@@ -33,22 +37,28 @@ export function issuersOf(
 function fit({ template }: ScopedKey, needs: UserNeeds): number {
   const { publish, subscribe } = userPermissions({ ...needs, purpose: "backup" });
   const writing = ["$JS.API.STREAM.RESTORE.*", "$JS.SNAPSHOT.RESTORE.>", "$JS.API.STREAM.DELETE.*"];
-  const allowed = (subjects: readonly string[], { allow, deny }: NonNullable<typeof template>["pub"] = {}): number =>
-    subjects.filter((subject) => {
-      const covers = (pattern: string): boolean => isCovered(subject, pattern);
-      return (!allow?.length || allow.some(covers)) && !deny?.some(covers);
-    }).length;
+  const allowed = (subjects: readonly string[], rule: SubjectRule | undefined): number =>
+    subjects.filter((subject) => isAllowed(subject, rule)).length;
+  // Nothing works without the inboxes, but a follower can do without advisories.
+  const inboxes = subscribe.filter((subject) => !advisorySubjects.includes(subject));
   // Of two keys that can back up, the one that cannot write is better.
   const weight = needs.purpose === "backup" ? -0.1 : 10;
   return (
-    100 * allowed(subscribe, template?.sub) + allowed(publish, template?.pub) + weight * allowed(writing, template?.pub)
+    100 * allowed(inboxes, template?.sub) + allowed(publish, template?.pub) + weight * allowed(writing, template?.pub)
   );
 }
 
-function isCovered(subject: string, pattern: string): boolean {
-  const [tokens, wanted] = [pattern.split("."), subject.split(".")];
-  const fits = tokens.every((token, at) => at < wanted.length && [">", "*", wanted[at]].includes(token));
-  return fits && (tokens.at(-1) === ">" || tokens.length === wanted.length);
+/** The limits of a user that has none. */
+export const unlimited = { data: -1, payload: -1, subs: -1 } as const;
+
+/** The library's own function for users refuses the id of a post-quantum account. */
+export function signUser(
+  { account, key }: Pick<Issuer, "account" | "key">,
+  claims: Pick<Claims, "name" | "sub" | "exp">,
+  rights: object,
+): Promise<string> {
+  const nats = { ...rights, type: "user", ...(key.getPublicKey() === account ? {} : { issuer_account: account }) };
+  return encode(Algorithms.v2, { ...claims, aud: "NATS", nats } as unknown as ClaimsData<unknown>, key);
 }
 
 const hourMs = 3_600_000;
@@ -65,14 +75,14 @@ export async function issueUser(
   const user = nativeKey(createUser().getSeed());
   const { publish, subscribe } = userPermissions(needs);
   const lifetimeMs = needs.purpose === "backup" && !dedicated ? hourMs : 24 * hourMs;
-  const isIdentity = key.getPublicKey() === account;
   // The server refuses a scoped user that has permissions or limits of its own.
-  const claims = scope ? {} : { pub: { allow: [...publish] }, sub: { allow: [...subscribe] } };
-  const jwt = await encodeUser(`relight-${needs.purpose}`, user, isIdentity ? key : account, claims, {
+  const rights = scope ? {} : { ...unlimited, pub: { allow: publish }, sub: { allow: subscribe } };
+  const claims = {
+    name: `relight-${needs.purpose}`,
+    sub: user.getPublicKey(),
     exp: Math.floor((now + lifetimeMs) / 1_000),
-    scopedUser: scope !== undefined,
-    ...(isIdentity ? {} : { signer: key }),
-  });
+  };
+  const jwt = await signUser({ account, key }, claims, rights);
   const origin = "--signing-keys";
   return { kind: "jwt", jwt: { value: jwt, origin }, seed: { value: Buffer.from(user.getSeed()).toString(), origin } };
 }

@@ -42,6 +42,12 @@ export class KeptSessions<Access extends Pick<AccountAccess, "system" | "open"> 
     return this.current(account) ?? (await (this.#opening.get(account) ?? this.#connect(account, options)));
   }
 
+  /** Opens the sessions again that their clients have given up. Those that cannot be opened stay closed. */
+  async reopen(signal: AbortSignal): Promise<void> {
+    const closed = [...this.#open.keys()].filter((account) => !this.current(account));
+    await Promise.allSettled(closed.map((account) => this.open(account, { purpose: "backup", signal })));
+  }
+
   #connect(account: string, options: OpenOptions): Promise<Session> {
     const connecting = async (): Promise<Session> => {
       const session = { ...(await this.#access.open(account, options)), [Symbol.asyncDispose]: async () => {} };

@@ -1,12 +1,15 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { Context } from "../../system/context.ts";
-import { connect, openSettingsSession } from "../connection/connect.ts";
+import { landingOf } from "../account-guard.ts";
+import { connectGuarded, openSettingsSession } from "../connection/connect.ts";
 import type { ConnectionSettings } from "../connection/connection-settings.ts";
 import { orAnnouncedServers } from "../connection/with-announced-servers.ts";
+import { mayHaveCallout, type Witness } from "../landing.ts";
 import type { Session } from "../session.ts";
 import { accountName } from "./account-name.ts";
-import { splitIdentity } from "./site.ts";
+import { accountIdentity, splitIdentity } from "./site.ts";
+import { accountByJwt } from "./system-witness.ts";
 
 export interface Login {
   readonly settings: ConnectionSettings;
@@ -14,19 +17,23 @@ export interface Login {
   readonly told?: readonly string[] | undefined;
   /** The `accountIdentity` that the user is expected to land in. */
   readonly identity?: string | undefined;
+  /** Default: only the user's JWT can bear witness to an `identity`. */
+  readonly witness?: Witness | undefined;
 }
 
 /**
  * Opens a session of one user. Every way into an account ends here. The caller closes the session, which outlasts the
- * signal. Throws what `connect` throws, and NO_CREDENTIALS with `context.reached` if the user lands elsewhere.
+ * signal. Throws what `connect` throws, and NO_CREDENTIALS unless there is evidence that the user has landed in
+ * `identity`. If it has landed elsewhere, `context.reached` says where.
  */
-export async function logIn({ signal }: Context, { settings, told, identity }: Login): Promise<Session> {
+export async function logIn({ signal }: Context, login: Login): Promise<Session> {
+  const { settings, told, identity, witness = identity === undefined ? undefined : byJwt } = login;
   await using opening = new AsyncDisposableStack();
   const session = opening.use(
     await orAnnouncedServers(
       settings,
       () => told,
-      (to) => openSettingsSession(to, { signal }),
+      (to) => openSettingsSession(to, { signal, witness }),
     ),
   );
   if (identity !== undefined) await requireAccount(session, identity);
@@ -34,29 +41,42 @@ export async function logIn({ signal }: Context, { settings, told, identity }: L
   return session;
 }
 
+const byJwt: Witness = async (connection, jwt) => accountByJwt(connection, jwt);
+
 /** Streams must never be stored under the name of another account or domain, or be restored there. */
 async function requireAccount({ api }: Session, identity: string): Promise<void> {
+  const named = await accountName(api);
+  if (api.account === undefined && named === identity) return;
   const { account, domain } = splitIdentity(identity);
-  const told = await accountName(api);
-  // A server that does not name the account is taken at the user's word.
-  const reached = told !== identity && splitIdentity(told).account === "" ? account + told : told;
+  const landed = landingOf(api.connection)?.account;
+  if (landed === undefined) {
+    throw new RelightError("NO_CREDENTIALS", "the server does not tell which account the user has landed in", {
+      context: { isUnproven: true },
+      hint: `Allow the user to publish to ${mayHaveCallout(api) ? "$SYS.REQ.USER.INFO" : "$SYS.REQ.ACCOUNT.PING.STATZ"}. Relight does not go by the credentials, because they may be mixed up, or an auth callout may choose another account.`,
+    });
+  }
+  const reached = accountIdentity(landed, splitIdentity(named).domain);
   if (reached === identity) return;
-  const message =
-    splitIdentity(reached).account === account
-      ? `its streams are ${domain === null ? "in no domain" : `in the domain ${domain}`}, which this server does not reach`
-      : `its credentials belong to the account ${splitIdentity(reached).account}`;
-  throw new RelightError("NO_CREDENTIALS", message, { context: { reached } });
+  const context = { reached };
+  if (landed === account) {
+    const where = domain === null ? "in no domain" : `in the domain ${domain}`;
+    throw new RelightError("NO_CREDENTIALS", `its streams are ${where}, which this server does not reach`, { context });
+  }
+  throw new RelightError("NO_CREDENTIALS", `its credentials belong to the account ${landed}`, {
+    context,
+    hint: "Check the credentials. If the servers have an auth callout, it decides which account a user lands in.",
+  });
 }
 
 /** Connects to the system account. The caller closes the connection. Throws what `connect` throws. */
 export async function logInAsSystem(
   { signal }: Context,
-  { settings, told }: Omit<Login, "identity">,
+  { settings, told }: Pick<Login, "settings" | "told">,
 ): Promise<NatsConnection> {
   return await orAnnouncedServers(
     settings,
     () => told,
-    (to) => connect(to, { signal }),
+    async (to) => (await connectGuarded(to, { signal })).connection,
   ).catch((error: unknown) => {
     const hint = "Check --system-creds, --system-nkey, --system-user and --system-password, or --system-context.";
     throw namingUser(error, "the system account's user", hint);

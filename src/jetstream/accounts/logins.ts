@@ -10,6 +10,8 @@ export interface Logins {
   readonly site?: SiteWays | undefined;
   /** Servers that an earlier connection was told of. They are tried when none of the given ones can be reached. */
   readonly told?: readonly string[] | undefined;
+  /** Where given users have landed so far. Work that connects again and again passes the same map each time. */
+  readonly homes?: Map<string, string> | undefined;
 }
 
 export interface GivenUser {

@@ -10,6 +10,8 @@ export interface AccountJwts {
   readonly jwts: ReadonlyMap<string, string | undefined>;
   /** Whether a full resolver answered. */
   readonly listsAll: boolean;
+  /** See `SiteSurvey`. */
+  readonly unlisted?: readonly string[];
 }
 
 /** How long the other servers get after one has answered. */
@@ -35,7 +37,9 @@ export async function readJwts(link: SystemLink, servers: readonly ServerSurvey[
     if (pack.length > 0 && !listed.includes(id) && (await isDeleted(link, id, holders))) jwts.delete(id);
     else jwts.set(id, await readJwt(link, id, holders));
   });
-  return { jwts, listsAll: pack.length > 0 };
+  const isValid = (jwt: string | undefined): boolean => jwt !== undefined && !isExpiredJwt(jwt, clockOf(link).now());
+  const unlisted = pack.length > 0 ? lacking.filter((id) => !listed.includes(id) && isValid(jwts.get(id))) : [];
+  return { jwts, listsAll: pack.length > 0, unlisted };
 }
 
 /**

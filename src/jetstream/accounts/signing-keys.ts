@@ -2,11 +2,14 @@ import { readdir, readFile, realpath, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { KeyPair } from "@nats-io/jwt";
 import { RelightError } from "../../errors.ts";
+import { requirePath } from "../../system/files/require-path.ts";
 import { nativeKey } from "../connection/native-key.ts";
 
 /** The accounts' keys below a directory, by their public keys. */
 export interface SigningKeys {
   readonly keys: ReadonlyMap<string, KeyPair>;
+  /** Whether there are also post-quantum seeds of accounts. */
+  readonly hasPostQuantum?: boolean;
   /** Files and directories that may not be read. */
   readonly unreadable: readonly string[];
 }
@@ -19,8 +22,10 @@ const largestFile = 1024 * 1024;
  * mounts secrets with them. Throws CREDENTIALS_INVALID if the directory itself cannot be read.
  */
 export async function findSigningKeys(directory: string): Promise<SigningKeys> {
+  requirePath(directory, "CREDENTIALS_INVALID", "the directory of signing keys");
   const keys = new Map<string, KeyPair>();
   const unreadable: string[] = [];
+  let hasPostQuantum = false;
   const visited = new Set<string>();
   const visit = async (path: string): Promise<void> => {
     const real = await realpath(path);
@@ -28,7 +33,9 @@ export async function findSigningKeys(directory: string): Promise<SigningKeys> {
     visited.add(real);
     const entry = await stat(real);
     if (entry.isFile() && entry.size <= largestFile) {
-      for (const [seed] of (await readFile(real, "latin1")).matchAll(/\bSA[A-Z2-7]{56}\b/g)) {
+      const text = await readFile(real, "latin1");
+      hasPostQuantum ||= /\bSAPQ[235][A-Z2-7]{56}\b/.test(text);
+      for (const [seed] of text.matchAll(/\bSA[A-Z2-7]{56}\b/g)) {
         const key = keyOf(seed);
         if (key) keys.set(key.getPublicKey(), key);
         else unreadable.push(path);
@@ -42,14 +49,12 @@ export async function findSigningKeys(directory: string): Promise<SigningKeys> {
     }
   };
   await visit(directory).catch((error: NodeJS.ErrnoException) => {
-    // Somebody may have given the seed in the place of its directory.
-    const shown = directory.replace(/S[A-Z2-7]{57}/g, "(a seed)");
     const reason = error.code === "ENOENT" ? "does not exist" : `cannot be read (${error.code})`;
-    throw new RelightError("CREDENTIALS_INVALID", `the directory of signing keys ${shown} ${reason}`, {
+    throw new RelightError("CREDENTIALS_INVALID", `the directory of signing keys ${directory} ${reason}`, {
       hint: "Name the directory that has the accounts' seeds. That of nsc is ~/.local/share/nats/nsc/keys.",
     });
   });
-  return { keys, unreadable };
+  return { keys, hasPostQuantum, unreadable };
 }
 
 function keyOf(seed: string): KeyPair | undefined {

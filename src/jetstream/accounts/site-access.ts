@@ -1,18 +1,22 @@
 import type { NatsConnection } from "@nats-io/nats-core";
-import { ignoring, isRelightError, RelightError } from "../../errors.ts";
+import { ignoring, isRelightError, type RelightError } from "../../errors.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { announcedServers } from "../connection/announced-servers.ts";
 import type { ConnectionSettings } from "../connection/connection-settings.ts";
+import type { Asked, Witness } from "../landing.ts";
 import type { Session } from "../session.ts";
 import type { AccountAccess, AccountList, ChooseAccounts, OpenOptions } from "./account-access.ts";
-import { claimsOf, isExpiredJwt } from "./account-jwt.ts";
+import { accountOfUser, claimsOf } from "./account-jwt.ts";
+import { isAccountKey } from "./account-key.ts";
 import { AccountNames } from "./account-names.ts";
+import { explainRefusal } from "./explain-refusal.ts";
 import { logIn, logInAsSystem } from "./log-in.ts";
 import type { Logins } from "./logins.ts";
 import { readJwt } from "./read-jwts.ts";
 import { isWholeSurvey, type SiteSurvey, splitIdentity, streamsOfSite } from "./site.ts";
 import { surveySite } from "./survey-site.ts";
 import type { SystemLink } from "./system-requests.ts";
+import { accountByJwt, accountSeenBySystem } from "./system-witness.ts";
 import { type WayOptions, WaysIn } from "./ways-in.ts";
 
 export interface SiteAccessOptions extends WayOptions, Pick<Logins, "told"> {
@@ -26,6 +30,7 @@ export class SiteAccess implements AccountAccess {
   #system: NatsConnection;
   #survey: SiteSurvey | undefined;
   #names = AccountNames.none;
+  #expected: ReadonlyMap<string, string | null> = new Map();
 
   private constructor(options: SiteAccessOptions, ways: WaysIn, system: NatsConnection) {
     this.#options = options;
@@ -35,10 +40,15 @@ export class SiteAccess implements AccountAccess {
 
   /** Throws CONNECT_FAILED, AUTH_FAILED, CREDENTIALS_INVALID, CANCELLED. */
   static async connect(options: SiteAccessOptions, signal?: AbortSignal): Promise<SiteAccess> {
-    const ways = new WaysIn(options);
+    const ways = new WaysIn(options, {
+      witness: (connection, jwt) => access.#witness(connection, jwt),
+      jwtOf: async (id) =>
+        (await access.#jwtOf(id, undefined).catch(ignoring())) ?? access.#expected.get(id) ?? undefined,
+    });
     await ways.refresh();
     const system = await logInAsSystem({ signal }, { settings: options.system, told: options.told });
-    return new SiteAccess(options, ways, system);
+    const access: SiteAccess = new SiteAccess(options, ways, system);
+    return access;
   }
 
   /** {@link survey} replaces it if the client has given up on its servers. */
@@ -69,33 +79,33 @@ export class SiteAccess implements AccountAccess {
   }
 
   /**
-   * Opens one account in one domain, by its `accountIdentity`. The caller closes the session. It tries signing keys,
-   * the given users, scoped keys and the credentials command in this order.
+   * Opens one account in one domain, by its `accountIdentity`. The caller closes the session. It takes the first way
+   * in whose user the server puts into that account.
    *
-   * Throws NO_CREDENTIALS if none of them is for this account, and else why the first one failed.
+   * Throws NO_CREDENTIALS if there is no way to try, and else why the first one failed.
    */
   async open(identity: string, { purpose, publishes, signal, ...known }: OpenOptions): Promise<Session> {
     const { account: id, domain } = splitIdentity(identity);
     const jwt = known.jwt ?? (await this.#jwtOf(id, signal));
-    const name = (jwt && claimsOf(jwt).name) || id;
+    const wanted = { id, name: (jwt && claimsOf(jwt).name) || id, jwt };
+    const witness: Witness = (connection, userJwt) => this.#witness(connection, userJwt);
     let failure: RelightError | undefined;
-    for await (const { settings, isCertain } of this.#ways.into({ id, name, jwt }, { purpose, publishes, domain })) {
+    for (const settings of await this.#ways.into({ signal }, wanted, { purpose, publishes, domain })) {
       try {
         // The given servers may have died since the system account connected.
         const told = announcedServers(this.#system);
-        return await logIn(
-          { signal },
-          { settings: { ...settings, account: isCertain ? id : undefined }, told, identity },
-        );
+        return await logIn({ signal }, { settings: { ...settings, account: id }, told, identity, witness });
       } catch (error) {
         if (!isRelightError(error) || signal?.aborted) throw error;
-        failure ??=
-          jwt !== undefined && error.code === "AUTH_FAILED"
-            ? refusedByAccount(error, isExpiredJwt(jwt, clockOf(this.#options).now()))
-            : error;
+        failure ??= explainRefusal(error, wanted, clockOf(this.#options).now());
       }
     }
-    throw failure ?? this.#ways.noWayInto({ id, name, jwt });
+    throw failure ?? this.#ways.noWayInto(wanted);
+  }
+
+  /** Tells the JWTs of accounts that the servers may not have yet. Their auth callouts may lead into other accounts. */
+  expect(jwts: ReadonlyMap<string, string | null>): void {
+    this.#expected = jwts;
   }
 
   /** Returns why {@link open} would have no user to try for an account. The servers need not have the account. */
@@ -104,9 +114,23 @@ export class SiteAccess implements AccountAccess {
     return (await this.#ways.has(wanted)) ? undefined : this.#ways.noWayInto(wanted);
   }
 
+  async #witness(connection: Asked, userJwt: string | undefined): Promise<string | undefined> {
+    // A session may outlast this access.
+    const login = { settings: this.#options.system, told: announcedServers(this.#system) };
+    const own = this.#system.isClosed() ? await logInAsSystem({}, login) : undefined;
+    await using _ = own && { [Symbol.asyncDispose]: () => own.close() };
+    const link = { ...this.link(undefined), system: own ?? this.#system };
+    const seen = await accountSeenBySystem(link, connection);
+    const issuedIn = userJwt && accountOfUser(userJwt);
+    if (seen !== undefined || !issuedIn) return seen;
+    // The account may have got a callout since the last survey.
+    const accountJwt = await readJwt(link, issuedIn, [connection.info?.server_id ?? ""]).catch(ignoring());
+    return accountByJwt(connection, userJwt, accountJwt);
+  }
+
   async #jwtOf(id: string, signal: AbortSignal | undefined): Promise<string | undefined> {
     const seen = this.#survey?.accounts.find((account) => account.id === id)?.jwt;
-    if (seen || !/^A[A-Z2-7]{55}$/.test(id)) return seen ?? undefined;
+    if (seen || !isAccountKey(id)) return seen ?? undefined;
     return await readJwt(this.link(signal), id, [this.#system.info?.server_id ?? ""]).catch(
       ignoring("PERMISSION_DENIED"),
     );
@@ -120,14 +144,6 @@ export class SiteAccess implements AccountAccess {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#system.close();
   }
-}
-
-/** A server gives no reason, and the flags of an ordinary user are not the hint. */
-function refusedByAccount(error: RelightError, isExpired: boolean): RelightError {
-  const hint = isExpired
-    ? "The account's JWT has expired. Issue it again with the operator's key, and push it."
-    : "Check the account's signing key or user. If the account was deleted from these servers, restart them, or issue its JWT again and push it.";
-  return new RelightError(error.code, error.message, { cause: error, context: error.context, hint });
 }
 
 const withStreams: ChooseAccounts = (survey) => streamsOfSite(survey).keys();

@@ -18,6 +18,17 @@ export interface SiteServer {
   readonly jetstream: { readonly maxMemory: number; readonly maxStorage: number } | null;
   /** Further settings under the names that VARZ has for them: ports, limits, routes and gateways. */
   readonly settings: Readonly<Record<string, unknown>>;
+  /** The leaf nodes at it that do not share the system account, once for each of their accounts. */
+  readonly leaves?: readonly SiteLeaf[] | undefined;
+}
+
+/** What a hub sees of a leaf node's connection. */
+export interface SiteLeaf {
+  /** Null if it has none in its configuration. */
+  readonly name: string | null;
+  readonly domain: string | null;
+  /** The id of the hub's account. */
+  readonly account: string;
 }
 
 export interface SiteAccount {
@@ -42,7 +53,13 @@ export interface SiteSurvey extends Site {
   readonly gaps: readonly SiteGap[];
   /** Whether every account was listed. Memory, cache and URL resolvers only show those that a server has loaded. */
   readonly listsAll: boolean;
+  /** The ids of accounts with a valid JWT that no full resolver has, although there is one. */
+  readonly unlisted?: readonly string[] | undefined;
 }
+
+/** Whether a server connects to a hub. */
+export const isLeaf = ({ settings }: Pick<SiteServer, "settings">): boolean =>
+  Boolean((settings.leaf as { readonly remotes?: unknown } | undefined)?.remotes);
 
 /** Whether an account that the survey lacks does not exist. */
 export const isWholeSurvey = ({ listsAll, gaps }: SiteSurvey): boolean => listsAll && gaps.length === 0;

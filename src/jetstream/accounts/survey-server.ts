@@ -1,6 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { redactUrl } from "../../text/redact-url.ts";
+import { claimsOf } from "./account-jwt.ts";
 import type { SiteServer } from "./site.ts";
 import { askOne, type SystemLink } from "./system-requests.ts";
 
@@ -47,6 +48,8 @@ export interface LeafLink {
   /** Of the server at the other end. */
   readonly name?: string;
   readonly account: string;
+  /** Whether the other end is the hub. Servers before 2.10 do not tell. */
+  readonly is_spoke?: boolean;
 }
 
 /** What one server tells. */
@@ -74,7 +77,7 @@ export async function surveyServer(link: SystemLink, sender: Sender): Promise<Se
   return {
     sender,
     loaded,
-    server: describeServer(sender, varz),
+    server: describeServer(sender, varz, loaded),
     leafs: leafz.leafs ?? [],
     operators: varz.trusted_operators_jwt ?? [],
     systemAccount: varz.system_account,
@@ -118,6 +121,7 @@ async function listStreams(link: SystemLink, id: string, loaded: readonly string
 const settings = [
   "host",
   "port",
+  "http_host",
   "http_port",
   "https_port",
   "tls_required",
@@ -128,6 +132,12 @@ const settings = [
   "max_control_line",
   "max_payload",
   "max_pending",
+  "ping_interval",
+  "ping_max",
+  "write_deadline",
+  "auth_timeout",
+  "tls_timeout",
+  "system_account",
   "cluster",
   "gateway",
   "leaf",
@@ -135,9 +145,15 @@ const settings = [
   "websocket",
 ];
 
-function describeServer(sender: Sender, varz: Varz): SiteServer {
+function describeServer(sender: Sender, varz: Varz, loaded: readonly string[]): SiteServer {
   const { config, limits } = varz.jetstream ?? {};
-  const told = { ...Object.fromEntries(settings.map((key) => [key, varz[key]])), jetstream: { ...config, limits } };
+  const operators = (varz.trusted_operators_jwt ?? []).map((jwt) => claimsOf(jwt).sub);
+  const told = {
+    ...Object.fromEntries(settings.map((key) => [key, varz[key]])),
+    jetstream: { ...config, limits },
+    operators,
+    accounts: operators.length > 0 ? [] : loaded.filter((id) => id !== "$G" && id !== "$SYS"),
+  };
   return {
     // A server without a name makes one up at each start.
     name: sender.name === sender.id ? `${varz.host}:${varz.port}` : sender.name,

@@ -1,9 +1,10 @@
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { claimsOf } from "./account-jwt.ts";
+import { isAccountKey } from "./account-key.ts";
 import { readJwts } from "./read-jwts.ts";
-import type { SiteAccount, SiteGap, SiteSurvey } from "./site.ts";
-import { type Sender, type ServerSurvey, surveyServer } from "./survey-server.ts";
+import type { SiteAccount, SiteGap, SiteLeaf, SiteSurvey } from "./site.ts";
+import { type LeafLink, type Sender, type ServerSurvey, surveyServer } from "./survey-server.ts";
 import { answerIn, askOne, gather, type SystemLink } from "./system-requests.ts";
 
 /**
@@ -36,12 +37,13 @@ export async function surveySite(link: SystemLink): Promise<SiteSurvey> {
 
   const operators = [...new Set(servers.flatMap((one) => one.operators))].sort();
   const own = servers.find(({ sender }) => sender.id === link.system.info?.server_id) ?? servers[0];
-  const { jwts, listsAll } = operators.length > 0 ? await readJwts(link, servers) : configured(servers);
+  const { jwts, listsAll, unlisted } = operators.length > 0 ? await readJwts(link, servers) : configured(servers);
   const domains = streamsByDomain(servers);
-  await addUnseenDomains(link, servers, [...senders.values()], domains);
+  const leaves = await unseenLeaves(link, servers, [...senders.values()]);
+  for (const { account, domain } of [...leaves.values()].flat()) if (domain !== null) add(domains, account, domain, []);
   const accounts = [...new Set([...jwts.keys(), ...domains.keys()])].sort().map((id): SiteAccount => {
     const jwt = jwts.get(id) ?? null;
-    if (jwt === null && /^A[A-Z2-7]{55}$/.test(id)) gaps.push({ about: id, text: "no server gives its JWT" });
+    if (jwt === null && isAccountKey(id)) gaps.push({ about: id, text: "no server gives its JWT" });
     const served = [...(domains.get(id) ?? [])].map(([domain, streams]) => ({ domain, streams: [...streams].sort() }));
     served.sort((a, b) => ((a.domain ?? "") < (b.domain ?? "") ? -1 : 1));
     return { id, name: (jwt && claimsOf(jwt).name) || id, jwt, domains: served };
@@ -51,8 +53,9 @@ export async function surveySite(link: SystemLink): Promise<SiteSurvey> {
     accounts,
     gaps,
     listsAll,
+    unlisted,
     systemAccount: own?.systemAccount ?? null,
-    servers: servers.map(({ server }) => server),
+    servers: servers.map((one) => (leaves.has(one) ? { ...one.server, leaves: leaves.get(one) } : one.server)),
   };
 }
 
@@ -123,26 +126,42 @@ function add(domains: Domains, id: string, domain: string | null, names: readonl
 }
 
 /** A leaf node that does not share the system account answers nothing, but it subscribes to the API of its domain. */
-async function addUnseenDomains(
+async function unseenLeaves(
   link: SystemLink,
   servers: readonly ServerSurvey[],
   senders: readonly Sender[],
-  domains: Domains,
-): Promise<void> {
+): Promise<ReadonlyMap<ServerSurvey, readonly SiteLeaf[]>> {
   const heard = new Set(senders.map(({ name }) => name));
   const seen = new Set(senders.map(({ domain }) => domain));
-  const asks = servers.flatMap(({ sender, leafs, systemAccount }) => {
-    const unheard = leafs.filter(({ name = "", account }) => !heard.has(name) && account !== systemAccount);
-    return [...new Set(unheard.map(({ account }) => account))].map((account) => ({ server: sender.id, account }));
-  });
-  type Leafz = { readonly leafs?: readonly { readonly subscriptions_list?: readonly string[] | null }[] | null };
-  await inParallel(asks, 4, async ({ server, account }) => {
-    const leafz = await askOne<Leafz>(link, server, "LEAFZ", { account, subscriptions: true }).catch(
-      ignoring("API_ERROR"),
+  const asks = servers.flatMap((server) => {
+    const unheard = server.leafs.filter(
+      ({ name = "", account }) => !heard.has(name) && account !== server.systemAccount,
     );
-    for (const subject of leafz?.leafs?.flatMap((leaf) => leaf.subscriptions_list ?? []) ?? []) {
-      const domain = /^\$JS\.([^.*>]+)\.API\.(?:STREAM\.)?>$/.exec(subject)?.[1];
-      if (domain !== undefined && !seen.has(domain)) add(domains, account, domain, []);
+    return [...new Set(unheard.map(({ account }) => account))].map((account) => ({ server, account }));
+  });
+  type Leaf = LeafLink & { readonly subscriptions_list?: readonly string[] | null };
+  const found = new Map<ServerSurvey, Map<string, SiteLeaf>>();
+  await inParallel(asks, 4, async ({ server, account }) => {
+    const asking = askOne<{ readonly leafs?: readonly Leaf[] | null }>(link, server.sender.id, "LEAFZ", {
+      account,
+      subscriptions: true,
+    });
+    for (const { name = "", is_spoke, subscriptions_list: subjects } of (await asking.catch(ignoring("API_ERROR")))
+      ?.leafs ?? []) {
+      if (heard.has(name)) continue;
+      const named = (subjects ?? []).flatMap(
+        (subject) => /^\$JS\.([^.*>]+)\.API\.(?:STREAM\.)?>$/.exec(subject)?.[1] ?? [],
+      );
+      const domains = [...new Set(named)].filter((domain) => !seen.has(domain));
+      // A server without a name makes one up at each start. Behind a hub, the leaf nodes of others have no name here.
+      const isOwn = !is_spoke && domains.length <= 1 && !/^(N[A-Z2-7]{55})?$/.test(name);
+      for (const domain of domains.length > 0 || is_spoke ? domains : [null]) {
+        const leaf = { name: isOwn ? name : null, domain, account };
+        found.set(server, (found.get(server) ?? new Map()).set(JSON.stringify(leaf), leaf));
+      }
     }
   });
+  const sorted = (own: ReadonlyMap<string, SiteLeaf>): SiteLeaf[] =>
+    [...own.keys()].sort().flatMap((key) => own.get(key) ?? []);
+  return new Map([...found].map(([server, own]) => [server, sorted(own)]));
 }

@@ -1,3 +1,6 @@
+import { advisorySubjects } from "../advisory-subjects.ts";
+import type { SubjectRule } from "../landing.ts";
+
 /** What a session is for. It decides what an issued user may do: see docs/permissions.md. */
 export type Purpose = "backup" | "restore" | "recovery";
 
@@ -41,6 +44,24 @@ export function userPermissions({ purpose, domain, inboxPrefix = "_INBOX", publi
   const more = purpose === "backup" ? ["$JS.SNAPSHOT.ACK.>"] : ["$JS.SNAPSHOT.>", "$JS.ACK.>", ...merging];
   return {
     publish: [...api, ...more, ...lock, `${inboxPrefix}.relight-merge`, "$JS.FC.>", "$SYS.REQ.USER.INFO"],
-    subscribe,
+    subscribe: purpose === "backup" ? [...subscribe, ...advisorySubjects, "$JS.API.STREAM.UPDATE.*"] : subscribe,
   };
+}
+
+/** Whether a user with this rule can do all that an issued one does with streams. Pure. */
+export function isEnough(publish: SubjectRule | null | undefined, needs: UserNeeds): boolean {
+  const needed = userPermissions(needs).publish.filter((subject) => /^(?:>|\$(?:JS|KV|O)\.)/.test(subject));
+  return needed.every((subject) => isAllowed(subject, publish));
+}
+
+/** The subject may have wildcards. Pure. */
+export function isAllowed(subject: string, rule: SubjectRule | null | undefined): boolean {
+  const covers = (pattern: string): boolean => isCovered(subject, pattern);
+  return (!rule?.allow?.length || rule.allow.some(covers)) && !rule?.deny?.some(covers);
+}
+
+function isCovered(subject: string, pattern: string): boolean {
+  const [tokens, wanted] = [pattern.split("."), subject.split(".")];
+  const fits = tokens.every((token, at) => at < wanted.length && [">", "*", wanted[at]].includes(token));
+  return fits && (tokens.at(-1) === ">" || tokens.length === wanted.length);
 }

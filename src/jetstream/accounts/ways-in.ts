@@ -1,16 +1,19 @@
-import { isRelightError, RelightError } from "../../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import type { Clock } from "../../system/clock.ts";
 import { type Context, clockOf } from "../../system/context.ts";
-import { connectedAs } from "../connected-as.ts";
 import type { ConnectionSettings, Credentials } from "../connection/connection-settings.ts";
 import { loadCredentials } from "../connection/load-credentials.ts";
-import { accountOfUser, claimsOf } from "./account-jwt.ts";
-import { runCredentialsCommand } from "./credentials-command.ts";
+import { isPostQuantum, unsupportedKey } from "../connection/post-quantum.ts";
+import type { Witness } from "../landing.ts";
+import { accountOfUser, calloutOf, claimsOf, signersOf } from "./account-jwt.ts";
+import { isAccountKey } from "./account-key.ts";
+import { type CredentialsRequest, commandFailed, runCredentialsCommand } from "./credentials-command.ts";
+import { calloutHint } from "./explain-refusal.ts";
 import { type Issuer, issuersOf, issueUser } from "./issue-user.ts";
-import { logIn } from "./log-in.ts";
 import type { SiteWays } from "./logins.ts";
 import { findSigningKeys, type SigningKeys } from "./signing-keys.ts";
-import type { UserNeeds } from "./user-permissions.ts";
+import { type Owner, UserOwners } from "./user-owners.ts";
+import { isEnough, type UserNeeds } from "./user-permissions.ts";
 
 export interface WayOptions extends SiteWays, Pick<Context, "clock"> {
   /** Users that a person has given. The servers say which account each belongs to. */
@@ -23,39 +26,55 @@ interface Wanted {
   readonly jwt: string | undefined;
 }
 
-interface Way {
-  readonly settings: ConnectionSettings;
-  /** Whether its user cannot belong to another account. */
-  readonly isCertain: boolean;
+/** What the system account knows. */
+export interface SiteKnowledge {
+  readonly witness: Witness;
+  jwtOf(account: string): Promise<string | undefined>;
 }
 
-/** Who a given user is, or why that is not known. */
-type Owner = { readonly account: string; readonly domain: string | null } | RelightError;
+/** A given user that leads into an account, or should. */
+interface Candidate {
+  readonly user: ConnectionSettings;
+  /** Undefined if the servers have not put it there so far. */
+  readonly owner?: Owner;
+}
+
+const configuredHint =
+  "Add a user of the account with --account-context, or use --credentials-command. An auth callout must put that user into the account.";
 
 /** The ways to get a user of an account. */
 export class WaysIn {
   readonly #options: WayOptions;
+  readonly #site: SiteKnowledge;
+  readonly #owners: UserOwners;
   #keys: SigningKeys = { keys: new Map(), unreadable: [] };
-  readonly #owners = new Map<ConnectionSettings, Promise<Owner>>();
+  /** The account in the JWT of each given user that has one. */
+  readonly #issuedIn = new Map<ConnectionSettings, string | undefined>();
   readonly #failures = new Map<ConnectionSettings, RelightError>();
 
-  constructor(options: WayOptions) {
+  constructor(options: WayOptions, site: SiteKnowledge) {
     this.#options = options;
+    this.#site = site;
+    this.#owners = new UserOwners(site.witness);
   }
 
   /** Reads the signing keys again. Throws CREDENTIALS_INVALID, also for the file of a given user. */
   async refresh(): Promise<void> {
     const { signingKeys, users = [] } = this.#options;
-    for (const user of users) await loadCredentials(user, process.env);
+    for (const user of users) {
+      const { jwt } = (await loadCredentials(user, process.env).catch(ignoring("KEY_UNSUPPORTED"))) ?? {};
+      this.#issuedIn.set(user, jwt && accountOfUser(jwt));
+    }
     if (signingKeys !== undefined) this.#keys = await findSigningKeys(signingKeys);
   }
 
-  /** The settings to try, the best first. */
-  async *into(wanted: Wanted, needs: Omit<UserNeeds, "inboxPrefix">): AsyncGenerator<Way> {
-    const { base, users = [], credentialsCommand: command } = this.#options;
+  /** The settings to try, the best first. Any of them may land in another account. Throws CANCELLED. */
+  async into(context: Context, wanted: Wanted, needs: Omit<UserNeeds, "inboxPrefix">): Promise<ConnectionSettings[]> {
+    const { base, credentialsCommand: command } = this.#options;
+    const clock = clockOf(this.#options);
     const inDomain = { jsDomain: needs.domain ?? undefined, jsApiPrefix: undefined };
     const servers = base.servers.map(({ userInfo: _, ...server }) => server);
-    const issued = (issue: (dedicated: boolean) => Promise<Credentials>): ConnectionSettings => ({
+    const issued = (issue: Issue): ConnectionSettings => ({
       ...base,
       ...inDomain,
       servers,
@@ -66,44 +85,29 @@ export class WaysIn {
     });
     const all = { ...needs, inboxPrefix: base.inboxPrefix };
     const issuers = issuersOf(wanted, this.#keys, all);
-    const by = (issuer: Issuer): Way => {
-      return {
-        settings: issued((dedicated) => issueUser(issuer, all, { dedicated, now: clockOf(this.#options).now() })),
-        isCertain: true,
-      };
-    };
-    // Only these are sure to have the permissions that are needed.
-    yield* issuers.filter(({ scope }) => !scope).map(by);
-    const owners = await Promise.all(users.map((user) => this.#ownerOf(user)));
-    const given = users.flatMap((user, at) => {
-      const owner = owners[at];
-      if (owner === undefined || isRelightError(owner) || owner.account !== wanted.id) return [];
-      return [{ user, isThere: owner.domain === needs.domain }];
-    });
-    for (const { user } of given.sort((a, b) => Number(b.isThere) - Number(a.isThere))) {
-      yield { settings: { ...user, ...inDomain }, isCertain: true };
-    }
-    yield* issuers.filter(({ scope }) => scope).map(by);
-    if (command === undefined) return;
+    const by = (issuer: Issuer): ConnectionSettings =>
+      issued((dedicated) => issueUser(issuer, all, { dedicated, now: clock.now() }));
+    const [plain, scoped] = [
+      issuers.filter(({ scope }) => !scope).map(by),
+      issuers.filter(({ scope }) => scope).map(by),
+    ];
     const request = { id: wanted.id, name: wanted.name, purpose: needs.purpose };
-    const run = reusing(clockOf(this.#options), () => runCredentialsCommand(this.#options, command, request));
-    yield { settings: issued(run), isCertain: wanted.jwt !== undefined };
+    const printed = command ? [issued(reusing(clock, (signal) => this.#run({ clock, signal }, command, request)))] : [];
+    const rank = ({ owner }: Candidate): number => (owner ? Number(owner.domain !== needs.domain) : 2);
+    const candidates = (await this.#candidates(context, wanted)).sort((a, b) => rank(a) - rank(b));
+    const given = (isWanted: (candidate: Candidate) => boolean): ConnectionSettings[] =>
+      candidates.filter(isWanted).map(({ user }) => ({ ...user, ...inDomain }));
+    // A callout does not know the users that Relight issues, and replaces their permissions.
+    if (calloutOf(wanted.jwt)) return [...given(() => true), ...printed, ...plain, ...scoped];
+    const isAble = ({ owner }: Candidate): boolean => !!owner?.told && isEnough(owner.told.permissions?.publish, all);
+    return [...given(isAble), ...plain, ...given((one) => !isAble(one)), ...scoped, ...printed];
   }
 
-  /**
-   * Whether {@link into} may find a user, also for an account that the servers do not have yet. A given user counts if
-   * its JWT names the account, or if it has none.
-   */
+  /** Whether {@link into} may find a user, also for an account that the servers do not have yet. */
   async has(wanted: Wanted): Promise<boolean> {
-    const { users = [], credentialsCommand } = this.#options;
-    if (credentialsCommand !== undefined) return true;
+    if (this.#options.credentialsCommand !== undefined) return true;
     if (issuersOf(wanted, this.#keys, { purpose: "backup", domain: null }).length > 0) return true;
-    for (const user of users) {
-      const { jwt } = await loadCredentials(user, process.env);
-      const owner = jwt === undefined ? await this.#ownerOf(user) : { account: accountOfUser(jwt) };
-      if (!isRelightError(owner) && owner.account === wanted.id) return true;
-    }
-    return false;
+    return [...this.#issuedIn.values()].includes(wanted.id) || (await this.#candidates({}, wanted)).length > 0;
   }
 
   /** Says why {@link into} had nothing to try. */
@@ -111,7 +115,14 @@ export class WaysIn {
     const { signingKeys } = this.#options;
     const [unreadable] = this.#keys.unreadable;
     const [failure] = this.#failures.values();
-    const isInJwt = jwt !== undefined || /^A[A-Z2-7]{55}$/.test(id);
+    const isInJwt = jwt !== undefined || isAccountKey(id);
+    if (this.#keys.hasPostQuantum && (jwt ? signersOf(jwt) : [id]).some(isPostQuantum)) {
+      const { message, hint } = unsupportedKey("it has");
+      return new RelightError("NO_CREDENTIALS", `${message}, and no other key below ${signingKeys}`, {
+        context: { account: id },
+        hint,
+      });
+    }
     const reasons = [
       signingKeys !== undefined && isInJwt
         ? `no key below ${signingKeys} may issue its users`
@@ -121,40 +132,44 @@ export class WaysIn {
     ];
     return new RelightError("NO_CREDENTIALS", reasons.join("; "), {
       context: { account: id },
-      hint: isInJwt ? undefined : "Add a user of the account with --account-context, or use --credentials-command.",
+      hint: calloutOf(jwt) ? calloutHint : isInJwt ? undefined : configuredHint,
     });
   }
 
-  /** A user that was refused is asked again, because a restore may have brought its account back since. */
-  async #ownerOf(user: ConnectionSettings): Promise<Owner> {
-    const asking = this.#owners.get(user) ?? askOwner(user);
-    this.#owners.set(user, asking);
-    const owner = await asking;
-    if (!isRelightError(owner)) this.#failures.delete(user);
-    else this.#failures.set(user, owner);
-    if (isRelightError(owner, "AUTH_FAILED", "CONNECT_FAILED", "CREDENTIALS_INVALID")) this.#owners.delete(user);
-    return owner;
+  /** Throws CREDENTIALS_INVALID, also for a user that no callout can bring into the account. */
+  async #run(context: Context, command: string, request: CredentialsRequest): Promise<Credentials> {
+    const credentials = await runCredentialsCommand(context, command, request);
+    const issuedIn = credentials.kind === "jwt" ? accountOfUser(credentials.jwt.value) : undefined;
+    const other = issuedIn === undefined || issuedIn === request.id ? undefined : await this.#site.jwtOf(issuedIn);
+    if (other !== undefined && !calloutOf(other)) throw commandFailed(`printed a user of another account, ${issuedIn}`);
+    return credentials;
+  }
+
+  async #candidates({ signal }: Context, { id }: Wanted): Promise<Candidate[]> {
+    const { users = [], clock } = this.#options;
+    const look = async (user: ConnectionSettings): Promise<Candidate[]> => {
+      const issuedIn = this.#issuedIn.get(user);
+      const owner = await this.#owners.of({ signal, clock }, user, issuedIn === id);
+      if (isRelightError(owner)) this.#failures.set(user, owner);
+      else this.#failures.delete(user);
+      if (!isRelightError(owner) && owner.account === id) return [{ user, owner }];
+      if (issuedIn === id) return [{ user }];
+      // The callout of another account may put it here, once that account and its service are back.
+      const callout = isRelightError(owner) && issuedIn ? calloutOf(await this.#site.jwtOf(issuedIn)) : undefined;
+      return callout?.allowed_accounts?.some((one) => one === id || one === "*") ? [{ user }] : [];
+    };
+    return (await Promise.all(users.map(look))).flat();
   }
 }
 
-async function askOwner(user: ConnectionSettings): Promise<Owner> {
-  try {
-    await using session = await logIn({}, { settings: user });
-    const { account, server } = await connectedAs(session.api, { timeoutMs: user.timeoutMs });
-    if (account !== undefined) return { account, domain: /^\$JS\.([^.]+)\.API$/.exec(server.api)?.[1] ?? null };
-    return new RelightError("PERMISSION_DENIED", "it may not publish to $SYS.REQ.USER.INFO");
-  } catch (error) {
-    if (isRelightError(error)) return error;
-    throw error;
-  }
-}
+type Issue = Extract<Credentials, { kind: "issued" }>["issue"];
 
 /** Each large stream has a connection of its own. These share a user while it is new, so the command runs less often. */
-function reusing(clock: Clock, run: () => Promise<Credentials>): (dedicated: boolean) => Promise<Credentials> {
+function reusing(clock: Clock, run: (signal: AbortSignal | undefined) => Promise<Credentials>): Issue {
   let last: { readonly credentials: Credentials; readonly until: number } | undefined;
-  return async (dedicated) => {
+  return async (dedicated, signal) => {
     if (dedicated && last && clock.now() < last.until) return last.credentials;
-    const credentials = await run();
+    const credentials = await run(signal);
     const expires = (credentials.kind === "jwt" && claimsOf(credentials.jwt.value).exp) || Number.POSITIVE_INFINITY;
     last = { credentials, until: clock.now() + Math.min(60_000, (expires * 1_000 - clock.now()) / 10) };
     return credentials;

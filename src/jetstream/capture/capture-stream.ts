@@ -16,6 +16,8 @@ export interface CaptureOptions extends Pick<CaptureRange, "sink" | "inboxPrefix
   readonly methods?: readonly CaptureMethod[] | undefined;
   /** Use no direct gets, which lose an empty header block. */
   readonly exact?: boolean;
+  /** Read few messages without a consumer, if that works. */
+  readonly sparesConsumer?: boolean | undefined;
   /** Also read up to this many messages that come meanwhile, until none is left. */
   readonly further?: number | undefined;
   /** How long the server may be silent before the rest is requested again, in milliseconds. Default 4,000. */
@@ -74,9 +76,10 @@ export async function planCapture(
   info: StreamInfo,
   options: Omit<CaptureOptions, "sink">,
 ): Promise<Fitting> {
-  const { exact = false, further = 0 } = options;
+  const { exact = false, further = 0, sparesConsumer } = options;
   const methods =
-    options.methods ?? chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact });
+    options.methods ??
+    chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact, sparesConsumer });
   const through = info.state.last_seq + further;
   if (info.state.messages === 0) return { methods, fitsThrough: through };
   const readHeaders = (sink: CaptureSink, last: number): Promise<Captured> =>
@@ -169,7 +172,8 @@ async function comesBack(context: Context, api: JetStreamApi, info: StreamInfo, 
   return await until(context, { ...timings.comingBack, withinMs }, answers);
 }
 
-function checkSameStream(before: StreamInfo, now: StreamInfo): void {
+/** Throws SOURCE_CHANGED. */
+export function checkSameStream(before: StreamInfo, now: StreamInfo): void {
   const { name } = before.config;
   if (now.created === before.created && now.state.last_seq >= before.state.last_seq) return;
   const what = now.created === before.created ? "lost its messages" : "was deleted and created again";

@@ -9,6 +9,8 @@ export type CaptureMethod = "consumer" | "direct-get" | "single-direct-get" | "m
 
 /** Below this number `message-get` takes as long as the others, and it is exact on every server. */
 const fewMessages = 500;
+/** It reads this many in a fraction of a second. */
+const sparedMessages = 2_000;
 
 /**
  * Returns the methods that suit a stream, the best one first. Pure.
@@ -28,7 +30,9 @@ export function chooseMethods(info: StreamInfo, version: ServerVersion, options:
   const isOnlyCopy = (config.num_replicas ?? 1) === 1 && !info.cluster?.replicas?.length;
   const batches = config.allow_direct === true && isAtLeast(version, 2, 11) && isOnlyCopy;
   if (batches && !options.exact && state.messages >= fewMessages) methods.push("direct-get");
-  return [...methods, "message-get"];
+  return options.sparesConsumer && state.messages < sparedMessages
+    ? ["message-get", ...methods]
+    : [...methods, "message-get"];
 }
 
 /** Whether an API with this prefix is imported from another account. */
@@ -39,4 +43,6 @@ export interface ChooseOptions {
   readonly imported: boolean;
   /** Use no direct gets. */
   readonly exact: boolean;
+  /** A consumer is in the way, so it is only for many messages. */
+  readonly sparesConsumer?: boolean | undefined;
 }

@@ -15,8 +15,11 @@ import { headerOf, parseDelivery, rawMessage } from "./raw-message.ts";
 const heartbeatNs = 500_000_000;
 /** The same for an endless reading, of which there may be hundreds. */
 const endlessHeartbeatNs = 5_000_000_000;
-/** The server removes the consumer this long after we have stopped listening. */
-const inactiveNs = 2_000_000_000;
+/**
+ * The server removes the consumer this long after we have stopped listening. A single server refuses a limit below that
+ * for the stream. Others may learn of our subscription a little after the consumer is made.
+ */
+const inactiveNs = { standalone: 1_000_000, unknown: 500_000_000, cluster: 2_000_000_000 };
 /** After this many heartbeats without the message that is due, we assume that the server cannot read it. */
 const heartbeatsToGiveUp = 8;
 const longestPauseMs = 1_000;
@@ -73,7 +76,7 @@ async function createConsumer(
     return await api.request<ConsumerInfo>(`CONSUMER.CREATE.${stream}`, {
       stream_name: stream,
       config: {
-        ...readerConfig(config.consumer_limits, { from, inactiveNs }),
+        ...readerConfig(config.consumer_limits, { from, inactiveNs: inactiveNs[api.topology] }),
         description: captureConsumerDescription,
         direct: true,
         ...consumer,

@@ -15,7 +15,7 @@ export interface StoredMessage {
   readonly time: string;
 }
 
-const mostInFlight = 256;
+export const mostInFlight = 256;
 const bytesInFlight = 16 * 1024 * 1024;
 
 const encoder = new TextEncoder();

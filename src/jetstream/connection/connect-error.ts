@@ -19,6 +19,7 @@ interface Diagnosis {
   readonly code: "AUTH_FAILED" | "CONNECT_FAILED";
   readonly reason: string;
   readonly hint?: string | undefined;
+  readonly context?: { readonly userHasExpired: true };
 }
 
 /**
@@ -34,10 +35,19 @@ export async function connectError(
     failures.map(async (failure) => ({ ...failure, ...(await diagnose(failure, settings, credentials)) })),
   );
   const worst = diagnosed.find((one) => one.code === "AUTH_FAILED") ?? diagnosed[0];
-  const reasons = diagnosed.map(({ server, reason }) => `${server.url}: ${reason}`).join("; ");
+  // Servers are tried in random order, but one fault should always have the same text.
+  diagnosed.sort((a, b) => settings.servers.indexOf(a.server) - settings.servers.indexOf(b.server));
+  const sameRefusal = (one: (typeof diagnosed)[number]): unknown => (one.code === "AUTH_FAILED" ? one.reason : one);
+  const reasons = [...Map.groupBy(diagnosed, sameRefusal).values()]
+    .map((same) => `${same.map(({ server }) => server.url).join(", ")}: ${same[0]?.reason}`)
+    .join("; ");
   const options: RelightErrorOptions = {
     cause: worst?.error,
-    context: { servers: settings.servers.map((server) => server.url), origin: settings.serversOrigin },
+    context: {
+      servers: settings.servers.map((server) => server.url),
+      origin: settings.serversOrigin,
+      ...worst?.context,
+    },
     hint: worst?.hint,
   };
   const verb = worst?.code === "AUTH_FAILED" ? "refused by" : "cannot connect to";
@@ -58,6 +68,7 @@ async function diagnose(
         code: "AUTH_FAILED",
         reason: `${text}: the credentials expired on ${expires.toISOString()}`,
         hint: "Get new credentials.",
+        context: { userHasExpired: true },
       };
     }
     return { code: "AUTH_FAILED", reason: text, hint: operatorHint(settings, credentials) };
@@ -85,7 +96,7 @@ function operatorHint(settings: ConnectionSettings, { jwt }: LoadedCredentials):
   const isIssued = settings.credentials.kind === "issued";
   const check = isIssued
     ? "Check that the account has not expired and still has this key, and that the clocks agree."
-    : "Check --creds or the context.";
+    : "Check --creds or the context, and the auth callout if the account has one.";
   const command = isIssued
     ? shellCommand`relight restore latest --all-accounts`
     : shellCommand`relight restore latest --all-accounts --system-creds <file> --signing-keys <directory>`;
@@ -134,7 +145,7 @@ function diagnoseSystemError(root: RootError, server: ServerAddress, settings: C
       return unreached("connection refused");
     case "ENOTFOUND":
     case "EAI_AGAIN":
-      return unreached(`the host name "${server.host}" cannot be resolved (${code})`);
+      return unreached(`the host name "${server.host}" cannot be resolved`);
     case "ECONNRESET":
     case "EPIPE":
       return unreached(

@@ -1,6 +1,8 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
 import type { Context } from "../../system/context.ts";
+import { AccountGuard } from "../account-guard.ts";
+import type { Witness } from "../landing.ts";
 import { openSession, type Session } from "../session.ts";
 import type { Wire } from "../wire/wire.ts";
 import { announcedServers } from "./announced-servers.ts";
@@ -53,7 +55,7 @@ export async function connectPrepared(dialling: Dialling): Promise<NatsConnectio
   for (const server of shuffled(settings.servers)) {
     throwIfCancelled(signal);
     try {
-      return await orCancelled(dial(server, dialling), signal);
+      return await orCancelled(dial(server, dialling), signal, (late) => late.close());
     } catch (error) {
       if (error instanceof RelightError) throw error;
       failures.push({ server, error });
@@ -67,13 +69,13 @@ export async function prepareDialling(settings: ConnectionSettings, options: Con
   const { signal, clock, dedicated = false, environment = process.env } = options;
   throwIfCancelled(signal);
   const { credentials } = settings;
-  const load = async (): Promise<LoadedCredentials> => {
-    const issued = credentials.kind === "issued" ? await credentials.issue(dedicated) : credentials;
+  const load = async (until?: AbortSignal): Promise<LoadedCredentials> => {
+    const issued = credentials.kind === "issued" ? await credentials.issue(dedicated, until) : credentials;
     return await loadCredentials({ ...settings, credentials: issued }, environment);
   };
   return {
     settings,
-    credentials: await (credentials.kind === "issued" ? renewingCredentials(load) : load()),
+    credentials: await (credentials.kind === "issued" ? renewingCredentials(load, signal) : load()),
     tls: await loadTls(settings, environment),
     dedicated,
     signal,
@@ -81,26 +83,21 @@ export async function prepareDialling(settings: ConnectionSettings, options: Con
   };
 }
 
-/**
- * Returns the connection, or throws CANCELLED as soon as the signal is aborted. A connection that is made after that is
- * closed.
- */
-async function orCancelled(dialled: Promise<NatsConnection>, signal: AbortSignal | undefined): Promise<NatsConnection> {
-  if (!signal) return dialled;
-  let onAbort = (): void => {};
-  const aborted = new Promise<never>((_resolve, reject) => {
-    onAbort = () => reject(cancelled(signal));
-    signal.addEventListener("abort", onAbort, { once: true });
-  });
+/** Returns the result, or throws CANCELLED as soon as the signal is aborted. `onLate` gets a result after that. */
+async function orCancelled<Result>(
+  work: Promise<Result>,
+  signal: AbortSignal | undefined,
+  onLate: (result: Result) => unknown = () => {},
+): Promise<Result> {
+  if (!signal) return work;
+  const aborted = Promise.withResolvers<never>();
+  const onAbort = (): void => aborted.reject(cancelled(signal));
+  if (signal.aborted) onAbort();
+  signal.addEventListener("abort", onAbort, { once: true });
   try {
-    return await Promise.race([dialled, aborted]);
+    return await Promise.race([aborted.promise, work]);
   } catch (error) {
-    if (signal.aborted) {
-      dialled.then(
-        (connection) => connection.close(),
-        () => {},
-      );
-    }
+    if (signal.aborted) work.then(onLate, () => {});
     throw error;
   } finally {
     signal.removeEventListener("abort", onAbort);
@@ -125,40 +122,70 @@ export function shuffled<T>(items: readonly T[]): T[] {
   return result;
 }
 
-/**
- * Opens a session with the settings of `resolveConnectionSettings`. Throws the errors of {@link connect}. The signal
- * cancels only the first connection, as cleaning up after a cancellation needs further ones.
- */
-export async function openSettingsSession(
+/** Its signal cancels only the first connection, as cleaning up after a cancellation needs further ones. */
+export interface GuardOptions extends Pick<ConnectOptions, "environment" | "signal"> {
+  readonly witness?: Witness | undefined;
+}
+
+/** Like {@link connect}, but the connection closes if a reconnect lands in another account. */
+export async function connectGuarded(
   settings: ConnectionSettings,
-  options: Pick<ConnectOptions, "environment" | "signal"> = {},
-): Promise<Session> {
-  const { signal: _, ...later } = options;
-  const connection = await connect(settings, options);
+  { witness, ...options }: GuardOptions,
+): Promise<{ readonly connection: NatsConnection; readonly guard: AccountGuard }> {
+  const dialling = await prepareDialling(settings, options);
+  const connection = await connectPrepared(dialling);
+  const search = {
+    timeoutMs: settings.timeoutMs,
+    witness,
+    get jwt() {
+      return dialling.credentials.jwt;
+    },
+  };
+  try {
+    return { connection, guard: await orCancelled(AccountGuard.of(connection, search), options.signal) };
+  } catch (error) {
+    await connection.close();
+    throw error;
+  }
+}
+
+/**
+ * Opens a session with the settings of `resolveConnectionSettings`. All its connections are in one account. Throws the
+ * errors of {@link connect}.
+ */
+export async function openSettingsSession(settings: ConnectionSettings, options: GuardOptions = {}): Promise<Session> {
+  const { connection, guard } = await connectGuarded(settings, options);
+  const { signal: _, witness: __, ...later } = options;
   // In its own domain a server tells more, such as whether the streams are in a cluster.
   const isAtHome =
     settings.account !== undefined &&
     settings.jsDomain === (connection.info as { domain?: string } | undefined)?.domain;
-  const session: Session = await openSession({
+  return await openSession({
     ...jetStreamApiOptions(isAtHome ? { ...settings, jsDomain: undefined } : settings),
     connect: async () => connection,
     // The given servers may be down, but the session's own connection knows others.
     dedicate: () =>
       orAnnouncedServers(
         settings,
-        () => announcedServers(session.api.connection),
-        (to) => dedicate(to, later),
+        () => announcedServers(connection),
+        async (to) => {
+          const dialling = await prepareDialling(to, { ...later, dedicated: true });
+          const wire = await dedicate(dialling);
+          await guard.requireSame(wire, dialling.credentials.jwt).catch(async (error: unknown) => {
+            await wire.close();
+            throw error;
+          });
+          return wire;
+        },
       ),
   });
-  return session;
 }
 
 /**
  * Returns a connection for one snapshot or restore: a {@link WireConnection} if possible, else one of the NATS client.
  */
-async function dedicate(settings: ConnectionSettings, options: ConnectOptions): Promise<Wire> {
-  const dialling = await prepareDialling(settings, { ...options, dedicated: true });
-  for (const server of shuffled(settings.servers)) {
+async function dedicate(dialling: Dialling): Promise<Wire> {
+  for (const server of shuffled(dialling.settings.servers)) {
     const wire = await dialWire(server, dialling);
     if (wire) return wire;
   }

@@ -13,7 +13,7 @@ export type Credentials =
   | { readonly kind: "nkey"; readonly file: Sourced<string> }
   | { readonly kind: "jwt"; readonly jwt: Sourced<string>; readonly seed?: Sourced<string> | undefined }
   /** A new user for each connection, and again before it expires. `dedicated`: for one snapshot or restore. */
-  | { readonly kind: "issued"; issue(dedicated: boolean): Promise<Credentials> };
+  | { readonly kind: "issued"; issue(dedicated: boolean, signal?: AbortSignal): Promise<Credentials> };
 
 /** Paths of PEM files, and whether TLS starts before the server's greeting. */
 export interface TlsSettings {
@@ -40,7 +40,7 @@ export interface ConnectionSettings {
   readonly name: string;
   readonly jsDomain?: string | undefined;
   readonly jsApiPrefix?: string | undefined;
-  /** The account that the credentials are known to belong to. The server need not be asked then. */
+  /** The account that the user is meant for. `logIn` has the server confirm it. */
   readonly account?: string | undefined;
   /** The context that was used, if any. */
   readonly contextName?: string | undefined;

@@ -13,6 +13,7 @@ import {
 import { connect as tcpConnect } from "@nats-io/transport-node";
 import { learnServers } from "./announced-servers.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
+import { DialAttempts } from "./dial-attempts.ts";
 import type { Dialling } from "./dialling.ts";
 import type { LoadedTls } from "./load-tls.ts";
 import { isWebSocket, type ServerAddress } from "./server-url.ts";
@@ -35,10 +36,13 @@ export async function dial(server: ServerAddress, dialling: Dialling): Promise<N
     try {
       return await takingTurns(kind, () =>
         destroyingSockets(giveUp.signal, async () => {
-          const options = connectionOptions(server, dialling, tlsOptions, giveUp.signal);
+          const attempts = new DialAttempts(dialling);
+          const options = connectionOptions(server, dialling, { tls: tlsOptions, attempts, signal: giveUp.signal });
           const connection = await (kind === "websocket" ? wsconnect(options) : tcpConnect(options));
-          if (!dialling.dedicated) await allowReconnect(connection, server, settings);
-          if (!dialling.dedicated) dialling.credentials.renewUntil?.(connection.closed());
+          if (dialling.dedicated) return connection;
+          attempts.follow(connection);
+          await allowReconnect(connection, server, settings);
+          dialling.credentials.renewUntil?.(connection.closed());
           return connection;
         }),
       );
@@ -64,11 +68,17 @@ export async function dial(server: ServerAddress, dialling: Dialling): Promise<N
   }
 }
 
+interface OneDial {
+  /** Null means no TLS. */
+  readonly tls: LoadedTls | undefined | null;
+  readonly attempts: DialAttempts;
+  readonly signal: AbortSignal;
+}
+
 function connectionOptions(
   server: ServerAddress,
   { settings, credentials, dedicated }: Dialling,
-  tls: LoadedTls | undefined | null,
-  signal: AbortSignal,
+  { tls, attempts, signal }: OneDial,
 ): ConnectionOptions {
   // The client calls this handler before each attempt, also to reconnect, which shows the next server.
   let target: Server | undefined;
@@ -97,17 +107,14 @@ function connectionOptions(
     authenticator: (nonce?: string): Auth => credentials.authenticate(nonce, userInfo()),
     reconnectToServer: ([next]) => {
       target = next;
-      return null;
+      return next ? { server: next, delay: attempts.begin() } : null;
     },
     ...(settings.inboxPrefix === undefined ? {} : { inboxPrefix: settings.inboxPrefix }),
     ...(tls === undefined ? {} : { tls: tls && ({ ...tls, ...nodeTls } as TlsOptions) }),
     // Off while connecting: a client that may reconnect waits for the time-out if the server hangs up, and loses the
     // reason.
     reconnect: false,
-    // Half a minute, enough for a server to restart.
-    maxReconnectAttempts: 60,
-    reconnectTimeWait: 500,
-    reconnectJitter: 50,
+    ...attempts.options,
     // The next attempt has a new user.
     ignoreAuthErrorAbort: credentials.renewUntil !== undefined,
     ignoreClusterUpdates: dedicated,

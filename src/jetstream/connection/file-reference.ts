@@ -1,6 +1,7 @@
 import { homedir } from "node:os";
 import { RelightError } from "../../errors.ts";
 import { readLimited } from "../../system/files/read-limited.ts";
+import { isContent, requirePath } from "../../system/files/require-path.ts";
 
 /** Environment variables, as in `process.env`. */
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -47,6 +48,7 @@ export async function readReference(
       const name = value.replace(/^env:(\/\/)?/i, "");
       const content = environment[name];
       if (content) return Buffer.from(content);
+      if (isContent(name)) throw invalid(`the name of a variable was expected for ${what} (${origin}), not its value`);
       throw invalid(`${what} (${origin}) comes from the variable ${name}, which is not set`);
     }
     case "data": {
@@ -65,6 +67,7 @@ export async function readReference(
 export function referencedPath(reference: Sourced<string>, what: string, environment: Environment): string {
   const scheme = referenceScheme(reference.value);
   if (scheme !== undefined && scheme !== "file") throw unsupportedScheme(scheme, what, reference.origin);
+  requirePath(reference.value, "CREDENTIALS_INVALID", `${what} (${reference.origin})`);
   return expandPath(reference.value.replace(/^file:\/\//i, ""), environment);
 }
 

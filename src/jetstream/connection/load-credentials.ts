@@ -11,6 +11,7 @@ import { jsonIn } from "../../formats/json/server-json.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
 import { type Environment, readReference, readSecret, type Sourced } from "./file-reference.ts";
 import { nativeKey } from "./native-key.ts";
+import { isPostQuantum, unsupportedKey } from "./post-quantum.ts";
 import type { UserInfo } from "./server-url.ts";
 
 /** Data for the CONNECT message, read and checked. */
@@ -31,8 +32,8 @@ export interface LoadedCredentials {
 /**
  * Reads the credentials that the settings name.
  *
- * Throws CREDENTIALS_INVALID if a file is missing, unreadable or has the wrong content. Messages never show the
- * content.
+ * Throws CREDENTIALS_INVALID if a file is missing, unreadable or has the wrong content, and KEY_UNSUPPORTED. Messages
+ * never show the content.
  */
 export async function loadCredentials(
   settings: ConnectionSettings,
@@ -115,6 +116,7 @@ export function findSeed(content: string): string | undefined {
 
 function userSeed(seed: string | undefined, what: string, from: Sourced<string>): Uint8Array {
   if (seed === undefined) throw invalid(what, from, "holds no seed of an nkey");
+  if (isPostQuantum(seed)) throw unsupportedKey(`${described(what, from)} holds`);
   const bytes = new TextEncoder().encode(seed);
   let publicKey: string;
   try {
@@ -134,8 +136,11 @@ function expiry(jwt: string): Date | undefined {
   return typeof seconds === "number" && seconds > 0 ? new Date(seconds * 1_000) : undefined;
 }
 
+const invalid = (what: string, from: Sourced<string>, why: string): RelightError =>
+  new RelightError("CREDENTIALS_INVALID", `${described(what, from)} ${why}`);
+
 /** Messages must not show a secret, but may show a reference to one. */
-function invalid(what: string, from: Sourced<string>, why: string): RelightError {
+function described(what: string, from: Sourced<string>): string {
   const shown = what.endsWith("file") && !from.value.startsWith("data:") ? ` ${from.value}` : "";
-  return new RelightError("CREDENTIALS_INVALID", `${what}${shown} (${from.origin}) ${why}`);
+  return `${what}${shown} (${from.origin})`;
 }

@@ -16,26 +16,28 @@ const pkcs8 = Buffer.from("302e020100300506032b657004220420", "hex");
 export function nativeKey(seed: Uint8Array): KeyPair {
   const pair = nkeys.fromSeed(seed);
   // A seed is two bytes of prefixes, the key and a checksum. The second prefix is the public key's.
-  const [first = 0, second = 0, ...rest] = regroup(
-    [...Buffer.from(seed).toString()].map((letter) => alphabet.indexOf(letter)),
-    5,
-    8,
-  );
+  const [first = 0, second = 0, ...rest] = decodedKey(Buffer.from(seed).toString());
   const der = Buffer.concat([pkcs8, Buffer.from(rest.slice(0, 32))]);
   const key = createPrivateKey({ key: der, format: "der", type: "pkcs8" });
   const { x = "" } = createPublicKey(key).export({ format: "jwk" });
   const point = Buffer.from(x, "base64url");
-  const publicKey = encoded([((first & 7) << 5) | (second >> 3), ...point]);
+  const publicKey = encodedKey([((first & 7) << 5) | (second >> 3), ...point]);
   return Object.assign(pair, {
     getPublicKey: () => publicKey,
     // The JWT library asks for this each time that it issues a user.
-    getPrivateKey: () => Buffer.from(encoded([privatePrefix, ...rest.slice(0, 32), ...point])),
+    getPrivateKey: () => Buffer.from(encodedKey([privatePrefix, ...rest.slice(0, 32), ...point])),
     sign: (input: Uint8Array) => sign(null, input, key),
   });
 }
 
+/** The bytes of any nkey, without its checksum. */
+export function decodedKey(key: string): readonly number[] {
+  const digits = [...key].map((letter) => alphabet.indexOf(letter));
+  return regroup(digits, 5, 8).slice(0, -2);
+}
+
 /** With a checksum, in base32 without padding. */
-function encoded(bytes: readonly number[]): string {
+export function encodedKey(bytes: readonly number[]): string {
   const sum = crc16(bytes);
   const whole = [...bytes, sum & 0xff, sum >> 8];
   return regroup([...whole, 0], 8, 5)

@@ -3,6 +3,7 @@ import { basename, join } from "node:path";
 import { RelightError } from "../../errors.ts";
 import { readEditedJson } from "../../formats/json/read-edited-json.ts";
 import { readLimitedSync } from "../../system/files/read-limited.ts";
+import { requirePath } from "../../system/files/require-path.ts";
 import { type Environment, fileProblem, homeDirectory } from "./file-reference.ts";
 
 /** The fields of a context that Relight uses, named as in the file. Empty fields are left out. */
@@ -82,6 +83,7 @@ export function loadContext(name: string, environment: Environment): NatsContext
 }
 
 function contextPath(name: string, environment: Environment): string {
+  requirePath(name, "CONTEXT_INVALID", "a context that is not given by its name");
   if (/\.json$/i.test(name) && existsSync(name)) return name;
   if (name.includes("..") || /[/\\]/.test(name)) {
     throw invalid(`"${name}" is neither the name of a context nor the path of a .json file that exists`);

@@ -6,10 +6,15 @@ const retryMs = 5_000;
 
 /**
  * Credentials that are loaded again halfway to their expiry, and after each attempt to reconnect. The client asks for
- * them synchronously, so the next user has to be ready by then. Throws what the first `load` throws.
+ * them synchronously, so the next user has to be ready by then. The signal cancels the first `load`, whose errors
+ * it throws.
  */
-export async function renewingCredentials(load: () => Promise<LoadedCredentials>): Promise<LoadedCredentials> {
-  let current = await load();
+export async function renewingCredentials(
+  load: (signal?: AbortSignal) => Promise<LoadedCredentials>,
+  signal?: AbortSignal,
+): Promise<LoadedCredentials> {
+  let current = await load(signal);
+  const closing = new AbortController();
   let cancelRenewal: (() => void) | undefined;
   let isConnected = false;
   let isLoading = false;
@@ -25,7 +30,7 @@ export async function renewingCredentials(load: () => Promise<LoadedCredentials>
     if (isLoading) return;
     isLoading = true;
     try {
-      current = await load();
+      current = await load(closing.signal);
       renewIn(Number(current.expires) < systemClock.now() ? retryMs : halfLeft());
     } catch {
       // The old user may still work. If it does not, the connection reports that.
@@ -39,6 +44,9 @@ export async function renewingCredentials(load: () => Promise<LoadedCredentials>
       if (isConnected) void renew();
       return current.authenticate(nonce, userInfo);
     },
+    get jwt() {
+      return current.jwt;
+    },
     get expires() {
       return current.expires;
     },
@@ -47,6 +55,7 @@ export async function renewingCredentials(load: () => Promise<LoadedCredentials>
       renewIn(halfLeft());
       void closed.finally(() => {
         isConnected = false;
+        closing.abort();
         cancelRenewal?.();
       });
     },

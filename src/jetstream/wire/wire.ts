@@ -13,12 +13,18 @@ export interface WireMessage {
   readonly data: Uint8Array;
 }
 
+type WireInfo = Pick<ServerInfo, "cluster" | "server_name" | "version" | "max_payload" | "jetstream"> &
+  Partial<Pick<ServerInfo, "server_id" | "client_id" | "auth_required">> & {
+    /** The connection's account. Servers from 2.12 on send it once, right after the login. */
+    readonly remote_account?: string | undefined;
+  };
+
 /**
  * What snapshots and restores need from a connection. Connections of the NATS client fit, and so does {@link
  * WireConnection}, which passes views of its receive buffer instead of new buffers.
  */
 export interface Wire {
-  readonly info?: Pick<ServerInfo, "cluster" | "server_name" | "version" | "max_payload" | "jetstream"> | undefined;
+  readonly info?: WireInfo | undefined;
   /** True if a message's data is overwritten after its callback. */
   readonly transient?: boolean;
   /** True if the server runs on this machine: sending then costs less than compressing. */

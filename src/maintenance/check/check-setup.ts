@@ -1,8 +1,11 @@
+import { ignoring } from "../../errors.ts";
 import type { OpenAccounts } from "../../jetstream/accounts/open-accounts.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { probeStore } from "../../repository/store/probe-store.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { type AccountRules, checkAccounts } from "./check-accounts.ts";
+import { judgeBucket } from "./check-bucket.ts";
+import { checkSite } from "./check-site.ts";
 import { type ClockReading, compareClocks } from "./clocks.ts";
 import { attempt, type CheckResult } from "./setup-check.ts";
 
@@ -11,6 +14,8 @@ export interface Setup extends AccountRules {
   /** The repository's address. */
   readonly address: string;
   readonly openRepository: () => Promise<Repository>;
+  /** What a person calls the servers. */
+  readonly siteName?: string | undefined;
   readonly openAccounts: () => Promise<OpenAccounts>;
 }
 
@@ -20,7 +25,9 @@ export interface Setup extends AccountRules {
  */
 export async function* checkSetup(context: Context, setup: Setup): AsyncGenerator<CheckResult> {
   const clocks: ClockReading[] = [];
-  yield* checkRepository(context, setup, clocks);
+  let repository: Repository | undefined;
+  const openRepository = async (): Promise<Repository> => (repository = await setup.openRepository());
+  yield* checkRepository(context, { ...setup, openRepository }, clocks);
 
   let accounts: OpenAccounts | undefined;
   const connected = await attempt(context, async () => {
@@ -30,6 +37,7 @@ export async function* checkSetup(context: Context, setup: Setup): AsyncGenerato
   await using open = accounts;
   if (open) yield* checkAccounts(context, open, setup, clocks);
   else yield { name: "server", ...connected };
+  if (repository && open) yield* checkSite(context, repository, open, setup.siteName);
 
   if (clocks.length === 0) return;
   const compared = await attempt(context, async () => {
@@ -56,14 +64,21 @@ export async function* checkRepository(
   yield { name: isThere ? "key" : "repository", ...opened };
   if (!repository) return;
   const { store } = repository;
+  let warning: string | undefined;
   const probed = await attempt(context, async () => {
     const { deletes, overwrites } = await probeStore(store);
     const before = clockOf(context).now();
     const time = (await store.now()).getTime();
     clocks.push({ of: "that of the repository's store", time, before, after: clockOf(context).now() });
+    if (!deletes)
+      warning =
+        "It locks objects, or this user may not delete. Meanwhile a prune frees nothing, and keys cannot be removed.";
     const does = deletes ? "writes, reads and deletes" : "writes and reads, and deletes nothing yet";
     if (overwrites) return `${does}; it has no conditional writes, so Relight checks each name before it writes`;
     return deletes ? `${does}, and never overwrites` : does;
   });
-  yield { name: "store", ...probed };
+  yield { name: "store", ...probed, warning };
+  // Backups do not depend on an answer to this.
+  const rules = probed.error ? undefined : await store.rules?.().catch(ignoring());
+  if (rules) yield* judgeBucket(rules);
 }

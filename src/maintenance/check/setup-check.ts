@@ -2,9 +2,20 @@ import { asRelightError, type RelightError } from "../../errors.ts";
 import { type Context, throwIfCancelled } from "../../system/context.ts";
 
 export interface SetupCheck {
-  readonly name: "repository" | "key" | "store" | "server" | "permissions" | "clocks";
+  readonly name:
+    | "repository"
+    | "key"
+    | "store"
+    | "bucket"
+    | "conformance"
+    | "server"
+    | "permissions"
+    | "site"
+    | "clocks";
   /** The result as readable text. */
   readonly text: string;
+  /** What follows from a result that stops no backup, but may cost money or time. */
+  readonly warning?: string | undefined;
   /** Set only if the check failed. */
   readonly error?: RelightError | undefined;
 }

@@ -7,6 +7,7 @@ import { markOf } from "../../repository/snapshots/keyed-hash.ts";
 import { isDamage } from "../../repository/snapshots/latest-entries.ts";
 import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
 import type { MessageMark } from "../../repository/snapshots/stream-record.ts";
+import { deleteSpare } from "../../repository/store/deletions.ts";
 import type { Context } from "../../system/context.ts";
 
 export interface CopyLogOptions extends Context {
@@ -33,8 +34,10 @@ export async function copyLog(source: Repository, target: Repository, options: C
     );
   // Nothing can be read without a snapshot before it.
   const start = Math.max(since, snapshots[0]?.time.getTime() ?? Number.POSITIVE_INFINITY);
+  // A merged object has the time of the snapshot after it. Its messages may have been deleted by then.
+  const isNeeded = ({ until, isMerged }: LogName): boolean => (isMerged ? until > start : until >= start);
   const reader = new SegmentReader();
-  for (const object of objects.filter((one) => one.until >= start && !isThere(one))) {
+  for (const object of objects.filter((one) => isNeeded(one) && !isThere(one))) {
     signal?.throwIfAborted();
     try {
       const changes = await readLog(source, object);
@@ -49,7 +52,10 @@ export async function copyLog(source: Repository, target: Repository, options: C
       if (error.code === "REPOSITORY_DAMAGED") onDamaged(object.name, error);
     }
   }
-  for (const { object } of there.covered) await target.store.delete(object.name);
+  await deleteSpare(
+    target.store,
+    there.covered.map(({ object }) => object),
+  );
 }
 
 /** Marks of messages in other changes are dropped, because they cannot be computed. */

@@ -1,3 +1,4 @@
+import { defaultCompareWithinMs } from "../../backup/repository/due-slice.ts";
 import { RelightError } from "../../errors.ts";
 import { defaultMomentsMs, planExpiry } from "../../repository/log/expire-log.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -10,11 +11,13 @@ import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { findSnapshots } from "../../repository/snapshots/find-snapshots.ts";
 import { readLastBackups } from "../../repository/snapshots/last-backups.ts";
 import { isDamage, lastRuns, mergeEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
+import { SegmentSieve } from "../../repository/snapshots/segment-sieve.ts";
 import { newestCover, overlaps } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { CopiedPieces } from "./copied-pieces.ts";
 import { copyLog } from "./copy-log.ts";
+import { repackCopy, repackTurns } from "./repack-copy.ts";
 import { copyPieces, planSnapshotCopy, type SnapshotCopyPlan } from "./snapshot-copy.ts";
 
 export interface CopyOptions extends Context {
@@ -47,7 +50,7 @@ const defaultNoteAfterBytes = 128 * 1024 * 1024;
 
 /**
  * Copies snapshots to another repository, oldest first, and checks every message against its hash. Data that the target
- * already has is not read again.
+ * already has is not read again, and a message that no copied snapshot has is left out.
  *
  * Throws SNAPSHOT_NOT_FOUND, USAGE for the same repository, PACKS_PRUNED, CANCELLED, and the errors of both stores.
  */
@@ -87,12 +90,18 @@ export async function copySnapshots(source: Repository, target: Repository, opti
       if (!damagedSites.has(id)) settle({ id, status: "failed", error });
       damagedSites.add(id);
     });
+  const sieve = new SegmentSieve(source.hash, target.hash);
+  const context = { source, target, run, copied, sieve, writer: run.messages, signal, noteAfterBytes };
+  const now = run.started.getTime();
+  const turns = await repackTurns({ source, target }, missing, { now, withinMs: defaultCompareWithinMs });
   for (const name of missing)
     await eachSnapshot(source, name, settle, async () => {
       const { id } = name;
       const plan = await planSnapshotCopy(source, await source.readSnapshot(name), copied);
       const onBytes = (done: number): void => options.onBytes?.({ id, done, total: plan.bytes });
-      const streams = await copyPieces({ source, target, run, copied, signal, noteAfterBytes, onBytes }, plan);
+      const entries = await copyPieces({ ...context, onBytes }, plan);
+      const turn = turns.get(id);
+      const streams = turn ? await repackCopy(context, { snapshot: plan.snapshot, entries }, turn) : entries;
       const { siteRecord } = plan.snapshot;
       if (siteRecord !== undefined) await copySites([{ time: name.time, siteRecord }]);
       const { addedBytes: bytes } = await publishEarlier(run, { ...plan.snapshot, streams });
@@ -144,7 +153,7 @@ interface ChosenSnapshots {
   /** Snapshots that the target lacks, oldest first. */
   readonly missing: readonly SnapshotName[];
   readonly there: readonly SnapshotName[];
-  /** Snapshots in both repositories that are next to a missing one. They share the most data with it. */
+  /** Snapshots in both repositories that are next to a missing one, oldest first. They share the most data with it. */
   readonly near: readonly SnapshotName[];
 }
 
@@ -171,7 +180,7 @@ async function chooseSnapshots(
       ...newestCover(both.filter((one) => one.time > time).reverse(), shard).items,
     ]),
   );
-  return { missing, there, near: [...near] };
+  return { missing, there, near: both.filter((one) => near.has(one)) };
 }
 
 /**
@@ -198,5 +207,6 @@ function markAsCopied({ records, segments, marks }: CopiedPieces, plan: Snapshot
     records.set(place, { record: { pack: "", offset: 0, length: 0 }, packs: [] });
     for (const { mark } of record.marks) marks.set(mark, mark);
   }
-  for (const { segment } of plan.segments) segments.set(`${segment.pack} ${segment.offset}`, segment);
+  for (const { key, segment, live, isThere } of plan.segments)
+    if (!isThere) segments.set(key, { copy: segment, only: live });
 }

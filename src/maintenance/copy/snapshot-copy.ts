@@ -1,16 +1,17 @@
-import { RelightError } from "../../errors.ts";
-import { type PiecePlace, placeOf } from "../../repository/packs/pack-writer.ts";
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { byPlace, type PiecePlace, placeOf } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Run } from "../../repository/runs/run.ts";
+import type { PieceWriter } from "../../repository/snapshots/catalogue.ts";
 import { markOf } from "../../repository/snapshots/keyed-hash.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { storeRecord } from "../../repository/snapshots/record-index.ts";
-import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
+import { type SegmentSieve, sequencesIn } from "../../repository/snapshots/segment-sieve.ts";
 import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { MessageMark, Segment, StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
-import type { CopiedPieces, CopiedRecord } from "./copied-pieces.ts";
+import { type CopiedPieces, type CopiedRecord, type CopiedSegment, segmentKey } from "./copied-pieces.ts";
 
 /** The pieces of a snapshot that the target lacks. */
 export interface SnapshotCopyPlan {
@@ -23,7 +24,12 @@ export interface SnapshotCopyPlan {
 }
 
 interface WantedSegment {
+  readonly key: string;
   readonly segment: Segment;
+  /** The messages of it that the snapshot has. No other is copied. */
+  readonly live: SequenceRanges;
+  /** The target has them all, so the segment is read only for its marks. */
+  readonly isThere: boolean;
   /** The marks in this segment that the target does not have yet. */
   readonly marks: readonly MessageMark[];
 }
@@ -44,20 +50,24 @@ export async function planSnapshotCopy(
     records.set(placeOf(place), record);
   };
   for (const { record } of snapshot.streams) await visit(record);
-  const wanted = new Map<string, WantedSegment>();
-  for (const { segments, marks } of records.values()) {
-    for (const segment of segments) {
-      const place = placeOf(segment);
+  const named = new Map<string, WantedSegment>();
+  for (const record of records.values()) {
+    for (const segment of record.segments) {
+      const key = segmentKey(record, segment);
       const isInside = ({ sequence, mark }: MessageMark): boolean =>
         sequence >= segment.first && sequence <= segment.last && !copied.marks.has(mark);
-      const unknown = [...(wanted.get(place)?.marks ?? []), ...marks.filter(isInside)];
-      if (unknown.length > 0 || !copied.segments.has(place)) wanted.set(place, { segment, marks: unknown });
+      const { marks = [], live: earlier } = named.get(key) ?? {};
+      const own = sequencesIn(segment, record.live);
+      const live = earlier?.union(own) ?? own;
+      const known = copied.segments.get(key);
+      const isThere = known !== undefined && (known.only === undefined || live.difference(known.only).count === 0);
+      named.set(key, { key, segment, live, isThere, marks: [...marks, ...record.marks.filter(isInside)] });
     }
   }
   // Sort by pack, so that each pack is read once.
-  const segments = [...wanted.values()].sort(({ segment: a }, { segment: b }) =>
-    a.pack < b.pack ? -1 : a.pack > b.pack ? 1 : a.offset - b.offset,
-  );
+  const segments = [...named.values()]
+    .filter(({ isThere, marks }) => !isThere || marks.length > 0)
+    .sort((a, b) => byPlace(a.segment, b.segment));
   return { snapshot, records, segments, bytes: segments.reduce((sum, { segment }) => sum + segment.length, 0) };
 }
 
@@ -66,6 +76,9 @@ export interface SnapshotCopyContext extends Context {
   readonly target: Repository;
   readonly run: Run;
   readonly copied: CopiedPieces;
+  readonly sieve: SegmentSieve;
+  /** Stores the segments. */
+  readonly writer: PieceWriter;
   /** Write a checkpoint after this many bytes, so that a killed copy can resume. */
   readonly noteAfterBytes: number;
   readonly onBytes?: ((done: number) => void) | undefined;
@@ -79,20 +92,18 @@ export async function copyPieces(
   context: SnapshotCopyContext,
   { snapshot, records, segments }: SnapshotCopyPlan,
 ): Promise<readonly StreamEntry[]> {
-  const { run, copied, noteAfterBytes, signal, onBytes } = context;
+  const { writer, copied, noteAfterBytes, signal, onBytes } = context;
   let done = 0;
   for (const group of groupsOf(segments, noteAfterBytes)) {
-    const reader = new SegmentReader();
-    const places = group.map(({ segment }) => placeOf(segment)).filter((place) => !copied.segments.has(place));
     await inParallel(group, atOnce, async (wanted) => {
       signal?.throwIfAborted();
-      await copySegment(context, wanted, reader);
+      await copySegment(context, wanted);
       done += wanted.segment.length;
       onBytes?.(done);
     });
     if (group.at(-1) === segments.at(-1)) break;
-    await run.messages.finish();
-    await copied.keep(places);
+    await writer.finish();
+    await copied.keep(group.filter(({ isThere }) => !isThere).map(({ key }) => key));
   }
   for (const [place, record] of records) copied.records.set(place, await copyRecord(context, record));
   return snapshot.streams.map((entry) => ({ ...entry, ...copyOf(copied, entry.record) }));
@@ -114,31 +125,32 @@ function groupsOf(segments: readonly WantedSegment[], bytes: number): readonly (
 }
 
 async function copySegment(
-  { source, target, run, copied }: SnapshotCopyContext,
-  { segment, marks }: WantedSegment,
-  reader: SegmentReader,
+  { source, target, writer, copied, sieve }: SnapshotCopyContext,
+  { key, segment, live, isThere, marks }: WantedSegment,
 ): Promise<void> {
-  const content = await source.readPiece(segment);
-  if (source.hash.ofSegment(content) !== segment.name) throw damaged(segment);
+  const stored = await source.readPiece(segment);
+  const { content, ...about } = sieve.keep(segment, stored, live);
   if (marks.length > 0) {
     const known = new Map(marks.map(({ sequence, mark }) => [sequence, mark]));
-    reader.read(content, (batch) => {
+    sieve.reader.read(stored, (batch) => {
       for (let row = 0; row < batch.count; row++) {
         const mark = known.get(batch.rows.sequence[row] as number);
         if (mark !== undefined) copied.marks.set(mark, markOf(batch, row, target.hash));
       }
     });
   }
-  if (copied.segments.has(placeOf(segment))) return;
-  const place = await run.messages.add(content);
-  copied.segments.set(placeOf(segment), { ...segment, ...place, name: target.hash.ofSegment(content) });
+  if (isThere) return;
+  const copy = { ...about, ...(await writer.add(content)) };
+  copied.segments.set(key, { copy, only: about.messages < segment.messages ? live : undefined });
 }
 
 async function copyRecord({ run, copied }: SnapshotCopyContext, record: StreamRecord): Promise<CopiedRecord> {
   const copy: StreamRecord = {
     ...record,
     pages: copied.pages.get(keyOf(record)),
-    segments: record.segments.map((segment) => copied.segments.get(placeOf(segment)) as Segment),
+    segments: record.segments.map(
+      (segment) => (copied.segments.get(segmentKey(record, segment)) as CopiedSegment).copy,
+    ),
     // A deleted message may be in no segment. Its mark is dropped, because it cannot be computed.
     marks: record.marks.flatMap(({ sequence, mark }) => {
       const copiedMark = copied.marks.get(mark);
@@ -154,8 +166,3 @@ async function copyRecord({ run, copied }: SnapshotCopyContext, record: StreamRe
 
 const copyOf = (copied: CopiedPieces, place: PiecePlace): CopiedRecord =>
   copied.records.get(placeOf(place)) as CopiedRecord;
-
-function damaged({ pack, offset, first, last }: Segment): RelightError {
-  const message = `messages ${first} to ${last} in packs/${pack} are not what was stored`;
-  return new RelightError("REPOSITORY_DAMAGED", message, { context: { pack, offset } });
-}

@@ -7,6 +7,7 @@ import type { UnreleasedLoss } from "../../repository/retention/unreleased-losse
 import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import type { LateShard } from "../../repository/runs/late-shards.ts";
 import { lateShards } from "../../repository/runs/late-shards.ts";
+import { readSites } from "../../repository/sites/site-list.ts";
 import { keyOf, latestEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
 
@@ -47,5 +48,15 @@ export async function listSnapshots(repository: Repository): Promise<SnapshotLis
   const restores = await readRestores(repository);
   const losses = unreleasedLosses([...(await latestEntries(repository)).values()], restores);
   const late = await lateShards(repository);
-  return { snapshots, damaged, restores, losses, late, log: await logExtent(repository.store) };
+  const all = [...restores, ...(await restoresElsewhere(repository))].sort((a, b) => a.at.localeCompare(b.at));
+  return { snapshots, damaged, restores: all, losses, late, log: await logExtent(repository.store) };
+}
+
+/** The restores of this site's backups onto other servers, whose sites have their records. */
+async function restoresElsewhere(repository: Repository): Promise<readonly RestoreRecord[]> {
+  const { site } = repository;
+  if (site === undefined) return [];
+  const others = (await readSites(repository)).filter((one) => !one.ended && one.restoredFrom?.includes(site.number));
+  const restores = (await Array.fromAsync(others, (other) => readRestores(repository.ofSite(other)))).flat();
+  return restores.flatMap((one) => (one.fromSite?.id === site.id ? { ...one, isElsewhere: true } : []));
 }

@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { ErasureStory } from "../../../test/support/erasure-story.ts";
 import { publishAll } from "../../../test/support/publish.ts";
 import { openShop, orders, user } from "../../../test/support/shop.ts";
 import { forgetSnapshots } from "../../repository/retention/forget.ts";
 import { packsOf } from "../../repository/snapshots/snapshot.ts";
+import { releaseStream } from "../release/release-stream.ts";
 import { repositoryStats } from "./repository-stats.ts";
 
 describe("repository statistics", () => {
@@ -38,5 +40,30 @@ describe("repository statistics", () => {
     const spare = stored.filter(({ id }) => !needed.has(id)).reduce((sum, { bytes }) => sum + bytes, 0);
     assert.ok(spare > 0);
     assert.equal((await repositoryStats(story.repository)).spareBytes, spare);
+  });
+
+  it("count the deleted messages that are still stored, until none is", async () => {
+    await using erasure = await ErasureStory.start("2.15");
+    const { repository, story } = erasure;
+    const deleted = async (): Promise<readonly unknown[]> => {
+      const { restorable, leftOver, unlistedBytes, keptStreams } = (await repositoryStats(repository)).deleted;
+      return [restorable, leftOver, unlistedBytes > 0, keptStreams];
+    };
+    await erasure.fill("S", { messages: 100 });
+    await erasure.fill("ANEW", { messages: 5 });
+    await erasure.backUp();
+    assert.deepEqual(await deleted(), [0, 0, false, []]);
+    for (const sequence of [10, 20, 30]) await erasure.erase("S", sequence);
+    await story.server.session.api.deleteStream("ANEW");
+    await erasure.fill("ANEW", { messages: 7 });
+    await erasure.backUp();
+    assert.deepEqual(await deleted(), [8, 0, false, ["$G/ANEW"]]);
+    await releaseStream(repository, "ANEW", { tool: "test" });
+    assert.deepEqual(await deleted(), [8, 0, false, []]);
+    await erasure.forgetOlder();
+    assert.deepEqual(await deleted(), [0, 3, true, []]);
+    await erasure.backUp({ repack: true });
+    await erasure.forgetOlder();
+    assert.deepEqual(await deleted(), [0, 0, false, []]);
   });
 });

@@ -4,9 +4,10 @@ import type { Repository } from "../../repository/repository.ts";
 import { splitPacks } from "../../repository/retention/prune.ts";
 import { keyOf, latestEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { withSegments } from "../../repository/snapshots/record-index.ts";
-import { decodeRecord, type Segment } from "../../repository/snapshots/stream-record.ts";
+import { decodeRecord, type Segment, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { currentDate } from "../../system/context.ts";
 import { dayMs } from "../../time/duration.ts";
+import { DeletedCounter, type DeletedStats } from "./deleted-stats.ts";
 
 export interface StreamStats {
   /** "APP/ORDERS". */
@@ -17,6 +18,8 @@ export interface StreamStats {
   readonly bytes: number;
   /** The size of those messages in the repository. */
   readonly storedBytes: number;
+  /** How many of its messages are deleted on the server, and still stored. */
+  readonly deleted: number;
 }
 
 export interface RepositoryStats {
@@ -34,6 +37,7 @@ export interface RepositoryStats {
   readonly added: { readonly day: number; readonly week: number; readonly month: number };
   /** Packs that no snapshot needs. */
   readonly spareBytes: number;
+  readonly deleted: DeletedStats;
   /** What followers have stored between the snapshots. No other figure includes it. */
   readonly log?: LogExtent | undefined;
 }
@@ -58,22 +62,25 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
   }
   const streams = new Map<string, Map<string, Segment>>();
   let fullBytes = 0;
-  const places = [...records.values()].map(({ place }) => place).sort(byPlace);
-  for await (const [place, content] of repository.readPieces(places)) {
+  const latest = await latestEntries(repository);
+  const counter = await DeletedCounter.begin(repository, latest, signal);
+  const places = [...records.values()].map(({ place }) => place);
+  for await (const [place, record] of withEarlier(repository, places)) {
     signal?.throwIfAborted();
-    const record = await withSegments(decodeRecord(content), (page) => repository.readPiece(page));
+    counter.add(place, record);
     const segments = streams.get(keyOf(record)) ?? new Map<string, Segment>();
     streams.set(keyOf(record), segments);
     for (const segment of record.segments) segments.set(placeOf(segment), segment);
     fullBytes += record.state.bytes * (records.get(placeOf(place))?.uses ?? 0);
   }
-  const latest = await latestEntries(repository);
+  const { needed, spare } = await splitPacks(repository, currentDate());
+  const [deleted, deletedOf] = await counter.finish({ needed, spare });
   const counted = [...streams].map(([stream, segments]): StreamStats => {
     const sum = (size: "bytes" | "length"): number =>
       [...segments.values()].reduce((total, segment) => total + segment[size], 0);
-    return { stream, messages: latest.get(stream)?.messages ?? 0, bytes: sum("bytes"), storedBytes: sum("length") };
+    const messages = latest.get(stream)?.messages ?? 0;
+    return { stream, messages, bytes: sum("bytes"), storedBytes: sum("length"), deleted: deletedOf.get(stream) ?? 0 };
   });
-  const { needed, spare } = await splitPacks(repository, currentDate());
   const spareBytes = total(spare);
   const log = await logExtent(repository.store);
   return {
@@ -83,10 +90,29 @@ export async function repositoryStats(repository: Repository, signal?: AbortSign
     bytes: total(counted),
     added,
     spareBytes,
+    deleted,
     ...(log && { log }),
     packs: needed.length + spare.length,
     storedBytes: total(needed) + spareBytes,
   };
+}
+
+/** Reads records, and then those from before their losses, which may be in no snapshot of their own. */
+async function* withEarlier(
+  repository: Repository,
+  places: readonly PiecePlace[],
+): AsyncGenerator<readonly [PiecePlace, StreamRecord]> {
+  const known = new Set(places.map(placeOf));
+  for (const wanted = [...places]; wanted.length > 0; ) {
+    for await (const [place, content] of repository.readPieces(wanted.splice(0).sort(byPlace))) {
+      const record = await withSegments(decodeRecord(content), (page) => repository.readPiece(page));
+      yield [place, record];
+      for (const { record: earlier } of record.before) {
+        if (!known.has(placeOf(earlier))) wanted.push(earlier);
+        known.add(placeOf(earlier));
+      }
+    }
+  }
 }
 
 const total = (sized: readonly { readonly bytes: number }[]): number =>

@@ -5,6 +5,8 @@ export type AlarmKind =
   | "no-backup"
   /** The same for one stream, while others of its account are backed up. */
   | "stream-not-backed-up"
+  /** A followed stream is behind and has not moved, but is still within its `lose at most`. No receiver gets it. */
+  | "not-followed"
   /** A shard of agents does not run, or has not backed up its streams in time. */
   | "no-shard"
   /** With all accounts: an account cannot be read, or a server or a domain cannot be seen. */
@@ -79,12 +81,19 @@ export function causedBy(wrong: string, { text, hint }: Failure): Words {
 export const overText = ({ text, cause }: Pick<Alarm, "text" | "cause">): string =>
   `over: ${cause === undefined ? text : text.replace(`. Cause: ${cause}`, "")}`;
 
-/** The words of an alarm about work that is overdue. `isWorking`: they come from the agent that does the work. */
-export function overdue(wrong: string, failure: Failure | undefined, isWorking: boolean): Words {
+/** The words of an alarm about work that is overdue. `work`: set in the agent that does the work. */
+export function overdue(
+  wrong: string,
+  failure: Failure | undefined,
+  work: { readonly last?: Failure | undefined } | undefined,
+): Words {
   if (failure) return causedBy(wrong, failure);
-  if (!isWorking) return { text: wrong, hint: "Check that an agent is running, and read its log." };
+  if (!work) return { text: wrong, hint: "Check that an agent is running, and read its log." };
+  // The failure that has made the work late may have passed a moment ago.
+  if (work.last)
+    return causedBy(wrong, { ...work.last, text: `not known for sure. The last failure was ${work.last.text}` });
   return causedBy(wrong, {
-    text: "nothing has failed, but no agent was running or the work takes too long",
+    text: "no agent was running, or the work takes too long",
     hint: "The agent is catching up. If this alarm does not end soon, read its log.",
   });
 }

@@ -13,6 +13,7 @@ import { streamsWithoutBackup } from "./new-streams.ts";
 import type { RepositoryOverview, StreamOverview } from "./overview.ts";
 import { sharedAlarms } from "./shared-alarms.ts";
 import { siteAlarms } from "./site-alarms.ts";
+import { type CauseOf, causesOf, followingAlarms, stalledStreams } from "./stalled-streams.ts";
 import { unfinishedAlarms } from "./unfinished-alarms.ts";
 import { upkeepAlarms } from "./upkeep-alarms.ts";
 
@@ -28,7 +29,9 @@ export function alarmsOf(
   const { targets } = facts.newest;
   if (targets === undefined) return [];
   const now = Date.parse(overview.at);
-  const shared = sharedAlarms(facts, overview);
+  const stalled = stalledStreams(facts, overview);
+  const causeOf = causesOf(facts, stalled);
+  const shared = sharedAlarms(facts, overview, causeOf);
   const ofSite = siteAlarms(facts, overview);
   const unread = new Set(ofSite.flatMap(({ account }) => account ?? []));
   const byAccount = Map.groupBy(overview.streams, ({ account }): string | null => account);
@@ -43,16 +46,16 @@ export function alarmsOf(
     });
     // Its streams may be new, or belong to a shard that has not run. They have their own alarms.
     if (known.length === 0 && (facts.shards || targets.content.allAccounts) && !reason) return [];
-    return accountAlarms({ label, name, streams, reason, facts, now });
+    return accountAlarms({ label, name, streams, reason, facts, now, causeOf });
   });
   // If a whole account is late, one alarm is enough.
   const late = new Set(ofAccounts.filter(({ kind }) => kind === "no-backup").map(({ account }) => account));
   const told = new Set(facts.newest.alarms?.content.lasting.map(({ id }) => id));
-  return [
+  const alarms = [
     ...shared.alarms,
     ...ofSite,
     ...ofAccounts,
-    ...neverBackedUp(facts, targets.content, now)
+    ...neverBackedUp(facts, targets.content, now, causeOf)
       .filter(({ account, stream }) => !shared.streams.has(`${account}/${stream}`) && !unread.has(account ?? ""))
       .filter(({ id, account }) => told.has(id) || !late.has(account)),
     ...upkeepAlarms(facts, overview),
@@ -61,7 +64,8 @@ export function alarmsOf(
     ...contentAlarms(facts, overview),
     // Only the agent sees the cluster.
     ...(facts.newest.alarms?.content.lasting ?? []).filter(({ kind }) => kind === "cluster"),
-  ]
+  ];
+  return [...alarms, ...followingAlarms(facts, overview, stalled, alarms)]
     .map((alarm) => namedAlarm(alarm, facts.site?.names))
     .map((alarm) => ({ ...alarm, hint: withWhereabouts(alarm.hint, whereabouts(alarm.account)) }));
 }
@@ -88,6 +92,7 @@ interface AccountState {
   readonly reason: RepositoryFacts["unexpected"][number] | undefined;
   readonly facts: RepositoryFacts;
   readonly now: number;
+  readonly causeOf: CauseOf;
 }
 
 const pastLimit = (ms: number): string => `so more than the allowed ${spanText(ms)} of messages would be lost`;
@@ -97,7 +102,7 @@ const unfinished = {
   hint: "A large stream takes a while. Check the agent's log for errors.",
 };
 
-function accountAlarms({ label, name, streams, reason, facts, now }: AccountState): readonly Alarm[] {
+function accountAlarms({ label, name, streams, reason, facts, now, causeOf }: AccountState): readonly Alarm[] {
   const { targets } = facts.newest;
   // Before the first backup, the time counts from when the targets were stored. Each new account stores them again.
   const seen = facts.newest["new-streams"]?.content.streams.filter(({ account }) => account === name) ?? [];
@@ -131,7 +136,8 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
   if (lossMs > strictest) {
     const since = last === "" ? "has never been backed up" : `has not been backed up since ${timeText(last)}`;
     const hint = "Check the server and the credentials with: relight agent --check";
-    const failure = repositoryFailure ?? (reason && reason.at > last ? { text: reason.text, hint } : undefined);
+    const failed = reason && reason.at > last ? { text: reason.text, hint } : undefined;
+    const failure = repositoryFailure ?? failed ?? streams.map(causeOf).find(Boolean);
     alarms.push({
       id: `no-backup ${label}`,
       kind: "no-backup",
@@ -139,7 +145,7 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
       stream: null,
       until: null,
       since: overdueSince(last || began, strictest),
-      ...overdue(`${who} ${since}, ${pastLimit(strictest)}`, failure, failures !== undefined),
+      ...overdue(`${who} ${since}, ${pastLimit(strictest)}`, failure, failures),
     });
   }
   for (const { account, stream, target, lossMs: own, safeUntil, restoreMs } of streams) {
@@ -156,8 +162,8 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
         since: overdueSince(safeUntil, target.loseAtMostMs),
         ...overdue(
           `${account}/${stream} has not been backed up since ${timeText(safeUntil)}, ${pastLimit(target.loseAtMostMs)}`,
-          failed ? { text: failed.text, hint: streamHint } : repositoryFailure,
-          failures !== undefined,
+          failed ? { text: failed.text, hint: streamHint } : (repositoryFailure ?? causeOf(about)),
+          failures,
         ),
       });
     }
@@ -175,7 +181,7 @@ function accountAlarms({ label, name, streams, reason, facts, now }: AccountStat
 }
 
 /** Streams that have waited too long for their first backup, whether it failed, still runs or never began. */
-function neverBackedUp(facts: RepositoryFacts, targets: Targets, now: number): readonly Alarm[] {
+function neverBackedUp(facts: RepositoryFacts, targets: Targets, now: number, causeOf: CauseOf): readonly Alarm[] {
   const targetOf = targetFinder(targets);
   const failures = new Map(facts.unexpected.filter(({ code }) => code === "failed").map((one) => [keyOf(one), one]));
   // With all accounts, nobody has chosen the stream or tried its user, so a failure is told at once.
@@ -195,7 +201,10 @@ function neverBackedUp(facts: RepositoryFacts, targets: Targets, now: number): r
         since: overdueSince(since, targetOf({ account, stream }).loseAtMostMs),
         ...causedBy(
           `${key} has never been backed up`,
-          (failure && { text: failure.text, hint: streamHint }) ?? facts.failures?.["first-backup"] ?? unfinished,
+          (failure && { text: failure.text, hint: streamHint }) ??
+            facts.failures?.["first-backup"] ??
+            causeOf({ account, stream }) ??
+            unfinished,
         ),
       };
     });

@@ -63,10 +63,13 @@ export interface DrillAttempt {
   readonly count: number;
 }
 
-/** Why the last try of each kind of work failed. `repository`: reading it. `reports`: writing them. */
+/**
+ * Why the last try of each kind of work failed. `repository`: reading it. `reports`: writing them. `last`: the last failure
+ * of any work, even if that has succeeded since.
+ */
 export type WorkFailures = Partial<
   Record<
-    "repository" | "reports" | "backup" | "first-backup" | "verification" | "retention" | "drill" | "copy",
+    "repository" | "reports" | "backup" | "first-backup" | "verification" | "retention" | "drill" | "copy" | "last",
     Failure | undefined
   >
 >;
@@ -155,6 +158,8 @@ export interface RepositoryFacts extends FollowedFacts {
   readonly shards?: readonly ShardState[] | undefined;
   /** Only the agent that does the work knows these. */
   readonly failures?: WorkFailures | undefined;
+  /** The same for the followed streams that have not moved just now, by "ACCOUNT/STREAM". */
+  readonly unmoved?: ReadonlyMap<string, Failure> | undefined;
   /** The newest report of each kind. */
   readonly newest: { readonly [Kind in keyof AgentReports]?: Reported<AgentReports[Kind]> };
 }

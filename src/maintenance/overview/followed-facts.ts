@@ -1,9 +1,15 @@
-import { readConfirmations } from "../../repository/log/confirmations.ts";
+import {
+  confirmedTimes,
+  type FollowerNote,
+  followerNotes,
+  lastConfirmations,
+} from "../../repository/log/confirmations.ts";
 import { withFollowed } from "../../repository/log/latest-followed.ts";
 import { followedBelowMs, strictestLossMs, type Targets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { hourMs } from "../../time/duration.ts";
 
 /** What followers add to the last backups. The keys are "ACCOUNT/STREAM". */
 export interface FollowedFacts {
@@ -11,7 +17,12 @@ export interface FollowedFacts {
   readonly followed?: { readonly streams: ReadonlyMap<string, StreamEntry>; readonly since: string } | undefined;
   /** The repository has all messages of these streams up to these times, which may be later than their last change. */
   readonly confirmed?: ReadonlyMap<string, string> | undefined;
+  /** What followers have last said of themselves. */
+  readonly followers?: readonly FollowerNote[] | undefined;
 }
+
+/** Older notes are not read. By then the age of the last backup has raised an alarm. */
+const notesMs = { ofAgent: hourMs, ofCommand: 26 * hourMs };
 
 /** `last`: the last backups. Throws the store's errors. */
 export async function followedFacts(
@@ -25,9 +36,12 @@ export async function followedFacts(
   const entries = begins === undefined ? backups : await withFollowed(repository, backups);
   const streams = new Map([...entries].filter(([, { record }]) => record.followed));
   const isFollowed = targets !== undefined && strictestLossMs(targets) < followedBelowMs;
+  const notes = await lastConfirmations(repository, now.getTime() - (targets ? notesMs.ofAgent : notesMs.ofCommand));
+  const followers = followerNotes(notes);
   return {
+    ...(followers.length > 0 && { followers }),
     ...(begins !== undefined && { followed: { streams, since: new Date(begins).toISOString() } }),
-    ...(isFollowed && { confirmed: await readConfirmations(repository, entries, now) }),
+    ...(isFollowed && { confirmed: confirmedTimes(notes, entries) }),
   };
 }
 

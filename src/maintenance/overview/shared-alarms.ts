@@ -11,6 +11,7 @@ import { type LateStream, lateSince, lateText, untriedStreams } from "./late-str
 import type { RepositoryOverview } from "./overview.ts";
 import type { ShardState } from "./shard-facts.ts";
 import { wholeSite } from "./site-facts.ts";
+import type { CauseOf } from "./stalled-streams.ts";
 
 export interface SharedAlarms {
   readonly alarms: readonly Alarm[];
@@ -23,7 +24,11 @@ type Shared = readonly [alarm: Alarm, streams: readonly LateStream[]];
 const general = { account: null, stream: null, until: null } as const;
 
 /** One alarm for a shard or a whole site that is not backed up, in place of one for each account and stream. Pure. */
-export function sharedAlarms(facts: RepositoryFacts, overview: RepositoryOverview): SharedAlarms {
+export function sharedAlarms(
+  facts: RepositoryFacts,
+  overview: RepositoryOverview,
+  followed: CauseOf = () => undefined,
+): SharedAlarms {
   const { shards = [], newest, failures } = facts;
   if (shards.length === 0 && !newest.targets?.content.allAccounts) {
     return {
@@ -41,11 +46,15 @@ export function sharedAlarms(facts: RepositoryFacts, overview: RepositoryOvervie
     failures?.repository ??
     failures?.backup ??
     (failed && site.some(isAfter) ? { text: failed.text, hint } : undefined);
-  const shared = [...ofShards(facts, shard, overview.at)];
+  const shared = [...ofShards(facts, shard, overview.at, followed)];
   // The first backup of a large stream takes long on a good day, too.
   const late = site.filter(({ isNew }) => !isNew || failure !== undefined);
   if (late.length > 0) {
-    const words = overdue(`the agent has not backed up ${lateText(late)}`, failure, failures !== undefined);
+    const words = overdue(
+      `the agent has not backed up ${lateText(late)}`,
+      failure ?? late.map(followed).find(Boolean),
+      failures,
+    );
     shared.push([
       { id: `no-backup ${wholeSite}`, kind: "no-backup", since: lateSince(late), ...general, ...words },
       late,
@@ -65,7 +74,12 @@ const ofCommand = (late: LateShard): Alarm => ({
   hint: `Read the log of its last run. Then repeat its backup, with --shard ${shardText(late.shard)}.`,
 });
 
-function ofShards(facts: RepositoryFacts, streams: readonly LateStream[], now: string): readonly Shared[] {
+function ofShards(
+  facts: RepositoryFacts,
+  streams: readonly LateStream[],
+  now: string,
+  followed: CauseOf,
+): readonly Shared[] {
   const { shards = [], newest, failures } = facts;
   const told = new Set(newest.alarms?.content.lasting.map(({ id }) => id));
   const byShard = Map.groupBy(streams, (one) => shardOf(one, shards.length));
@@ -78,9 +92,8 @@ function ofShards(facts: RepositoryFacts, streams: readonly LateStream[], now: s
     if (late.length === 0 && !isMissed) return [];
     const since = lateSince(late) ?? overdueSince(shard.missedSince, limitMs);
     const wrong = late.length > 0 ? `${who} has not backed up ${lateText(late)}` : `${who} makes no backups`;
-    return [
-      [{ id, kind: "no-shard", since, ...general, ...causedBy(wrong, failures?.repository ?? causeOf(shard)) }, late],
-    ];
+    const cause = failures?.repository ?? (isDown ? undefined : late.map(followed).find(Boolean)) ?? causeOf(shard);
+    return [[{ id, kind: "no-shard", since, ...general, ...causedBy(wrong, cause) }, late]];
   });
 }
 

@@ -36,7 +36,7 @@ function verificationAlarms({ newest, failures }: RepositoryFacts, now: number):
       ...overdue(
         `the repository has not been verified since ${timeText(last)}`,
         failures?.repository ?? failures?.verification,
-        failures !== undefined,
+        failures,
       ),
     });
   }
@@ -47,7 +47,7 @@ function retentionAlarms({ newest: { targets, retention }, failures }: Repositor
   const last = retention?.at ?? targets?.at ?? "";
   if (ageOf(last, now) <= (targets?.content.retainedWithinMs ?? Number.POSITIVE_INFINITY)) return [];
   const text = `the repository keeps growing: old backups have not been deleted since ${timeText(last)}`;
-  const words = overdue(text, failures?.repository ?? failures?.retention, failures !== undefined);
+  const words = overdue(text, failures?.repository ?? failures?.retention, failures);
   const since = overdueSince(last, targets?.content.retainedWithinMs);
   return [{ id: "no-retention", kind: "no-retention", since, ...general, ...words }];
 }
@@ -78,7 +78,7 @@ function copyAlarms({ newest, failures }: RepositoryFacts, now: number): readonl
         kind: "no-copy",
         ...general,
         since: overdueSince(doneAt ?? targets?.at, withinMs),
-        ...overdue(`nothing ${since}`, failure ?? failures?.repository, failures !== undefined),
+        ...overdue(`nothing ${since}`, failure ?? failures?.repository, failures),
       });
     }
     if (damaged.length > 0) {
@@ -145,7 +145,7 @@ function drillAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, no
       kind: "no-drill",
       ...general,
       since: overdueSince(unproven.map(waitsSince).sort()[0], withinMs),
-      ...overdue(`no drill has restored ${names} for more than ${spanText(withinMs)}`, failure, failures !== undefined),
+      ...overdue(`no drill has restored ${names} for more than ${spanText(withinMs)}`, failure, failures),
     });
   }
   return alarms;

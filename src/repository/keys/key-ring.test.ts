@@ -1,13 +1,22 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { MemoryStore } from "../../../test/support/memory-store.ts";
+import { refusingStore } from "../../../test/support/refusing-store.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
+import { SleeplessClock } from "../../../test/support/test-clock.ts";
+import { UnrulyS3 } from "../../../test/support/unruly-s3.ts";
 import { watchedStore } from "../../../test/support/watched-store.ts";
 import { isRelightError } from "../../errors.ts";
+import { removeKey, rotateKeys } from "../../maintenance/rotate-keys.ts";
+import { systemClock } from "../../system/clock.ts";
+import { sealLog } from "../log/log-object.ts";
 import { newKeyPair } from "../packs/keys.ts";
 import type { PackWriter, PiecePlace } from "../packs/pack-writer.ts";
 import { Repository } from "../repository.ts";
 import { snapshotId } from "../snapshots/snapshot.ts";
 import { DiskStore } from "../store/disk/disk-store.ts";
+import { s3Store } from "../store/s3/s3-store.ts";
+import { listKeys } from "./key-files.ts";
 import { refuseLosingKeys } from "./key-ring.ts";
 
 async function store(writer: PackWriter, text: string): Promise<PiecePlace> {
@@ -81,5 +90,61 @@ describe("the keys of a repository that are rotated or removed", () => {
       await made.keyRing.remove(writeOnly);
       assert.deepEqual(await made.keyRing.others(), []);
     });
+  });
+
+  it("RP-28: a key that the store keeps is reported, reads on, writes nothing and can be removed later", async () => {
+    let isLocked = true;
+    const place = refusingStore(new MemoryStore(), () => isLocked);
+    const [owner, leaked, next] = [await holder(), await holder(), await holder()];
+    const { keyRing } = await Repository.init(place, owner);
+    const id = await keyRing.add(leaked);
+    await assert.rejects(keyRing.remove(id), { code: "DELETION_REFUSED", message: /still opens the repository/ });
+    await assert.rejects((await Repository.open(place, leaked.unlock)).writeNote("reports/1", {}), {
+      code: "WRONG_KEY",
+    });
+    await assert.rejects(keyRing.rotate(next), { code: "DELETION_REFUSED", context: { keys: [keyRing.id, id] } });
+    const after = await Repository.open(place, next.unlock);
+    const withdrawn = async (): Promise<number> => (await listKeys(place)).filter((key) => key.withdrawn).length;
+    assert.equal(await withdrawn(), 2);
+    isLocked = false;
+    for (const other of await after.keyRing.others()) await after.keyRing.remove(other);
+    assert.deepEqual([await withdrawn(), (await place.list("keys/")).length], [0, 1]);
+  });
+
+  it("RP-29: once a rotation has returned, no open repository writes with the old keys", async (context) => {
+    const clock = new SleeplessClock();
+    context.mock.method(systemClock, "monotonic", clock.monotonic);
+    const place = new MemoryStore();
+    const [owner, host] = [await holder(), await holder()];
+    const made = await Repository.init(place, owner);
+    await made.keyRing.add(host);
+    const [same, other] = [await Repository.open(place, owner.unlock), await Repository.open(place, host.unlock)];
+    const writer = same.messageWriter();
+    await store(writer, "old");
+    await rotateKeys({ clock }, made, { dryRun: false, removeOthers: true, holder: async () => owner });
+    const piece = await store(writer, "new");
+    assert.equal(String(await same.readPiece(piece)), "new");
+    await assert.rejects(other.readPiece(piece), { code: "WRONG_KEY" });
+    const writes = [
+      () => store(other.messageWriter(), "new"),
+      () => other.writeNote("reports/1", {}),
+      () => sealLog(other.keyRing, "logs/1", []),
+      () => other.checkPlace(),
+    ];
+    for (const write of writes) await assert.rejects(write, { code: "WRONG_KEY" });
+  });
+
+  it("names a removed key that a bucket keeps as an old version", async () => {
+    await using server = await UnrulyS3.start();
+    const made = await Repository.init(s3Store(`s3://${server.bucket}`, { endpoint: server.endpoint }), await holder());
+    const removed = async () => {
+      const id = await made.keyRing.add(await holder());
+      return (await removeKey(made, id, { dryRun: false }))?.map((one) => one === id);
+    };
+    assert.deepEqual(await removed(), []);
+    server.amazon.isVersioned = true;
+    assert.deepEqual(await removed(), [true]);
+    server.amazon.denied.add("s3:ListBucketVersions");
+    assert.equal(await removed(), undefined);
   });
 });

@@ -1,23 +1,23 @@
-import { createHash } from "node:crypto";
-import { isRelightError, RelightError } from "../../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
+import { systemClock } from "../../system/clock.ts";
 import { readAhead } from "../../system/in-parallel.ts";
-import {
-  type KeyHolder,
-  keyKind,
-  lockKeys,
-  newKeyPair,
-  type RepositoryKeys,
-  type Unlock,
-  unlockKeys,
-} from "../packs/keys.ts";
+import { type KeyHolder, newKeyPair, type RepositoryKeys, type Unlock } from "../packs/keys.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
-import { listOwn } from "../store/object-names.ts";
-import { isWithheld, type Store } from "../store/store.ts";
-import { emptiedHint } from "../store/store-as-of.ts";
+import type { Store, StoredObject } from "../store/store.ts";
+import {
+  keyIdOf,
+  listKeyFiles,
+  type OpenKey,
+  openKeyFile,
+  readKeyFile,
+  removeKeyFiles,
+  writeKeyFile,
+} from "./key-files.ts";
 
-const prefix = "keys/";
+/** A writer looks this often whether its key is still in use. */
+export const keyTrustMs = 3_000;
 
 /**
  * Manages the files in `keys/`. Each file holds the repository's keys, encrypted for one holder. A ring is obtained by
@@ -25,102 +25,130 @@ const prefix = "keys/";
  */
 export class KeyRing {
   readonly #store: Store;
-  readonly keys: RepositoryKeys;
-  /** The id of the key file that was opened. */
-  readonly id: string;
+  /** Opens the files that a rotation has left. Undefined if this ring has made the keys. */
+  readonly #reopen: ((files: readonly StoredObject[]) => Promise<OpenKey>) | undefined;
+  #open: OpenKey;
+  /** The last look at the files. Undefined if the next write needs a new one. */
+  #look: { readonly at: number; readonly done: Promise<void> } | undefined;
+  /** The files that were tried in vain. To try a password takes long. */
+  #tried = "";
 
-  private constructor(store: Store, keys: RepositoryKeys, id: string) {
+  private constructor(store: Store, open: OpenKey, reopen?: (files: readonly StoredObject[]) => Promise<OpenKey>) {
     this.#store = store;
-    this.keys = keys;
-    this.id = id;
+    this.#open = open;
+    this.#reopen = reopen;
   }
 
   /** Without a holder, the key file is not encrypted. */
   static async make(store: Store, holder: KeyHolder | undefined): Promise<KeyRing> {
     const keys: RepositoryKeys = { catalogue: [await newKeyPair()], messages: [await newKeyPair()] };
-    return new KeyRing(store, keys, await write(store, keys, holder));
+    const ring = new KeyRing(store, { keys, id: await writeKeyFile(store, keys, holder) });
+    ring.#look = { at: systemClock.monotonic(), done: Promise.resolve() };
+    return ring;
   }
 
-  /** Throws WRONG_KEY, REPOSITORY_DAMAGED. */
-  static async open(
-    store: Store,
-    unlock: Unlock,
-    { isEncrypted }: { readonly isEncrypted: boolean },
-  ): Promise<KeyRing> {
-    // A rotation that was killed leaves older files for the same password.
-    const files = [...(await listOwn(store, prefix))].sort((a, b) => b.modified.getTime() - a.modified.getTime());
-    if (files.length === 0)
-      throw new RelightError("OBJECT_MISSING", `${store.address} has no file in ${prefix}`, {
-        hint:
-          (await emptiedHint(store, prefix)) ??
-          "Restore a key file from a copy. The repository cannot be read without one.",
-      });
-    let damage: unknown;
-    let withheld: unknown;
-    const kinds = new Set<string>();
-    for (const { name } of files) {
-      try {
-        const file = await store.get(name);
-        // Anybody could plant an unencrypted key file, and then read everything that we write with its keys.
-        const isForeign = isEncrypted && keyKind(file) === "nothing: not encrypted";
-        if (isForeign || isDamaged(name, file)) throw damagedKey(name);
-        const keys = await unlockKeys(file, unlock);
-        if (keys) return new KeyRing(store, keys, name.slice(prefix.length));
-        kinds.add(keyKind(file));
-      } catch (error) {
-        // Try the next file. A rotation can remove files at any time.
-        if (isRelightError(error, "REPOSITORY_DAMAGED")) damage = error;
-        else if (isWithheld(error)) withheld = error;
-        else if (!isRelightError(error, "OBJECT_MISSING")) throw error;
-      }
+  /**
+   * A withdrawn key opens the repository too, but cannot write to it. Otherwise anybody who may write could lock the
+   * owners out. Throws WRONG_KEY, REPOSITORY_DAMAGED.
+   */
+  static async open(store: Store, unlock: Unlock, kind: { readonly isEncrypted: boolean }): Promise<KeyRing> {
+    const at = systemClock.monotonic();
+    const { inUse, withdrawn } = await listKeyFiles(store);
+    const open = await openKeyFile(store, [...inUse, ...withdrawn], unlock, kind);
+    const ring = new KeyRing(store, open, (files) =>
+      openKeyFile(store, files, { ...unlock, meanwhile: undefined }, kind),
+    );
+    if (inUse.some((file) => keyIdOf(file) === open.id)) ring.#look = { at, done: Promise.resolve() };
+    return ring;
+  }
+
+  /** For reading. To write, use {@link current}. */
+  get keys(): RepositoryKeys {
+    return this.#open.keys;
+  }
+
+  /** The id of the key file that was opened. */
+  get id(): string {
+    return this.#open.id;
+  }
+
+  /**
+   * The keys for a new object. After a rotation these are the new ones, if the same password or age key opens those.
+   * Throws WRONG_KEY if the key was removed, and the store's errors.
+   */
+  async current(): Promise<RepositoryKeys> {
+    const at = systemClock.monotonic();
+    if (this.#look === undefined || at - this.#look.at >= keyTrustMs) this.#look = { at, done: this.#follow() };
+    const look = this.#look;
+    await look.done.catch((error: unknown) => {
+      if (this.#look === look) this.#look = undefined;
+      throw error;
+    });
+    return this.keys;
+  }
+
+  async #follow(): Promise<void> {
+    const { inUse, withdrawn } = await listKeyFiles(this.#store);
+    // A repository without any key is lost, not rotated. `checkPlace` says that.
+    if (inUse.length + withdrawn.length === 0 || inUse.some((file) => keyIdOf(file) === this.id)) return;
+    const files = inUse.map(keyIdOf).join();
+    const open = files && files !== this.#tried && (await this.#reopen?.(inUse).catch(ignoring("WRONG_KEY")));
+    // The oldest key tells this repository from another one in its place.
+    if (open && open.keys.catalogue.at(-1)?.recipient === this.keys.catalogue.at(-1)?.recipient) {
+      this.#open = open;
+      return;
     }
-    if (damage ?? withheld) throw damage ?? withheld;
-    const given = unlock.identities ? "age key" : "password";
-    const others = [...kinds].map((kind) => (kind === given ? `another ${kind}` : `its ${kind}`)).join(" or ");
-    throw new RelightError("WRONG_KEY", `${store.address} does not open with this ${given}, only with ${others}`);
+    this.#tried = files;
+    throw new RelightError("WRONG_KEY", `key ${this.id} was removed, or the keys were rotated`, {
+      hint: hintWith`Use the new password or age key. To see the keys: ${suggested`relight key list`}`,
+    });
   }
 
   /** Adds a key and returns its id. With `messages` false, the key can write and list backups but not read them. */
   async add(holder: KeyHolder, { messages = true }: { readonly messages?: boolean } = {}): Promise<string> {
     const { keys } = this;
     const known = messages ? keys : { ...keys, messages: keys.messages.map(({ recipient }) => ({ recipient })) };
-    return await write(this.#store, known, holder);
+    return await writeKeyFile(this.#store, known, holder);
   }
 
   /** Checks the file of another key. Throws REPOSITORY_DAMAGED, OBJECT_MISSING. */
   async verify(id: string): Promise<void> {
-    if (isDamaged(prefix + id, await this.#store.get(prefix + id))) throw damagedKey(prefix + id);
+    await readKeyFile(this.#store, id);
   }
 
-  /** Ids of the other files. */
+  /** Ids of the other files, also of those that are withdrawn. */
   async others(): Promise<readonly string[]> {
-    const files = await listOwn(this.#store, prefix);
-    return files.map(({ name }) => name.slice(prefix.length)).filter((id) => id !== this.id);
+    const { inUse, withdrawn } = await listKeyFiles(this.#store);
+    return [...inUse, ...withdrawn]
+      .map(keyIdOf)
+      .filter((id) => id !== this.id)
+      .sort();
   }
 
   /**
    * Creates new keys for future data, writes them to one file with the old keys, and returns that file's id. Removes
    * all other key files, because they cannot decrypt future data.
    *
-   * Throws LOCKED, and WRONG_KEY for a write-only key.
+   * Throws LOCKED, WRONG_KEY for a write-only key, and DELETION_REFUSED if the new keys are in use but old files stay.
    */
   async rotate(holder: KeyHolder): Promise<string> {
     this.checkReads();
     const { catalogue, messages } = this.keys;
     const keys = { catalogue: [await newKeyPair(), ...catalogue], messages: [await newKeyPair(), ...messages] };
     const old = [this.id, ...(await this.others())];
-    const id = await write(this.#store, keys, holder);
+    const id = await writeKeyFile(this.#store, keys, holder);
     if ((await this.others()).some((one) => one !== id && !old.includes(one))) {
-      await this.#store.delete(`${prefix}${id}`);
+      await removeKeyFiles(this.#store, [id], "somebody else changed the keys at the same time, and the new key");
       throw new RelightError("LOCKED", "somebody else added or rotated keys at the same time; nothing was changed");
     }
-    for (const one of old) await this.#store.delete(`${prefix}${one}`);
+    this.#look = undefined;
+    await removeKeyFiles(this.#store, old, `new backups use the new key ${id}, but the old key`);
     return id;
   }
 
   /**
    * Throws USAGE for the key in use, so that a key that reads messages always remains. Throws WRONG_KEY if the key in
-   * use is write-only.
+   * use is write-only, and DELETION_REFUSED.
    */
   async remove(id: string, { dryRun = false }: { readonly dryRun?: boolean } = {}): Promise<void> {
     const others = await this.others();
@@ -142,7 +170,7 @@ export class KeyRing {
       });
     }
     this.checkReads();
-    if (!dryRun) await this.#store.delete(`${prefix}${id}`);
+    if (!dryRun) await removeKeyFiles(this.#store, [id], "key");
   }
 
   /** Throws WRONG_KEY for a write-only key, which may not remove other keys. */
@@ -153,46 +181,6 @@ export class KeyRing {
     });
   }
 }
-
-export interface ListedKey {
-  readonly id: string;
-  readonly opens: ReturnType<typeof keyKind> | "unknown: not readable";
-  /** RFC 3339. */
-  readonly added: string;
-}
-
-/** Lists the key files, which needs no key. Throws the store's errors. */
-export async function listKeys(store: Store): Promise<readonly ListedKey[]> {
-  const listed = (await listOwn(store, prefix)).map(async ({ name, modified }): Promise<ListedKey> => {
-    const opens = await store.get(name).then(keyKind, (error: unknown) => {
-      if (isWithheld(error)) return "unknown: not readable" as const;
-      throw error;
-    });
-    return { id: name.slice(prefix.length), opens, added: modified.toISOString() };
-  });
-  return await Promise.all(listed);
-}
-
-async function write(store: Store, keys: RepositoryKeys, holder: KeyHolder | undefined): Promise<string> {
-  const file = await lockKeys(keys, holder);
-  await store.put(prefix + idOf(file), file);
-  return idOf(file);
-}
-
-const idDigits = 12;
-
-/** The id is a hash, so damage to the file can be detected without its password. */
-const idOf = (file: Uint8Array): string => createHash("sha256").update(file).digest("hex").slice(0, idDigits);
-
-/** Shorter ids are random, so they cannot reveal damage. */
-const isDamaged = (name: string, file: Uint8Array): boolean =>
-  name.length === prefix.length + idDigits && name !== prefix + idOf(file);
-
-const damagedKey = (name: string): RelightError =>
-  new RelightError("REPOSITORY_DAMAGED", `${name} is damaged`, {
-    context: { name },
-    hint: "Open the repository with another key, or put back a copy of this file.",
-  });
 
 /** Snapshots that are read in parallel. */
 const atOnce = 8;

@@ -1,5 +1,5 @@
-import { inParallel } from "../../system/in-parallel.ts";
-import { claimName, openClaims } from "../store/claims.ts";
+import { claimName } from "../store/claims.ts";
+import { deleteSpare, withoutWithdrawn } from "../store/deletions.ts";
 import { listOwn } from "../store/object-names.ts";
 import type { Store, StoredObject } from "../store/store.ts";
 
@@ -65,7 +65,7 @@ export class LeaseObjects {
   /** Lists the open claims that may lead to the lease `number` or a higher one. Throws the store's errors. */
   async claimsFor(number: number): Promise<readonly StoredObject[]> {
     this.#claims = await listOwn(this.#store, claimPrefix);
-    return openClaims(this.#claims).filter((claim) => numberOf(claim) + 2 >= number);
+    return withoutWithdrawn(this.#claims).filter((claim) => numberOf(claim) + 2 >= number);
   }
 
   /** Only the holder calls it, with the listing from before its write. Best effort: only the highest number counts. */
@@ -87,16 +87,11 @@ export class LeaseObjects {
 
 /** An agent tries each of its old leases only once, so one of this age was locked at that time. */
 const leftMs = 3_600_000;
-const inBatch = 256;
 
-/** Deletes the leases that agents had to leave, oldest first, up to one that is still locked. Throws the store's errors. */
+/** Deletes the leases that agents had to leave, as far as the store lets it. Throws the store's errors. */
 export async function deleteLeftLeases(store: Pick<Store, "list" | "delete">): Promise<void> {
   const leases = await listOwn(store, leasePrefix);
   const newest = Number(leases.at(-1)?.modified);
   const left = leases.slice(0, -listedBack).filter(({ modified }) => newest - Number(modified) > leftMs);
-  for (let from = 0; from < left.length; from += inBatch) {
-    const names = left.slice(from, from + inBatch).map(({ name }) => name);
-    await inParallel(names, deletedAtOnce, (name) => store.delete(name));
-    if ((await store.list(names.at(-1) as string)).length > 0) return;
-  }
+  await deleteSpare(store, left);
 }

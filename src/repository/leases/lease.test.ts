@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { AgentWorld } from "../../../test/support/model-agents.ts";
+import { deletionRefused } from "../store/store.ts";
 import { Lease } from "./lease.ts";
 import { deleteLeftLeases, leaseName } from "./lease-objects.ts";
 
@@ -73,11 +74,15 @@ it("a prune deletes the leases whose locks have ended, and does not try all the 
     let tried = 0;
     await deleteLeftLeases({
       list: async (prefix) => world.list(prefix),
-      delete: async (name) => void (++tried && name < leaseName(lockedFrom) && world.objects.delete(name)),
+      delete: async (name) => {
+        tried++;
+        if (name >= leaseName(lockedFrom)) throw deletionRefused({ address: "model" }, name, "the object is locked");
+        world.objects.delete(name);
+      },
     });
     return [world.objects.size, tried];
   };
-  assert.deepEqual(await left(301), [1_700, 512]);
+  assert.deepEqual(await left(301), [1_700, 312]);
   // The last hour stays.
   assert.deepEqual(await left(9_999), [451, 1_249]);
 });

@@ -25,7 +25,8 @@ export function continuation(base: Base, chain: readonly Change[]): Continuation
   const own = start < 0 ? [] : chain.slice(start);
   const hole = own.findIndex(({ number }, index) => number !== (own[0] as Change).number + index);
   const changes = hole < 0 ? own : own.slice(0, hole);
-  const newer = (some: readonly Change[]): SeenChange[] => some.filter(isSeen).filter((one) => isAfter(base, one));
+  const isNewer = newerThan(base, changes[0], chain);
+  const newer = (some: readonly Change[]): SeenChange[] => some.filter(isSeen).filter(isNewer);
   const states = newer(changes);
   const last = newer(chain).at(-1);
   return { changes, states, cutOff: last === states.at(-1) ? undefined : last };
@@ -33,19 +34,32 @@ export function continuation(base: Base, chain: readonly Change[]): Continuation
 
 /** Whether the chain was running when the backup was made, and the backup knows all that came before this change. */
 const startsBefore = ({ record, takenAt }: Base, { number, previous, after }: Change): boolean =>
-  after <= record.through &&
-  // No chain goes on across a loss.
-  previous > (record.before[0]?.takenAt ?? "") &&
-  Date.parse(previous) + (number === 0 ? 0 : marginMs) <= Date.parse(takenAt);
+  after <= record.through && Date.parse(previous) + (number === 0 ? 0 : marginMs) <= Date.parse(takenAt);
 
-/** Clocks cannot order two looks that are close together, but the stream's own sequences and times can. */
-function isAfter({ record, takenAt }: Base, { created, seen }: SeenChange): boolean {
-  const lateMs = Date.parse(seen.at) - Date.parse(takenAt);
-  const [then = 0n, now = 0n] = [record.state.last_ts, seen.state.last_ts].map(parseRfc3339);
-  if (created !== record.created || seen.through < record.through || (now > 0n && now < then)) return false;
-  // The backup has found a loss, and keeps this state as the one before it.
-  if ((record.before[0]?.takenAt ?? "") >= seen.at) return false;
-  return lateMs > 0 || (lateMs > -marginMs && seen.through > record.through);
+/** Tells the states of a chain that continue a backup. `start`: the first change that the backup needs. */
+function newerThan(
+  { record, takenAt }: Base,
+  start: Change | undefined,
+  chain: readonly Change[],
+): (state: SeenChange) => boolean {
+  const [loss] = record.before;
+  const hasEnded = chain.at(-1)?.end !== undefined;
+  const isAcrossLoss = loss !== undefined && ((start ?? chain[0])?.previous ?? "") <= loss.takenAt;
+  const then = parseRfc3339(record.state.last_ts) ?? 0n;
+  return ({ chain: id, number, created, seen, end }) => {
+    // Clocks cannot order two looks that are close together, but the stream's own sequences and times can.
+    const now = parseRfc3339(seen.state.last_ts) ?? 0n;
+    if (created !== record.created || seen.through < record.through || (now > 0n && now < then)) return false;
+    // The backup has found a loss, and this state is from before it.
+    if (loss && loss.takenAt >= seen.at) return false;
+    if (loss?.followed?.chain === id && (number <= loss.followed.number || !loss.isContinued || end)) return false;
+    const lateMs = Date.parse(seen.at) - Date.parse(takenAt);
+    // A backup may see a loss where the follower sees none. The leader has then confirmed the chain after the backup.
+    if (isAcrossLoss)
+      return record.serverTime ? lateMs > 0 && seen.to > Date.parse(record.serverTime) && !end : lateMs > marginMs;
+    // After a rollback, the higher sequence is the older one.
+    return lateMs > 0 || (!hasEnded && lateMs > -marginMs && seen.through > record.through);
+  };
 }
 
 /** No followed state has the time of its base, because times tell backups apart. */
@@ -74,6 +88,7 @@ export function followedRecord(
   return {
     ...record,
     takenAt: timeOfState(takenAt, last),
+    serverTime: new Date(last.end ? last.seen.from : last.seen.to).toISOString(),
     state,
     through,
     config: states.findLast(({ seen }) => seen.config)?.seen.config ?? record.config,
@@ -85,7 +100,7 @@ export function followedRecord(
     marks: [...new Map([...record.marks, ...marks].map((one) => [one.sequence, one])).values()]
       .sort((a, b) => a.sequence - b.sequence)
       .slice(-keptMarks),
-    followed: { came, missed: latest.difference(came) },
+    followed: { since: record.takenAt, came, missed: latest.difference(came) },
   };
 }
 

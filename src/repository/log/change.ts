@@ -23,6 +23,14 @@ export interface SeenState {
   readonly consumersGone?: readonly string[] | undefined;
 }
 
+/** Why the server no longer confirms a chain. */
+export interface ChainEnd {
+  /** For people. */
+  readonly reason: string;
+  /** The server has certainly lost messages of the chain, and uses their sequences again. */
+  readonly wentBack?: true | undefined;
+}
+
 /** One step in the history of a stream: see docs/design/following.md. */
 export interface Change<Stored = Segment> {
   readonly account: string;
@@ -41,13 +49,15 @@ export interface Change<Stored = Segment> {
   /** Of the last messages that the chain has read. */
   readonly marks: readonly MessageMark[];
   readonly seen?: SeenState | undefined;
+  /** Only in a chain's last change. Its `seen` adds the messages that were read to the last state that the leader reported. */
+  readonly end?: ChainEnd | undefined;
 }
 
 export type SeenChange = Change & { readonly seen: SeenState };
 
 export const isSeen = (change: Change): change is SeenChange => change.seen !== undefined;
 
-/** The times of a follower and of a backup may be in the wrong order by less than this. */
+/** A follower and a backup each read the store's clock. Their times may be in the wrong order by less than this. */
 export const marginMs = 5_000;
 
 /**

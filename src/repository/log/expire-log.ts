@@ -10,8 +10,8 @@ import { type LogName, listLog } from "./log-names.ts";
 export const defaultMomentsMs = 2 * dayMs;
 
 export interface LogExpiry {
-  /** The objects to delete. */
-  readonly expired: readonly string[];
+  /** The objects to delete: those of each writer, oldest first, each with the smaller ones that it covers. */
+  readonly expired: readonly (readonly { readonly name: string; readonly covered: readonly string[] }[])[];
   /** The ids of the snapshots that the other objects build on. */
   readonly needed: ReadonlySet<string>;
 }
@@ -50,10 +50,12 @@ export async function planExpiry(
       expired.add(object);
     }
   }
-  // Covered objects go first, or they would count again.
-  const replaced = covered.filter(({ by }) => expired.has(by)).map(({ object }) => object);
+  const coveredBy = Map.groupBy(covered, ({ by }) => by);
+  const ofWriters = [...Map.groupBy(expired, ({ writer }) => writer).values()].map((own) =>
+    own.map((one) => ({ name: one.name, covered: (coveredBy.get(one) ?? []).map(({ object }) => object.name) })),
+  );
   const kept = objects.filter((one) => !expired.has(one));
-  return { expired: [...replaced, ...expired].map(({ name }) => name), needed: aroundInEachShard(kept, snapshots) };
+  return { expired: ofWriters, needed: aroundInEachShard(kept, snapshots) };
 }
 
 /** A shard's streams build on its own snapshots, until those of another number of shards have taken them over. Pure. */

@@ -1,13 +1,20 @@
 import { inParallel } from "../../system/in-parallel.ts";
 import { shortNameList } from "../../text/text.ts";
 import type { Repository } from "../repository.ts";
-import { isUnreadable, keyOf, latestEntries, unlessUnreadable } from "../snapshots/latest-entries.ts";
-import type { Shard } from "../snapshots/shard.ts";
+import {
+  isUnreadable,
+  keyOf,
+  latestEntries,
+  newestRuns,
+  readableSnapshots,
+  unlessUnreadable,
+} from "../snapshots/latest-entries.ts";
+import { isInShard, type Shard } from "../snapshots/shard.ts";
 import { overlaps } from "../snapshots/shard-cover.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
 import { backupsBeforeLosses } from "../snapshots/stream-record.ts";
 import { type Continuation, continuation } from "./chains.ts";
-import { marginMs } from "./change.ts";
+import { type ChainEnd, type Change, marginMs, type SeenChange, type SeenState } from "./change.ts";
 import type { LogName } from "./log-names.ts";
 import { followedEntry, type LogPart } from "./log-reader.ts";
 
@@ -18,6 +25,8 @@ export interface LatestState {
   readonly warnings: readonly string[];
   /** Set if objects are missing before newer states, and none is damaged. It says what cannot be read. */
   readonly hole?: string | undefined;
+  /** Set if it is the last state of a chain that the server no longer confirmed. */
+  readonly end?: ChainEnd | undefined;
 }
 
 const atOnce = 16;
@@ -38,21 +47,46 @@ function addsTo(entries: readonly StreamEntry[]): (object: LogName) => boolean {
     !isMerged && (from >= start || spans.some(({ first, last }) => first <= from && from <= last));
 }
 
+/** What a chain adds to the backup `base`. */
+export interface Continued extends Continuation {
+  readonly base: StreamEntry;
+}
+
 /** What each chain of a stream adds to its backup. Nothing, if that is damaged: whoever reads it reports that. */
 export async function continuationsOf(
   repository: Repository,
   { chains }: Pick<LogPart, "chains">,
   entry: StreamEntry,
-): Promise<readonly Continuation[]> {
-  const own = chains.get(keyOf(entry)) ?? [];
-  if (own.length === 0) return [];
+): Promise<readonly Continued[]> {
+  const from = async (base: StreamEntry, chain: readonly Change[]): Promise<Continued> => ({
+    ...continuation({ record: await repository.readRecord(base.record), takenAt: base.takenAt }, chain),
+    base,
+  });
   try {
-    const base = { record: await repository.readRecord(entry.record), takenAt: entry.takenAt };
-    return own.map((chain) => continuation(base, chain));
+    return await Array.fromAsync(chains.get(keyOf(entry)) ?? [], async (chain) => {
+      const found = await from(entry, chain);
+      const [first] = chain;
+      // Of two backups at about the same time, the one with the later time may have fewer messages.
+      const isAhead = found.cutOff && first?.number === 0 && first.previous <= entry.takenAt;
+      const own = isAhead && found.changes.length === 0 && (await startOfChain(repository, first));
+      return own ? await from(own, chain) : found;
+    });
   } catch (error) {
     if (isUnreadable(error)) return [];
     throw error;
   }
+}
+
+/** The backup that a chain's first change continues. Undefined if it is forgotten. */
+async function startOfChain(repository: Repository, first: Change): Promise<StreamEntry | undefined> {
+  const later = (await repository.snapshots()).filter(
+    ({ time, shard }) => time.getTime() >= Date.parse(first.previous) && isInShard(first, shard),
+  );
+  for await (const { streams } of readableSnapshots(repository, later.slice(0, newestRuns))) {
+    const entry = streams.find((one) => keyOf(one) === keyOf(first) && one.takenAt === first.previous);
+    if (entry) return entry;
+  }
+  return undefined;
 }
 
 export const damageWarnings = ({ damaged }: LogPart): readonly string[] =>
@@ -87,14 +121,25 @@ async function statesIn(
     const base = entries.get(key);
     if (base === undefined) return;
     const found = await continuationsOf(repository, log, base);
-    const lasts = found.flatMap(({ states }) => states.at(-1) ?? []);
-    const last = lasts.sort((a, b) => a.seen.through - b.seen.through || (a.seen.at < b.seen.at ? -1 : 1)).at(-1);
-    const entry = last ? followedEntry(base, last) : base;
+    const newest = found
+      .filter(({ states }) => states.length > 0)
+      .sort(oldestFirst)
+      .at(-1);
+    const entry = newest ? followedEntry(newest.base, newest.states.at(-1) as SeenChange) : base;
+    const end = newest?.changes.at(-1)?.end;
     const lost = found.find(({ cutOff }) => cutOff && cutOff.seen.at > entry.takenAt)?.cutOff;
     const hole = lost && `it was followed until ${lost.seen.at}, but the log lacks what came after ${entry.takenAt}`;
-    states.set(key, { entry, warnings: hole ? [...damage, hole] : damage, ...(damage.length === 0 && { hole }) });
+    const warnings = hole ? [...damage, hole] : damage;
+    states.set(key, { entry, warnings, ...(damage.length === 0 && { hole }), ...(end && { end }) });
   });
   return states;
+}
+
+/** Orders chains by their last states. The sequences of one that went back say nothing. */
+function oldestFirst(a: Continuation, b: Continuation): number {
+  const [one, other] = [a, b].map(({ states }) => (states.at(-1) as SeenChange).seen) as [SeenState, SeenState];
+  const wentBack = [a, b].some(({ changes }) => changes.at(-1)?.end?.wentBack);
+  return (wentBack ? 0 : one.through - other.through) || (one.at < other.at ? -1 : 1);
 }
 
 /** Like {@link latestStates}, without the warnings. */

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { type Shard, shardOfId } from "../snapshots/shard.ts";
 import { timeOf } from "../snapshots/snapshot.ts";
 import { listOwn, listOwnEnds } from "../store/object-names.ts";
-import { isWithheld, type Store, type StoredObject } from "../store/store.ts";
+import { type Store, type StoredObject, unlessWithheld } from "../store/store.ts";
 
 export const logPrefix = "logs/";
 
@@ -55,11 +55,6 @@ function parse(object: StoredObject): LogName {
     from: Number(timeOf(time)),
     until: Number(timeOf(until ?? time)),
   };
-}
-
-function unlessWithheld(error: unknown): undefined {
-  if (!isWithheld(error)) throw error;
-  return undefined;
 }
 
 /** When the oldest object begins, in ms; undefined: there is none. Throws the store's errors. */

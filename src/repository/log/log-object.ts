@@ -30,8 +30,13 @@ const endBytes = 16 * 1024;
 const toText = (sequences: SequenceRanges): string => Buffer.from(sequences.toBytes()).toString("base64");
 const fromText = (text: unknown): SequenceRanges => SequenceRanges.fromBytes(Buffer.from(text as string, "base64"));
 
-/** Returns the bytes of a log object. */
-export async function sealLog({ keys }: Keys, name: string, changes: readonly Change<LogSegment>[]): Promise<Buffer> {
+/** Returns the bytes of a log object. Throws WRONG_KEY if the key was removed, and the store's errors. */
+export async function sealLog(
+  keyRing: Pick<KeyRing, "current">,
+  name: string,
+  changes: readonly Change<LogSegment>[],
+): Promise<Buffer> {
+  const keys = await keyRing.current();
   const messages = await ObjectWriter.begin(name, keys.messages[0] as KeyPair);
   const stored: object[] = [];
   for (const { segments, came, seen, ...change } of changes) {

@@ -41,7 +41,7 @@ export function followedEntry(base: StreamEntry, change: SeenChange): StreamEntr
   return {
     ...base,
     takenAt: timeOfState(base.takenAt, change),
-    messages: seen.state.messages,
+    messages: seen.state.messages + Math.max(0, seen.through - seen.state.last_seq),
     lastSequence: seen.through,
     record: { ...base.record, followed: { chain, number, since: base.takenAt, at: seen.at } },
   };

@@ -4,6 +4,7 @@ import type { Repository } from "../repository.ts";
 import { keyOf, unlessUnreadable } from "../snapshots/latest-entries.ts";
 import { isWithin, overlaps } from "../snapshots/shard-cover.ts";
 import { type Snapshot, timeOf } from "../snapshots/snapshot.ts";
+import { deleteSpare } from "../store/deletions.ts";
 import { type Change, isOutrun } from "./change.ts";
 import { heldChains } from "./held-chains.ts";
 import { type LogName, listLog, mergedName } from "./log-names.ts";
@@ -40,8 +41,11 @@ export async function mergeLog(
   const covered = listed.covered.filter(({ by }) => overlaps(by.shard, snapshot.shard));
   const now = covered.length > 0 ? (await store.now()).getTime() : 0;
   const replaced = covered.filter(({ by }) => now - by.modified.getTime() >= keepMs);
-  for await (const _deleted of readAhead(replaced, atOnce, ({ object }) => store.delete(object.name)))
-    signal?.throwIfAborted();
+  await deleteSpare(
+    store,
+    replaced.map(({ object }) => object),
+    signal,
+  );
   const entries = new Map(snapshot.streams.map((entry) => [keyOf(entry), entry]));
   // Another process may have stored a stream's first backup while the snapshot was made.
   const isReady = (object: LogName, changes: readonly Change[] | undefined): boolean =>

@@ -15,7 +15,7 @@ describe("reading packs", () => {
     inTemporaryDirectory(async (directory) => {
       const key = await newKeyPair();
       const disk = new DiskStore(directory);
-      const writer = new PackWriter(disk, key);
+      const writer = new PackWriter(disk, async () => key);
       const pieces: (readonly [PiecePlace, Buffer])[] = [];
       for (let index = 0; index < 100; index++) {
         const content = randomBytes(pieceBytes);
@@ -30,7 +30,7 @@ describe("reading packs", () => {
           if (result instanceof Uint8Array) read.bytes += result.length;
           return result;
         });
-        return { packs: new PackReader(store, [key]), read };
+        return { packs: new PackReader(store, () => [key]), read };
       };
 
       const one = reader();

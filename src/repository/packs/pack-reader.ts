@@ -51,7 +51,7 @@ interface ReadRun<Place> {
 /** Reads pieces from packs, and chooses between range reads and whole packs. */
 export class PackReader {
   readonly #store: Store;
-  readonly #keys: readonly KeyPair[];
+  readonly #keys: () => readonly KeyPair[];
   readonly #known = new Map<string, KnownPack>();
   /** The cache of whole packs. `bytes` is 0 until the pack has arrived. */
   readonly #contents = new Map<
@@ -59,7 +59,7 @@ export class PackReader {
     { readonly content: Promise<Uint8Array>; readonly until: number; bytes: number }
   >();
 
-  constructor(store: Store, keys: readonly KeyPair[]) {
+  constructor(store: Store, keys: () => readonly KeyPair[]) {
     this.#store = store;
     this.#keys = keys;
   }
@@ -136,7 +136,7 @@ export class PackReader {
   }
 
   async #open(pack: string): Promise<ObjectReader> {
-    return await ObjectReader.open(objectOf(pack), await this.#part(pack, 0, headBytes), this.#keys);
+    return await ObjectReader.open(objectOf(pack), await this.#part(pack, 0, headBytes), this.#keys());
   }
 
   #content(pack: string): Promise<Uint8Array> {

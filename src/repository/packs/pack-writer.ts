@@ -42,7 +42,7 @@ const atOnce = 2;
 /** Collects pieces in packs and writes those, so that many small streams do not become many objects. */
 export class PackWriter {
   readonly #store: Store;
-  readonly #key: KeyPair;
+  readonly #key: () => Promise<KeyPair>;
   #open: Promise<ObjectWriter> | undefined;
   readonly #underWay = new Set<Promise<void>>();
   /** The total size of all packs, including unfinished ones. */
@@ -50,7 +50,8 @@ export class PackWriter {
   /** It then starts no thread and holds one pack at a time. That takes far less memory, and longer. */
   isLean = false;
 
-  constructor(store: Store, key: KeyPair) {
+  /** `key` is asked for each pack, because the keys may be rotated meanwhile. */
+  constructor(store: Store, key: () => Promise<KeyPair>) {
     this.#store = store;
     this.#key = key;
   }
@@ -61,7 +62,7 @@ export class PackWriter {
     const compressed = isLean ? compressNow(content) : await compress(content);
     while (this.#underWay.size >= (isLean ? 1 : atOnce)) await Promise.race(this.#underWay);
     for (;;) {
-      this.#open ??= ObjectWriter.begin(`${packPrefix}${randomBytes(16).toString("hex")}`, this.#key);
+      this.#open ??= this.#key().then((key) => ObjectWriter.begin(packPrefix + randomBytes(16).toString("hex"), key));
       const open = this.#open;
       const pack = await open;
       // A concurrent call may have filled the pack.

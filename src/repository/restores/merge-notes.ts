@@ -17,6 +17,7 @@ export interface NotedState {
   readonly next?: StreamEntry | undefined;
   /** RFC 3339. */
   readonly until?: string | undefined;
+  readonly seenUntil?: string | undefined;
   readonly continuesAfter?: number | undefined;
 }
 

@@ -1,7 +1,7 @@
-import { inParallel } from "../../system/in-parallel.ts";
 import { dayMs } from "../../time/duration.ts";
+import { deleteSpare } from "../store/deletions.ts";
 import { listOwn } from "../store/object-names.ts";
-import type { Store } from "../store/store.ts";
+import type { Store, StoredObject } from "../store/store.ts";
 
 /** The records of unfinished restores, and the plans of shards: see docs/design/runs.md and shards.md. */
 export const restorePrefix = "restores/";
@@ -13,6 +13,11 @@ export async function deleteOldRestores(store: Pick<Store, "list" | "delete">, n
   const byRestore = Map.groupBy(await listOwn(store, restorePrefix), ({ name }) => name.split("-", 2).join());
   const old = [...byRestore.values()].filter((own) => own.every(({ modified }) => +now - +modified > keptMs));
   // A plan goes first, so that no shard joins what is half deleted.
-  for (const some of [true, false].map((isPlan) => old.flat().filter(({ name }) => name.endsWith("-plan") === isPlan)))
-    await inParallel(some, 8, ({ name }) => store.delete(name));
+  const isPlan = ({ name }: StoredObject): boolean => name.endsWith("-plan");
+  const gone = await deleteSpare(store, old.flat().filter(isPlan));
+  const planless = old.filter((own) => own.every((one) => !isPlan(one) || gone.has(one.name)));
+  await deleteSpare(
+    store,
+    planless.flat().filter((one) => !isPlan(one)),
+  );
 }

@@ -34,13 +34,15 @@ export interface RestoredStream {
   readonly backups: readonly string[];
   /** Set if its backups were those of another account, as with `--map-account`. */
   readonly fromAccount?: string | undefined;
+  /** Set if its backups were those of another site: that site's id, and what `backups` would be there. */
+  readonly fromSite?: { readonly id: string; readonly backups: readonly string[] } | undefined;
   /** Where the messages came from, for people. */
   readonly source?: string | undefined;
   /** How many messages, keys or objects came back. */
   readonly returned: number;
   /** The held snapshot with the stream as it was before. */
   readonly safety?: string | undefined;
-  /** The servers that got it: see `siteOf`. */
+  /** The servers that got it: see `siteOf`. Empty where the repository was opened for their site. */
   readonly site?: readonly string[] | undefined;
   readonly after: RestoredState;
   /** The lost messages that the stream has under new sequences. No later merge may bring them back again. */

@@ -11,9 +11,11 @@ import type { Shard } from "../snapshots/shard.ts";
 import { newestCover, overlaps, ShardCover, shardKey } from "../snapshots/shard-cover.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
 import { isInFuture } from "../snapshots/times.ts";
+import { tryDelete } from "../store/deletions.ts";
 import { heldSnapshots } from "./holds.ts";
 import { isReleased, readReleases } from "./releases.ts";
 import { unreleasedLosses } from "./unreleased-losses.ts";
+import { noteUnwanted } from "./unwanted.ts";
 
 /** A retention policy. A snapshot is forgotten unless at least one rule keeps it. */
 export interface ForgetPolicy {
@@ -103,7 +105,8 @@ function newestPerPeriod(
  * Deletes snapshots by a policy, but keeps the last backup of each stream until it is released. The newest snapshot
  * of a shard lists its streams, including vanished ones. Overlapping runs may each hold some of the last backups.
  *
- * If reading the snapshots fails, it throws before it deletes anything.
+ * A snapshot that the store refuses to delete is returned as kept. If reading the snapshots fails, it throws before it
+ * deletes anything.
  */
 export async function forgetSnapshots(
   catalogue: Catalogue,
@@ -111,16 +114,33 @@ export async function forgetSnapshots(
   { dryRun = false }: { readonly dryRun?: boolean | undefined } = {},
 ): Promise<readonly ForgetDecision[]> {
   if (!dryRun) await removeTruncatedObjects(catalogue);
-  const { decisions, expired } = await retryIfForgotten(() => decide(catalogue, policy));
-  for (const name of dryRun ? [] : expired) await catalogue.store.delete(name);
-  const forgotten = decisions.filter(({ reasons }) => reasons.length === 0);
-  if (dryRun || forgotten.length === 0) return decisions;
-  for (const { snapshot } of forgotten) await catalogue.store.delete(snapshot.name);
-  // A store that locks objects keeps them without an error.
-  const there = new Set((await catalogue.snapshots()).map(({ id }) => id));
-  return decisions.map((one) =>
-    one.reasons.length === 0 && there.has(one.snapshot.id) ? { ...one, reasons: ["locked by the store"] } : one,
+  const wanted = await retryIfForgotten(() => decide(catalogue, policy));
+  if (dryRun) return wanted.decisions;
+  const keptLog = (await Array.fromAsync(wanted.expired, (own) => deleteInTurn(catalogue, own))).flat();
+  // What is left of the log still builds on its snapshots.
+  const withLog = { ...policy, momentsMs: Number.POSITIVE_INFINITY };
+  const possible = keptLog.length === 0 ? wanted : await retryIfForgotten(() => decide(catalogue, withLog));
+  const needed = new Set(
+    possible.decisions.flatMap(({ snapshot, reasons }) => (reasons.length > 0 ? snapshot.id : [])),
   );
+  const locked = new Set<SnapshotName>();
+  for (const { snapshot } of wanted.decisions.filter(({ reasons }) => reasons.length === 0)) {
+    if (needed.has(snapshot.id) || !(await tryDelete(catalogue.store, snapshot.name))) locked.add(snapshot);
+  }
+  const names = [...keptLog, ...[...locked].map(({ name }) => name)];
+  await noteUnwanted(catalogue, { names, by: policy.only ? "person" : "policy" });
+  return wanted.decisions.map((one) => (locked.has(one.snapshot) ? { ...one, reasons: ["locked by the store"] } : one));
+}
+
+/** Stops at the first refusal, so that the log has no holes. Returns the names that are left. */
+async function deleteInTurn({ store }: Catalogue, objects: LogExpiry["expired"][number]): Promise<readonly string[]> {
+  for (const [at, { name, covered }] of objects.entries()) {
+    // Covered objects go first, or they would count again.
+    for (const one of [...covered, name]) {
+      if (!(await tryDelete(store, one))) return objects.slice(at).map((left) => left.name);
+    }
+  }
+  return [];
 }
 
 /** Returns the store's time, or this host's if that is much earlier. A clock that is ahead makes snapshots look old. */

@@ -38,7 +38,7 @@ export async function idsToHold(catalogue: Catalogue, wanted: string): Promise<r
   return (await findSnapshots(catalogue, wanted)).map(({ id }) => id);
 }
 
-/** Ends a hold. Returns the snapshot's id. Throws SNAPSHOT_NOT_FOUND for one that is not held. */
+/** Ends a hold. Returns the snapshot's id. Throws SNAPSHOT_NOT_FOUND for one that is not held, and DELETION_REFUSED. */
 export async function releaseSnapshot(
   catalogue: Catalogue,
   wanted: string,
@@ -54,6 +54,10 @@ export async function releaseSnapshot(
     const hint = held.length === 0 ? "No snapshot is held." : `These are held: ${held.join(", ")}`;
     throw new RelightError("SNAPSHOT_NOT_FOUND", message, { hint });
   }
-  if (!dryRun) await catalogue.store.delete(`${prefix}${id}`);
+  if (dryRun) return id;
+  await catalogue.store.delete(`${prefix}${id}`).catch((cause: unknown) => {
+    if (!isRelightError(cause, "DELETION_REFUSED")) throw cause;
+    throw new RelightError(cause.code, `${id} is still held. ${cause.message}`, { cause, hint: cause.hint });
+  });
   return id;
 }

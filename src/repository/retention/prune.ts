@@ -1,14 +1,17 @@
 import { ignoring, isRelightError, type RelightError } from "../../errors.ts";
 import { inParallel } from "../../system/in-parallel.ts";
-import { deleteLeftLeases } from "../leases/lease-objects.ts";
-import { deleteOldRestores } from "../restores/restore-objects.ts";
-import { isNote, pendingPacks, readPruneNotes, writePruneNote } from "../runs/prune-notes.ts";
+import { endNote } from "../runs/end-note.ts";
+import { pendingPacks, readPruneNotes, writePruneNote } from "../runs/prune-notes.ts";
 import { removeTruncatedObjects } from "../runs/truncated-objects.ts";
 import { spareSiteRecords } from "../sites/site-upkeep.ts";
 import type { Catalogue, PackObject } from "../snapshots/catalogue.ts";
 import { packsOf } from "../snapshots/snapshot.ts";
 import { isInFuture } from "../snapshots/times.ts";
-import type { StoredObject } from "../store/store.ts";
+import { tryDelete } from "../store/deletions.ts";
+import { heldSnapshots } from "./holds.ts";
+import { findLasting } from "./lasting-objects.ts";
+import { deleteLeftovers } from "./leftovers.ts";
+import { readUnwanted } from "./unwanted.ts";
 
 export interface PruneOptions {
   /** How long a pack that no snapshot needs is kept from now on. */
@@ -55,7 +58,8 @@ export async function pruneRepository(
   const notes = await readPruneNotes(repository);
   const now = await repository.store.now();
   const isDue = new Set(notes.filter((note) => note.due <= now).flatMap((note) => note.packs));
-  const { needed, spare, siteRecords } = await splitPacks(repository, now, onProgress);
+  const unwanted = dryRun ? new Set<string>() : await unwantedNames(repository);
+  const { needed, spare, ending, siteRecords } = await splitPacks(repository, now, onProgress, unwanted);
   const due = spare.filter(({ id }) => isDue.has(id));
   const noted = spare.filter(({ id }) => !isDue.has(id));
   const result = { kept: total(needed), noted: total(noted) };
@@ -67,36 +71,63 @@ export async function pruneRepository(
   const fresh = noted.filter(({ id }) => !known.has(id)).map(({ id }) => id);
   if (fresh.length > 0) await writePruneNote(repository, fresh, graceMs);
   let done = 0;
-  await inParallel(due, atOnce, async ({ name }) => {
-    await repository.store.delete(name);
+  const deleted: PackObject[] = [];
+  const locked: PackObject[] = [];
+  await inParallel(due, atOnce, async (pack) => {
+    ((await tryDelete(repository.store, pack.name)) ? deleted : locked).push(pack);
     onProgress?.("packs", ++done, due.length);
   });
-  // A store that locks objects keeps them without an error.
-  const there = new Set(due.length === 0 ? [] : (await repository.packs()).map(({ id }) => id));
-  const locked = due.filter(({ id }) => there.has(id));
   // A note is obsolete when each of its packs is deleted or needed again.
   const left = new Set([...noted, ...locked].map(({ id }) => id));
   for (const note of notes) {
-    if (misdated.has(note) || !note.packs.some((pack) => left.has(pack))) await repository.store.delete(note.name);
+    if (misdated.has(note) || !note.packs.some((pack) => left.has(pack))) await endNote(repository, note.name);
   }
   // Best effort: they only take a little space.
-  await deleteLeftLeases(repository.store).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
-  await deleteOldRestores(repository.store, now).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
+  await deleteLeftovers(repository.store, now).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
   // A run that is still under way names its record only at its end.
   const sites = { named: siteRecords.named, now, graceMs: Math.max(graceMs, now.getTime() - siteRecords.since) };
-  for (const name of await spareSiteRecords(repository, sites)) {
-    await repository.store.delete(name).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
-  }
-  const spareNames = new Set(spare.map(({ name }) => name));
-  const isLasting = ({ name }: StoredObject): boolean => !spareNames.has(name) && !isNote(name);
-  const pruned = { ...result, deleted: total(due.filter(({ id }) => !there.has(id))), locked: total(locked) };
+  const spareRecords = await spareSiteRecords(repository, sites);
+  for (const name of spareRecords)
+    await tryDelete(repository.store, name).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"));
+  const pruned = { ...result, deleted: total(deleted), locked: total(locked) };
+  const notLasting = [...unwanted, ...spareRecords, ...[...spare, ...ending].map(({ name }) => name)];
   try {
-    const locks = await repository.store.renewLocks?.(isLasting, now);
+    const locks = await repository.store.renewLocks?.(await findLasting(repository, notLasting), now);
     return { ...pruned, renewedLocks: locks?.renewed ?? 0, lockWarning: locks?.warning };
   } catch (error) {
     if (!isRelightError(error, "LOCKS_NOT_RENEWED")) throw error;
     return { ...pruned, renewedLocks: Number(error.context.renewed ?? 0), lockFailure: error };
   }
+}
+
+/** What the store has refused to delete, unless it was held since. It also ends the notes that are spent. */
+async function unwantedNames(repository: Catalogue): Promise<ReadonlySet<string>> {
+  const notes = await readUnwanted(repository);
+  if (notes.length === 0) return new Set();
+  const there = new Set((await repository.snapshots()).map(({ name }) => name));
+  for (const { name, names, by } of notes) {
+    if (by === "person" && !names.some((one) => there.has(one))) await endNote(repository, name);
+  }
+  const held = new Set([...(await heldSnapshots(repository))].map((id) => `snapshots/${id}`));
+  return new Set(notes.flatMap(({ names }) => names).filter((name) => !held.has(name)));
+}
+
+/** Prunes each site by itself, and adds the results up. Throws what {@link pruneRepository} throws. */
+export async function pruneSites(sites: readonly Catalogue[], options: PruneOptions): Promise<PruneResult> {
+  const results = await Array.fromAsync(sites, (site) => pruneRepository(site, options));
+  const sum = (key: "kept" | "deleted" | "locked" | "noted"): PruneResult["kept"] => ({
+    packs: results.reduce((all, one) => all + one[key].packs, 0),
+    bytes: results.reduce((all, one) => all + one[key].bytes, 0),
+  });
+  return {
+    kept: sum("kept"),
+    deleted: sum("deleted"),
+    locked: sum("locked"),
+    noted: sum("noted"),
+    renewedLocks: results.reduce((all, one) => all + one.renewedLocks, 0),
+    lockFailure: results.find(({ lockFailure }) => lockFailure)?.lockFailure,
+    lockWarning: results.find(({ lockWarning }) => lockWarning)?.lockWarning,
+  };
 }
 
 /**
@@ -107,44 +138,49 @@ export async function splitPacks(
   repository: Catalogue,
   now: Date,
   onProgress?: PruneListener,
+  unwanted: ReadonlySet<string> = new Set(),
 ): Promise<{
   readonly needed: readonly PackObject[];
   readonly spare: readonly PackObject[];
+  /** The needed packs that only the `unwanted` snapshots name. */
+  readonly ending: readonly PackObject[];
   /** Those that snapshots name, and when the oldest unfinished run began. */
   readonly siteRecords: { readonly named: ReadonlySet<string>; readonly since: number };
 }> {
   const packs = await repository.packs();
   // The order matters: read the clock, then the notes of runs, then the snapshots that replace those notes.
   const pending = await pendingPacks(repository, now);
-  const named = new Set<string>();
-  const names = new Set([...pending.packs, ...(await neededPacks(repository, named, onProgress))]);
+  const { wanted, others, siteRecords: named } = await readNeeds(repository, unwanted, onProgress);
   // Some stores report only whole seconds.
   const since = pending.since ? pending.since.getTime() - 1_000 : Number.POSITIVE_INFINITY;
-  const isNeeded = ({ id, modified }: PackObject): boolean => names.has(id) || modified.getTime() >= since;
+  const isWanted = ({ id, modified }: PackObject): boolean =>
+    pending.packs.has(id) || wanted.has(id) || modified.getTime() >= since;
+  const isNeeded = (pack: PackObject): boolean => isWanted(pack) || others.has(pack.id);
   return {
     needed: packs.filter(isNeeded),
     spare: packs.filter((pack) => !isNeeded(pack)),
+    ending: packs.filter((pack) => isNeeded(pack) && !isWanted(pack)),
     siteRecords: { named, since },
   };
 }
 
-/** Also adds the site records that snapshots name to `siteRecords`. */
-async function neededPacks(
+/** The packs of the wanted snapshots and of the others, and the site records that any of them names. */
+async function readNeeds(
   repository: Catalogue,
-  siteRecords: Set<string>,
+  unwanted: ReadonlySet<string>,
   onProgress: PruneListener | undefined,
-): Promise<ReadonlySet<string>> {
-  const needed = new Set<string>();
+): Promise<Record<"wanted" | "others" | "siteRecords", ReadonlySet<string>>> {
+  const [wanted, others, siteRecords] = [new Set<string>(), new Set<string>(), new Set<string>()];
   const names = await repository.snapshots();
   let done = 0;
   await inParallel(names, atOnce, async (name) => {
     onProgress?.("snapshots", done++, names.length);
     // It may have been forgotten since it was listed.
     const snapshot = await repository.readSnapshot(name).catch(ignoring("OBJECT_MISSING"));
-    for (const pack of snapshot ? packsOf(snapshot) : []) needed.add(pack);
+    for (const pack of snapshot ? packsOf(snapshot) : []) (unwanted.has(name.name) ? others : wanted).add(pack);
     if (snapshot?.siteRecord !== undefined) siteRecords.add(snapshot.siteRecord);
   });
-  return needed;
+  return { wanted, others, siteRecords };
 }
 
 const total = (packs: readonly { readonly bytes: number }[]): { packs: number; bytes: number } => ({

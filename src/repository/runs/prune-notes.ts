@@ -1,13 +1,11 @@
 import { randomBytes } from "node:crypto";
 import { isRelightError } from "../../errors.ts";
 import { inParallel } from "../../system/in-parallel.ts";
-import { claimPrefix, leasePrefix } from "../leases/lease-objects.ts";
-import { shardLeasePrefix } from "../leases/shard-lease.ts";
-import { restorePrefix } from "../restores/restore-objects.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { isUnreadable } from "../snapshots/latest-entries.ts";
 import { randomPart, type Shard, shardOfId } from "../snapshots/shard.ts";
 import { overlaps } from "../snapshots/shard-cover.ts";
+import { withoutWithdrawn } from "../store/deletions.ts";
 import { listOwn } from "../store/object-names.ts";
 import type { StoredObject } from "../store/store.ts";
 
@@ -31,12 +29,6 @@ export const pendingPrefix = "snapshots/pending-";
  * snapshot is not protected.
  */
 export const pendingMs = 30 * 24 * 3_600_000;
-
-/** True for the temporary objects of runs, prunes, agents and restores. */
-export const isNote = (name: string): boolean =>
-  [prefix, pendingPrefix, leasePrefix, claimPrefix, restorePrefix, shardLeasePrefix].some((one) =>
-    name.startsWith(one),
-  );
 
 export async function readPruneNotes(
   catalogue: Catalogue,
@@ -72,7 +64,7 @@ interface PendingNote {
   readonly since?: string | undefined;
 }
 
-/** All notes of a kind, without those that were deleted meanwhile. Without `onUnreadable` it throws for a bad one. */
+/** All notes of a kind, without those that were ended. Without `onUnreadable` it throws for a bad one. */
 export async function readNotes<Content, Note>(
   catalogue: Catalogue,
   under: string,
@@ -80,7 +72,7 @@ export async function readNotes<Content, Note>(
   onUnreadable?: (note: StoredObject) => void,
 ): Promise<readonly Note[]> {
   const notes: Note[] = [];
-  await inParallel(await listOwn(catalogue.store, under), atOnce, async (object) => {
+  await inParallel(withoutWithdrawn(await listOwn(catalogue.store, under)), atOnce, async (object) => {
     try {
       notes.push(noteOf(object, (await catalogue.readNote(object.name)) as Content));
     } catch (error) {

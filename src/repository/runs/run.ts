@@ -14,7 +14,9 @@ import {
   type StreamRecord,
 } from "../snapshots/stream-record.ts";
 import { isInFuture } from "../snapshots/times.ts";
+import { withoutWithdrawn } from "../store/deletions.ts";
 import { listOwn } from "../store/object-names.ts";
+import { endNote } from "./end-note.ts";
 import { isNoteFor, pendingMs, pendingName, pendingPrefix } from "./prune-notes.ts";
 import { chooseRunTime, type RunTime, type ServerClock } from "./run-time.ts";
 import { removeTruncatedObjects } from "./truncated-objects.ts";
@@ -51,6 +53,7 @@ export class Run implements AsyncDisposable {
   readonly records: PieceWriter;
   /** Store the two copies of index pages. They get separate packs, because they outlive records. */
   readonly pages: readonly PieceWriter[];
+  readonly #further: PieceWriter[] = [];
 
   /** Usually by the store's clock. It is after every snapshot, even if that clock is behind. */
   readonly started: Date;
@@ -141,6 +144,19 @@ export class Run implements AsyncDisposable {
     return this.#interrupted.parts.get(keyOf({ account, stream }));
   }
 
+  /** A further writer of messages, whose packs it shares with no other. */
+  newWriter(): PieceWriter {
+    const writer = this.#repository.messageWriter();
+    writer.isLean = this.messages.isLean ?? false;
+    this.#further.push(writer);
+    return writer;
+  }
+
+  /** Makes the added pieces durable, so that they can be read. */
+  async flush(): Promise<void> {
+    await this.#finishPacks();
+  }
+
   /** Makes the added pieces durable, and records a checkpoint. `progress` may list only pieces with a location. */
   async note(progress: RunProgress): Promise<void> {
     await this.#finishPacks();
@@ -150,7 +166,7 @@ export class Run implements AsyncDisposable {
     const last = this.#working;
     this.#working = next;
     this.#isResumable = true;
-    await this.#repository.store.delete(last);
+    await endNote(this.#repository, last);
   }
 
   /** Publishes a snapshot with the current time. Throws the errors of `publish`. */
@@ -188,17 +204,17 @@ export class Run implements AsyncDisposable {
       await this.#checkPacks(snapshot);
       await this.#repository.writeSnapshot(snapshot);
     } finally {
-      await this.#repository.store.delete(pending);
+      await endNote(this.#repository, pending);
     }
     this.#publishedBytes = stored;
     this.#isResumable = false;
     // Best effort: a leftover note of a killed run only delays prunes.
-    for (const name of this.#interrupted.abandoned) await this.#repository.store.delete(name).catch(() => {});
+    for (const name of this.#interrupted.abandoned) await endNote(this.#repository, name).catch(() => {});
     return snapshot;
   }
 
   async #finishPacks(): Promise<number> {
-    const writers = [this.messages, this.survivors, this.records, ...this.pages];
+    const writers = [this.messages, this.survivors, ...this.#further, this.records, ...this.pages];
     for (const writer of writers) await writer.finish();
     return writers.reduce((sum, { storedBytes }) => sum + storedBytes, 0);
   }
@@ -207,7 +223,7 @@ export class Run implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#isResumable) return;
     // Best effort: a leftover note only delays prunes.
-    await this.#repository.store.delete(this.#working).catch(() => {});
+    await endNote(this.#repository, this.#working).catch(() => {});
   }
 
   /** Finds the usable ones among any packs. Throws the store's errors. */
@@ -257,7 +273,7 @@ async function readProgress(
   const entries: StreamEntry[] = [];
   const parts: StreamRecord[] = [];
   const abandoned: string[] = [];
-  for (const { name, modified } of await listOwn(catalogue.store, pendingPrefix)) {
+  for (const { name, modified } of withoutWithdrawn(await listOwn(catalogue.store, pendingPrefix))) {
     if (!isNoteFor(name, shard)) continue;
     try {
       const stored = (await catalogue.readNote(name)) as StoredProgress;

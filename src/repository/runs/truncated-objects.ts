@@ -1,8 +1,10 @@
 import { ignoring, isRelightError } from "../../errors.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import type { Shard } from "../snapshots/shard.ts";
+import { tryDelete, withoutWithdrawn } from "../store/deletions.ts";
 import { listOwn, listOwnEnds } from "../store/object-names.ts";
 import { isWithheld } from "../store/store.ts";
+import { endNote } from "./end-note.ts";
 import { isNoteFor } from "./prune-notes.ts";
 
 const prefix = "snapshots/";
@@ -14,14 +16,17 @@ const isNote = /^snapshots\/(?:pending|prune|release)-/;
  */
 export async function removeTruncatedObjects(catalogue: Catalogue, shard?: Shard): Promise<void> {
   const { objects } = await listOwnEnds(catalogue.store, prefix);
-  for (const { name } of objects.filter((one) => isNote.test(one.name) && isNoteFor(one.name, shard))) {
+  for (const { name } of withoutWithdrawn(objects).filter(
+    (one) => isNote.test(one.name) && isNoteFor(one.name, shard),
+  )) {
     const note = (await readUnlessTruncated(catalogue, name)) as { readonly snapshot?: string } | undefined;
     const written = `${prefix}${note?.snapshot}`;
     const isWritten = note?.snapshot !== undefined && (await listOwn(catalogue.store, written)).length > 0;
-    if (isWritten && (await readUnlessTruncated(catalogue, written)) === undefined)
-      await catalogue.store.delete(written);
+    const isTruncated = isWritten && (await readUnlessTruncated(catalogue, written)) === undefined;
+    // The note stays with a snapshot that the store keeps, so that a later run deletes both.
+    if (isTruncated && !(await tryDelete(catalogue.store, written))) continue;
     // A note is obsolete once its snapshot exists.
-    if (isWritten || note === undefined) await catalogue.store.delete(name).catch(ignoring("FILE_SYSTEM"));
+    if (isWritten || note === undefined) await endNote(catalogue, name).catch(ignoring("FILE_SYSTEM", "STORE_DENIED"));
   }
 }
 

@@ -1,4 +1,4 @@
-import { isOlderJwt } from "../../jetstream/accounts/account-jwt.ts";
+import { isOlderJwt, isSignedByOperator } from "../../jetstream/accounts/account-jwt.ts";
 import type { Site, SiteAccount, SiteSurvey } from "../../jetstream/accounts/site.ts";
 
 export interface RecordedSite extends Omit<Site, "accounts"> {
@@ -25,19 +25,31 @@ export function continueSite(survey: SiteSurvey, last: RecordedSite | undefined,
     return sorted.map(([domain, streams]) => ({ domain, streams }));
   };
   const known = new Map(last.accounts.map((account) => [account.id, account]));
-  const accounts = survey.accounts.map((account): RecordedAccount => {
-    const old = known.get(account.id);
-    known.delete(account.id);
-    if (old === undefined) return account;
-    // A resolver that is behind must not bring revoked users back.
-    const isBehind = old.jwt !== null && (account.jwt === null || isOlderJwt(account.jwt, old.jwt));
-    const { name, jwt } = isBehind ? old : account;
-    return { id: account.id, name, jwt, domains: withUnseen(account.domains, old) };
-  });
+  // A leaf node may keep the JWT of a deleted account in its file, after the hub has dropped it.
+  const isLeftOnLeaf = ({ id, domains }: SiteAccount): boolean => {
+    const old = known.get(id);
+    const hasLeft = ({ domain }: SiteAccount["domains"][number]): boolean =>
+      isSeen(domain) && !domains.some((one) => one.domain === domain);
+    return Boolean(survey.unlisted?.includes(id) && (old?.vanishedAt || old?.domains.some(hasLeft)));
+  };
+  const accounts = survey.accounts
+    .filter((one) => !isLeftOnLeaf(one))
+    .map((account): RecordedAccount => {
+      const old = known.get(account.id);
+      known.delete(account.id);
+      if (old === undefined) return account;
+      // A resolver that is behind must not bring revoked users back.
+      const isBehind = old.jwt !== null && (account.jwt === null || isOlderJwt(account.jwt, old.jwt));
+      const { name, jwt } = isBehind ? old : account;
+      return { id: account.id, name, jwt, domains: withUnseen(account.domains, old) };
+    });
   const gone = [...known.values()].map((old): RecordedAccount => {
     const domains = withUnseen([], old);
-    const isGone = isWhole && survey.listsAll && domains.length === 0;
-    return { ...old, domains, vanishedAt: old.vanishedAt ?? (isGone ? now.toISOString() : undefined) };
+    // A deleted account takes its leaf nodes along. Only the accounts of a leaf's own file may still be behind them.
+    const wasResolved = old.jwt !== null && isSignedByOperator(old.jwt, survey.operators);
+    const isGone = isWhole && survey.listsAll && (domains.length === 0 || wasResolved);
+    const vanishedAt = old.vanishedAt ?? (isGone ? now.toISOString() : undefined);
+    return { ...old, domains: isGone ? [] : domains, vanishedAt };
   });
   const answered = new Set(survey.servers.map(({ name }) => name));
   return {

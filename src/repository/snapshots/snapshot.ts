@@ -57,6 +57,12 @@ export interface Snapshot {
   readonly server: string;
   /** The servers that were backed up: see `siteOf`. Undefined if the run asked none, or is of an older version. */
   readonly site?: readonly string[] | undefined;
+  /** The ids of the server processes that the run was connected to. */
+  readonly serverIds?: readonly string[] | undefined;
+  /** The Raft groups of a few streams, by "ACCOUNT/STREAM". They tell a cluster from its restored copy. */
+  readonly raftGroups?: Readonly<Record<string, string>> | undefined;
+  /** The accounts in which every stream has an entry, as far as it is in the shard. "*": all accounts of the site. */
+  readonly whole?: readonly string[] | undefined;
   /** The id of the site record, if the run backed up all accounts. */
   readonly siteRecord?: string | undefined;
   /** Streams whose subjects a merge had set aside. Undefined if the run listed no account. */

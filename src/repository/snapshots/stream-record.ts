@@ -37,6 +37,8 @@ export interface StreamRecord {
   readonly stream: string;
   /** RFC 3339. */
   readonly takenAt: string;
+  /** When the server reported `state`, by its own clock. Undefined before 2.10, and in records of earlier releases. */
+  readonly serverTime?: string | undefined;
   /** When the server says that the stream was created. */
   readonly created: string;
   readonly serverVersion: string;
@@ -64,11 +66,18 @@ export interface StreamRecord {
   readonly usualDeletions?: UsualDeletions | undefined;
   /** The last records before each loss or restore, newest first. They are kept until a person releases them. */
   readonly before: readonly EarlierStream[];
-  /**
-   * Only in a followed state, never stored. `came`: all that was read since the backup, also what is gone again.
-   * `missed`: new messages that this state may have had, and that were gone before they were read.
-   */
-  readonly followed?: { readonly came: SequenceRanges; readonly missed: SequenceRanges } | undefined;
+  /** Only in a followed state, never stored. */
+  readonly followed?: FollowedPart | undefined;
+}
+
+/** What a follower has added to a backup. */
+interface FollowedPart {
+  /** The time of the backup's record; RFC 3339. */
+  readonly since: string;
+  /** All that was read since the backup, also what is gone again. */
+  readonly came: SequenceRanges;
+  /** New messages that this state may have had, and that were gone before they were read. */
+  readonly missed: SequenceRanges;
 }
 
 /** The most keys or objects that were deleted between two backups lately, without being a loss. */
@@ -112,6 +121,8 @@ export interface EarlierStream {
   readonly reason: string;
   /** Set if a restore has changed the stream, and not an accident: the time of its record; RFC 3339. */
   readonly restoredAt?: string | undefined;
+  /** Set if the loss was found by a followed state: its chain, and its number in that. */
+  readonly followed?: { readonly chain: string; readonly number: number } | undefined;
   /** Set if the loss is a mass deletion of keys or objects: how many, and the last sequence that the next backup saw. */
   readonly deletion?: { readonly keys: number; readonly upTo: number } | undefined;
 }
@@ -131,7 +142,9 @@ export const isOtherBranch = (one: StreamRecord, other: StreamRecord): boolean =
   replaces(one, other) || replaces(other, one);
 
 const replaces = (later: StreamRecord, earlier: StreamRecord): boolean =>
-  later.before.some(({ isContinued, takenAt }) => !isContinued && takenAt >= earlier.takenAt);
+  later.before.some(
+    ({ isContinued, takenAt }) => !isContinued && takenAt >= (earlier.followed?.since ?? earlier.takenAt),
+  );
 
 /** Earlier versions fail on this line before they can misread a record with index pages. Their error shows 20 characters. */
 const pagedLine = Buffer.from("Upgrade Relight\n");

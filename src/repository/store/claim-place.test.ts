@@ -4,11 +4,11 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { MemoryStore, OverwritingStore } from "../../../test/support/memory-store.ts";
+import { refusingStore } from "../../../test/support/refusing-store.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
 import { watchedStore } from "../../../test/support/watched-store.ts";
 import { Repository } from "../repository.ts";
 import { DiskStore } from "./disk/disk-store.ts";
-import { changedStore } from "./guarded-store.ts";
 import type { Store } from "./store.ts";
 
 const namesIn = async (store: Store): Promise<readonly string[]> => (await store.list("")).map(({ name }) => name);
@@ -17,7 +17,7 @@ describe("making a repository", () => {
   it("RP-76: succeeds for one of several processes, and the others leave no key, on a store that overwrites", async () => {
     const race = async (seed: number): Promise<void> => {
       const objects = new OverwritingStore();
-      const store = seed % 2 === 0 ? objects : changedStore(objects, { delete: async () => {} });
+      const store = seed % 2 === 0 ? objects : refusingStore(objects);
       const slowed = (turns: number): Store =>
         watchedStore(store, async (_request, work) => {
           for (let waited = 0; waited < turns; waited++) await turn();

@@ -2,15 +2,22 @@ import { randomBytes } from "node:crypto";
 import { ignoring, RelightError } from "../../errors.ts";
 import { systemClock } from "../../system/clock.ts";
 import { isSystemEntry } from "../../system/files/system-entries.ts";
-import { claimName, claimSuffix, openClaims, winClaim, withdrawClaim } from "./claims.ts";
+import { claimName, claimSuffix, winClaim, withdrawClaim } from "./claims.ts";
+import { withoutWithdrawn } from "./deletions.ts";
 import { putBrief, type Store, type StoredObject } from "./store.ts";
 
 const prefix = "init-";
 const isClaim = ({ name }: StoredObject): boolean => new RegExp(`^${prefix}${claimSuffix}$`).test(name);
 
-/** Consoles show a folder by writing an empty object whose name ends with a slash. */
+/**
+ * Consoles show a folder by writing an empty object whose name ends with a slash. A thorough check leaves its objects in
+ * a store that refuses deletions.
+ */
 const isClutter = ({ name }: StoredObject): boolean =>
-  name === "" || name.endsWith("/") || isSystemEntry(name.split("/")[0] as string);
+  name === "" ||
+  name.endsWith("/") ||
+  /^check-[0-9a-f]{16}\//.test(name) ||
+  isSystemEntry(name.split("/")[0] as string);
 
 /** The right to make a repository in an empty place. Disposing of it removes the claim. */
 export interface ClaimedPlace extends AsyncDisposable {
@@ -56,7 +63,7 @@ async function claimsIn(store: Store): Promise<readonly StoredObject[]> {
   // The claims come first: a claim is deleted only after the repository is complete.
   const claims = (await store.list(prefix)).filter(isClaim);
   const used = (await store.list("")).find((object) => !isClutter(object) && !isClaim(object));
-  if (used === undefined) return openClaims(claims);
+  if (used === undefined) return withoutWithdrawn(claims);
   throw new RelightError("REPOSITORY_EXISTS", `${store.address} is not empty`, { context: { name: used.name } });
 }
 

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { ignoring } from "../../errors.ts";
 import type { Clock } from "../../system/clock.ts";
+import { tryDelete, withdrawalOf } from "./deletions.ts";
 import { putBrief, type Store, type StoredObject } from "./store.ts";
 
 /** What follows the prefix in the name of a claim, or of its withdrawal. */
@@ -14,16 +15,7 @@ const pauseMs = 250;
 export const claimName = (prefix: string, unique: Uint8Array): string =>
   prefix + createHash("sha256").update(unique).digest("hex").slice(0, 16);
 
-/** The object that ends a claim which the store does not delete. */
-const withdrawalOf = (claim: string): string => `${claim}-withdrawn`;
-
-/** Leaves out withdrawals, and the claims that they end. Pure. */
-export function openClaims(objects: readonly StoredObject[]): readonly StoredObject[] {
-  const withdrawals = new Set(objects.map(({ name }) => name).filter((name) => name.endsWith(withdrawalOf(""))));
-  return objects.filter(({ name }) => !withdrawals.has(name) && !withdrawals.has(withdrawalOf(name)));
-}
-
-type ClaimStore = Pick<Store, "list" | "put" | "putBrief" | "delete">;
+type ClaimStore = Pick<Store, "put" | "putBrief" | "delete">;
 
 export interface Claim {
   /** From `claimName`. */
@@ -63,7 +55,6 @@ export async function winClaim(
 
 /** Promises that nothing is done under this claim any more. Throws the store's errors. */
 export async function withdrawClaim(store: ClaimStore, name: string): Promise<void> {
-  await store.delete(name).catch(ignoring("FILE_SYSTEM", "STORE_DENIED"));
-  const left = await store.list(name);
-  if (openClaims(left).length > 0) await putBrief(store, withdrawalOf(name), new Uint8Array());
+  if (await tryDelete(store, name).catch(ignoring("FILE_SYSTEM", "STORE_DENIED"))) return;
+  await putBrief(store, withdrawalOf(name), new Uint8Array()).catch(ignoring("OBJECT_EXISTS"));
 }

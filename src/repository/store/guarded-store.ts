@@ -4,7 +4,7 @@ import { putBrief, type Store } from "./store.ts";
 
 /** Wraps a store and overrides the given methods. */
 export function changedStore(store: Store, methods: Partial<Store>): Store {
-  const { renewLocks, listEnds, lookUp } = store;
+  const { renewLocks, rules, listEnds, lookUp } = store;
   return {
     address: store.address,
     list: (prefix, after) => store.list(prefix, after),
@@ -16,6 +16,7 @@ export function changedStore(store: Store, methods: Partial<Store>): Store {
     putBrief: (name, bytes) => methods.put?.(name, bytes) ?? putBrief(store, name, bytes),
     delete: (name) => store.delete(name),
     ...(renewLocks && { renewLocks: (isNeeded, now) => renewLocks.call(store, isNeeded, now) }),
+    ...(rules && { rules: rules.bind(store) }),
     now: () => store.now(),
     asOf: store.asOf,
     history: store.history,

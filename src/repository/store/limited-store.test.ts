@@ -1,11 +1,9 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { describe, it } from "node:test";
 import { itIsAStore } from "../../../test/support/store-tests.ts";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
+import { temporaryStore } from "../../../test/support/temporary-store.ts";
 import { SleeplessClock } from "../../../test/support/test-clock.ts";
 import { UnrulyS3 } from "../../../test/support/unruly-s3.ts";
 import { DiskStore } from "./disk/disk-store.ts";
@@ -48,17 +46,16 @@ describe("a store with limits", () => {
   const limits = { upload: mebibyte, download: mebibyte };
 
   describe("in a directory", () => {
-    itIsAStore(async () => {
-      const directory = await mkdtemp(join(tmpdir(), "relight-store-"));
-      const dispose = (): Promise<void> => rm(directory, { recursive: true, force: true });
-      const store = limitedStore(new DiskStore(directory), limits, new SleeplessClock());
-      return { store, [Symbol.asyncDispose]: dispose };
+    itIsAStore(async (refusesDeletions) => {
+      const opened = await temporaryStore(refusesDeletions);
+      return { ...opened, store: limitedStore(opened.store, limits, new SleeplessClock()) };
     });
   });
 
   describe("in a bucket", () => {
-    itIsAStore(async () => {
+    itIsAStore(async (refusesDeletions) => {
       const server = await UnrulyS3.start();
+      if (refusesDeletions) server.amazon.denied.add("s3:DeleteObject");
       const store = s3Store(`s3://${server.bucket}/nats`, { endpoint: server.endpoint });
       return {
         store: limitedStore(store, limits, new SleeplessClock()),

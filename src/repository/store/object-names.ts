@@ -6,12 +6,13 @@ const snapshot = `${time}-[0-9a-f]+`;
 
 /** The names that Relight writes: see docs/design/repository.md. */
 const ownNames = new RegExp(
-  `^(?:${[
+  String.raw`^(?:site-\d+/)?(?:${[
     "config",
-    "keys/(?:[0-9a-f]{8}|[0-9a-f]{12})",
+    String.raw`site-list/\d{6}-\d{8}`,
+    "keys/(?:[0-9a-f]{8}|[0-9a-f]{12})(?:-withdrawn)?",
     "(?:packs|attachments)/[0-9a-f]{32}",
     `snapshots/(?:hold-)?${snapshot}`,
-    "snapshots/(?:prune|pending|pending-copy|release)-[0-9a-f]{16}",
+    "snapshots/(?:prune|pending|pending-copy|release|unwanted)-[0-9a-f]{16}(?:-withdrawn)?",
     String.raw`snapshots/clock-\d{8}-[0-9a-f]{8}`,
     `sites/${snapshot}`,
     `reports/${snapshot}-[a-z][a-z0-9-]*`,

@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { ignoring, RelightError } from "../../errors.ts";
+import { tryDelete } from "./deletions.ts";
 import { putBrief, type Store } from "./store.ts";
 
 export interface StoreAbilities {
@@ -14,6 +15,7 @@ export async function probeStore(store: Store): Promise<StoreAbilities> {
   const name = `check-${randomBytes(8).toString("hex")}`;
   const bytes = randomBytes(64);
   let overwrites: boolean;
+  let deletes: boolean;
   try {
     await putBrief(store, name, bytes);
     if (!Buffer.from(await store.get(name)).equals(bytes)) {
@@ -21,7 +23,7 @@ export async function probeStore(store: Store): Promise<StoreAbilities> {
     }
     overwrites = (await putBrief(store, name, randomBytes(64)).then(() => true, ignoring("OBJECT_EXISTS"))) ?? false;
   } finally {
-    await store.delete(name);
+    deletes = await tryDelete(store, name);
   }
-  return { deletes: (await store.list(name)).length === 0, overwrites };
+  return { deletes, overwrites };
 }

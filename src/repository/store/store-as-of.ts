@@ -17,11 +17,13 @@ export function storeAsOf(store: Store, time: Date): Store {
   /** The past does not change, so each folder is listed once. */
   const folders = new Map<string, Promise<ReadonlyMap<string, ObjectVersion>>>();
   const listFolder = async (folder: string): Promise<ReadonlyMap<string, ObjectVersion>> => {
-    const versions = await history?.list(folder);
-    if (versions === undefined) throw keepsNone();
-    // Stores tell whole seconds. What was deleted within this one still counts.
-    const earlier = versions.filter(({ modified, isDeletion }) => (isDeletion ? modified < time : modified <= time));
-    const found = [...Map.groupBy(earlier, ({ name }) => name).values()].flatMap((own) => originalOf(own) ?? []);
+    const found = await history?.list(folder, (versions) => {
+      // Stores tell whole seconds. What was deleted within this one still counts.
+      const earlier = versions.filter(({ modified, isDeletion }) => (isDeletion ? modified < time : modified <= time));
+      const original = originalOf(earlier);
+      return original ? [original] : [];
+    });
+    if (found === undefined) throw keepsNone();
     return new Map(found.map((object) => [object.name, object]));
   };
   const folderWith = (name: string): Promise<ReadonlyMap<string, ObjectVersion>> => {
@@ -73,7 +75,7 @@ export async function emptiedHint(
   if (asOf) return `It was opened as it was at ${asOf.toISOString()}. Try another time for --as-of.`;
   // The error that gets this hint matters more than a failure here.
   const versionsOf = async (folder: string): Promise<readonly ObjectVersion[]> =>
-    ((await history?.list(folder).catch(ignoring())) ?? []).filter(({ name }) => lasting.test(name));
+    (await history?.list(folder, (own) => own.filter(({ name }) => lasting.test(name))).catch(ignoring())) ?? [];
   const lastOf = (versions: readonly ObjectVersion[]): number =>
     versions.reduce((last, { modified }) => Math.max(last, modified.getTime()), 0);
   const deleted = lastOf((await versionsOf(prefix)).filter(({ isDeletion }) => isDeletion));

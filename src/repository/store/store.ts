@@ -1,4 +1,5 @@
 import { isRelightError, RelightError } from "../../errors.ts";
+import type { BucketRules } from "./bucket-rules.ts";
 
 export interface StoredObject {
   readonly name: string;
@@ -27,10 +28,16 @@ export interface ObjectVersion extends StoredObject {
   readonly tag?: string | undefined;
 }
 
+/** Gets all versions of one name, oldest first. */
+export type PickVersions = (versions: readonly ObjectVersion[]) => readonly ObjectVersion[];
+
 /** The versions that a store keeps of objects that were deleted or overwritten. */
 export interface StoreHistory {
-  /** The versions of each name are listed oldest first. Returns undefined if this place keeps none. */
-  list(prefix: string): Promise<readonly ObjectVersion[] | undefined>;
+  /**
+   * Lists what `pick` returns for each name, so its memory does not grow with the others. Returns undefined if this place
+   * keeps no versions.
+   */
+  list(prefix: string, pick?: PickVersions): Promise<readonly ObjectVersion[] | undefined>;
   /** Reads one version, like `Store.get`. */
   get(object: ObjectVersion, range?: ByteRange, pace?: Pace): Promise<Uint8Array>;
 }
@@ -97,13 +104,18 @@ export interface Store {
    * store without conditional writes replaces an object of the same name.
    */
   putBrief?(name: string, bytes: Uint8Array): Promise<void>;
-  /** Deletes an object. A missing or locked object causes no error, so list again to see whether it is gone. */
+  /**
+   * Returns only when the object is gone, or was missing. Throws DELETION_REFUSED if the store keeps it, because of a lock
+   * or a missing permission. A store with versions may keep its content: see `history`.
+   */
   delete(name: string): Promise<void>;
   /**
    * Renews the locks of needed objects from `now`, if the store locks objects. Throws LOCKS_NOT_RENEWED, with
    * `renewed` in its context, if the store has locks that can be renewed, and a needed object is left without a new one.
    */
   renewLocks?(isNeeded: (object: StoredObject) => boolean, now: Date): Promise<RenewedLocks>;
+  /** Only for buckets: reads the settings that delete or move objects. */
+  rules?(): Promise<BucketRules>;
   /** Reads the store's clock, which decides the age of objects. */
   now(): Promise<Date>;
   /** Set if this is the store as it was at an earlier time. It cannot be changed. */
@@ -125,6 +137,15 @@ export const objectMissing = ({ address }: Pick<Store, "address">, name: string,
 
 export const objectExists = ({ address }: Pick<Store, "address">, name: string): RelightError =>
   new RelightError("OBJECT_EXISTS", `${address} has an object ${name} already`, { context: { name } });
+
+/** `why`: in the store's own words. */
+export const deletionRefused = (
+  { address }: Pick<Store, "address">,
+  name: string,
+  why: string,
+  hint?: string,
+): RelightError =>
+  new RelightError("DELETION_REFUSED", `${address} refuses to delete ${name}: ${why}`, { context: { name }, hint });
 
 /** `tier`: the store's own word for it. */
 export const objectArchived = ({ address }: Pick<Store, "address">, name: string, tier: string): RelightError =>
@@ -167,4 +188,10 @@ export async function gatherPaced(parts: AsyncIterable<Uint8Array>, pace: Pace):
     gathered.push(part);
   }
   return Buffer.concat(gathered);
+}
+
+/** For `catch`: passes over what the store withholds, and throws every other error again. */
+export function unlessWithheld(error: unknown): undefined {
+  if (!isWithheld(error)) throw error;
+  return undefined;
 }

@@ -1,12 +1,13 @@
-import type { ObjectVersion, Store, StoredObject } from "./store.ts";
+import { withinSite } from "./site-folder.ts";
+import type { ObjectVersion, PickVersions, Store, StoredObject } from "./store.ts";
 
 /** Two writers may rightly write these, and their content protects no backup. */
-const shared = /^(?:leases\/|claims\/|shards\/|clock-|init-|check-|snapshots\/hold-)/;
+const shared = /^(?:leases\/|claims\/|shards\/|clock-|init-|check-|snapshots\/hold-)|-withdrawn$/;
 /** These names are random or hashes. Others may come back after a deletion, with a new repository or a new copy. */
 const neverReused = /^(?:packs|keys|attachments|reports)\//;
 
 /** Whether a second version of this object must be somebody else's work. */
-export const isWrittenOnce = (name: string): boolean => !shared.test(name);
+export const isWrittenOnce = (name: string): boolean => !shared.test(withinSite(name));
 
 /**
  * Finds the version that Relight wrote, among those of one name, oldest first. Relight overwrites nothing, so that is the
@@ -16,14 +17,16 @@ export function originalOf(versions: readonly ObjectVersion[]): ObjectVersion | 
   const last = versions.at(-1);
   if (last === undefined || last.isDeletion) return undefined;
   if (!isWrittenOnce(last.name)) return last;
-  const since = neverReused.test(last.name) ? 0 : versions.findLastIndex(({ isDeletion }) => isDeletion) + 1;
+  const since = neverReused.test(withinSite(last.name))
+    ? 0
+    : versions.findLastIndex(({ isDeletion }) => isDeletion) + 1;
   const [first = last, ...later] = versions.slice(since).filter(({ isDeletion }) => !isDeletion);
   // A copy onto itself is the usual way to change an object's tier.
   return later.findLast(({ tag, bytes }) => tag !== undefined && tag === first.tag && bytes === first.bytes) ?? first;
 }
 
 /** The prefix that lists an object with its neighbours: "packs/", or the name of an object in no folder. */
-export const folderOf = (name: string): string => name.slice(0, name.indexOf("/") + 1) || name;
+export const folderOf = (name: string): string => name.slice(0, name.lastIndexOf("/") + 1) || name;
 
 export interface OriginalObject extends StoredObject {
   /** When somebody last put another version over it. */
@@ -37,12 +40,15 @@ export async function withOriginals(
 ): Promise<readonly OriginalObject[]> {
   if (history === undefined) return objects;
   const originals = new Map<string, OriginalObject>();
+  const ifOverwritten: PickVersions = (versions) => {
+    const [original, last] = [originalOf(versions), versions.at(-1)];
+    return original && last && original !== last ? [original, last] : [];
+  };
   for (const folder of new Set(objects.flatMap(({ name }) => (isWrittenOnce(name) ? folderOf(name) : [])))) {
-    const listed = await history.list(folder);
+    const listed = await history.list(folder, ifOverwritten);
     if (listed === undefined) return objects;
-    for (const [name, versions] of Map.groupBy(listed, ({ name }) => name)) {
-      const [original, last] = [originalOf(versions), versions.at(-1)];
-      if (original && original !== last) originals.set(name, { ...original, overwritten: last?.modified });
+    for (const [name, [original, last]] of Map.groupBy(listed, ({ name }) => name)) {
+      if (original) originals.set(name, { ...original, overwritten: last?.modified });
     }
   }
   return objects.map((object) => originals.get(object.name) ?? object);

@@ -3,6 +3,7 @@ import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { packPrefix } from "../packs/pack-writer.ts";
 import { listOwn } from "../store/object-names.ts";
+import { withinSite } from "../store/site-folder.ts";
 import type { ArchiveState, Store, StoredObject } from "../store/store.ts";
 import { type OriginalObject, withOriginals } from "../store/versions.ts";
 
@@ -60,7 +61,7 @@ export async function thawObjects(
   { days, packs, dryRun, signal, onProgress }: ThawOptions,
 ): Promise<ThawResult> {
   const isWanted = ({ name }: StoredObject): boolean =>
-    !packs || !name.startsWith(packPrefix) || packs.has(name.slice(packPrefix.length));
+    !packs || !withinSite(name).startsWith(packPrefix) || packs.has(withinSite(name).slice(packPrefix.length));
   const states = await archiveStates(store, (await listOriginals(store, "")).filter(isWanted), signal);
   const inState = (wanted: ArchiveState): readonly StoredObject[] =>
     [...states.keys()].filter((one) => states.get(one) === wanted);

@@ -17,6 +17,7 @@ import { overlaps } from "../snapshots/shard-cover.ts";
 import { decodeRecord, isSlice, type Segment } from "../snapshots/stream-record.ts";
 import { correctionPrefix } from "../snapshots/timeline.ts";
 import { listOwn } from "../store/object-names.ts";
+import { isOfAllSites, siteFolder, siteListPrefix } from "../store/site-folder.ts";
 import { objectArchived } from "../store/store.ts";
 import type { OriginalObject } from "../store/versions.ts";
 import { archiveStates, listOriginals } from "./archived-objects.ts";
@@ -52,9 +53,10 @@ export async function verifyRepository(
   const others = [
     [reportPrefix, () => repository.store.list(reportPrefix)] as const,
     ...(await listReports(repository)).map((one) => [one.name, () => readReport(repository, one)] as const),
-    ...(await listOwn(repository.store, correctionPrefix)).map(
-      ({ name }) => [name, () => repository.readNote(name)] as const,
-    ),
+    ...[
+      ...(await listOwn(repository.store, correctionPrefix)),
+      ...(await listOwn(repository.store, siteListPrefix)),
+    ].map(({ name }) => [name, () => repository.readNote(name)] as const),
     ...(await repository.keyRing.others()).map((id) => [`keys/${id}`, () => repository.keyRing.verify(id)] as const),
   ];
   for (const [object, check] of isFirst ? others : []) {
@@ -216,4 +218,31 @@ export async function verifyAndReport(
   const writing = writeReport(repository, verificationKind(options.shard), report);
   await (mustReport ? writing : ifWritable(writing));
   return verified;
+}
+
+/** Verifies each site by itself, and adds the results up. Objects have their names in the whole store. */
+export async function verifySites(
+  sites: readonly Repository[],
+  options: Parameters<typeof verifyAndReport>[1],
+): Promise<VerifiedRepository> {
+  const results = await Array.fromAsync(sites, async (repository) => {
+    const found = await verifyAndReport(repository, options);
+    const stored = (name: string): string =>
+      isOfAllSites(name) ? name : siteFolder(repository.site?.number ?? 1) + name;
+    return {
+      ...found,
+      damages: found.damages.map((one) => ({ ...one, object: stored(one.object) })),
+      unavailable: (found.unavailable ?? []).map((one) => ({ ...one, objects: one.objects.map(stored) })),
+    };
+  });
+  const sum = (key: "snapshots" | "packs" | "read" | "messages"): number =>
+    results.reduce((all, one) => all + one[key], 0);
+  return {
+    snapshots: sum("snapshots"),
+    packs: sum("packs"),
+    read: sum("read"),
+    messages: sum("messages"),
+    damages: [...new Map(results.flatMap(({ damages }) => damages.map((one) => [one.object, one]))).values()],
+    unavailable: results.flatMap(({ unavailable }) => unavailable),
+  };
 }

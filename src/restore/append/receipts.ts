@@ -1,5 +1,5 @@
 import { readFromSequence } from "../../backup/repository/read-messages.ts";
-import { RelightError } from "../../errors.ts";
+import { ignoring, RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { messagesOf } from "../../formats/message-batches.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
@@ -83,7 +83,9 @@ export async function readReceipts(
       }
     }
   };
-  await readFromSequence(session, info, 1, { sink: { messages, room: async () => {} }, signal: context.signal });
+  const reading = { sink: { messages, room: async () => {} }, signal: context.signal };
+  // Another run may have ended meanwhile. It has made its record before it removed them.
+  if ((await readFromSequence(session, info, 1, reading).catch(ignoring("STREAM_NOT_FOUND"))) === undefined) return;
   endTry();
   return { appended: joinAppended([...found, ...sinceLast]), isUnfinished: last?.after !== undefined };
 }

@@ -15,6 +15,7 @@ import { repositorySources } from "../../source/repository-source.ts";
 import { selectStreams } from "../../source/select-streams.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
+import { settleSubjects } from "../plan/settle-subjects.ts";
 import type { RestoreStreamsOptions } from "../restore-streams.ts";
 import { type Accident, Accidents, inTimeOrder, isBetweenBackups, withLosses } from "../undo/find-accidents.ts";
 
@@ -108,7 +109,10 @@ export async function selectBackups(repository: Repository, request: BackupReque
       hint: hintWith`For several streams: ${suggested`relight restore ${at?.toISOString() ?? "latest"} ${streams} --if-exists merge`}`,
     });
   }
-  return { states, gone };
+  if (!isLatestMerge(request) || states.every(({ entry }) => entry.vanishedAt === null)) return { states, gone };
+  const isDeleted = ({ vanishedAt }: StreamEntry): boolean => vanishedAt !== null && streams.length === 0;
+  const settled = await settleSubjects(repository, states, isDeleted);
+  return { states: settled.states, gone: settled.superseded.map(({ entry }) => entry) };
 }
 
 const isLatestMerge = ({ purpose, snapshot, at }: BackupRequest): boolean =>

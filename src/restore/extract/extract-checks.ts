@@ -1,5 +1,6 @@
 import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import { isAccountKey } from "../../jetstream/accounts/account-key.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
@@ -11,8 +12,6 @@ import { storeRefusals } from "./store-refusals.ts";
 /** The account that a server without accounts uses. */
 export const globalAccount = "$G";
 
-/** The public key of an account, which is its directory name in operator mode. */
-const publicKey = /^A[A-Z2-7]{55}$/;
 /** A server checks missing sequences one by one, which takes long for larger gaps. */
 const hugeGap = 1_000_000;
 /** A server takes seconds to read this many bytes. */
@@ -45,7 +44,7 @@ const checkAccount: RefusalCheck = ({ account, store }) => {
     const text = `"${account}" is not a valid account: ${fault}`;
     return [{ code: "account", text, hint: "Pass --account with its exact name." }];
   }
-  const keys = store.accounts.filter((name) => publicKey.test(name));
+  const keys = store.accounts.filter(isAccountKey);
   if (account !== globalAccount || keys.length === 0 || store.accounts.includes(globalAccount)) return [];
   return [
     {

@@ -16,6 +16,7 @@ import { type StreamEntry, snapshotId } from "../../repository/snapshots/snapsho
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import type { SavedStream } from "../safety/saved-stream.ts";
 import type { BegunSwap, SwapJournal, UnfinishedMerge } from "./swap-journal.ts";
 
@@ -127,7 +128,7 @@ export class RepositoryJournal implements SwapJournal {
     // Oldest first, so that no note of an ended merge becomes its last one.
     const ended = this.#reports.filter(({ merges }) => !merges.some(isOpen));
     this.#reports = this.#reports.filter((one) => !ended.includes(one));
-    for (const { name } of ended) await this.#repository.store.delete(name).catch(() => {});
+    await inParallel(ended, 1, ({ name }) => this.#repository.store.delete(name)).catch(() => {});
   }
 
   async #read(listed: readonly ReportName[]): Promise<{
@@ -207,7 +208,8 @@ const united = (some: readonly StreamEntry[], more: readonly StreamEntry[]): Str
     a.takenAt < b.takenAt ? -1 : 1,
   );
 
-const noteOfState = ({ entry, next, until, continuesAfter }: StreamState): NotedState => ({
+const noteOfState = ({ entry, next, until, seenUntil, continuesAfter }: StreamState): NotedState => ({
+  seenUntil,
   entry,
   next,
   continuesAfter,

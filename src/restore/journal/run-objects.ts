@@ -1,10 +1,11 @@
 import { randomInt } from "node:crypto";
 import type { Repository } from "../../repository/repository.ts";
 import { restorePrefix } from "../../repository/restores/restore-objects.ts";
+import { tryDelete } from "../../repository/store/deletions.ts";
 import { listOwn } from "../../repository/store/object-names.ts";
 import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
-import { listProgress, type ProgressName, ProgressWriter, progressNames, readProgress } from "./progress-objects.ts";
+import { type ProgressName, ProgressWriter, progressNames, readProgress } from "./progress-objects.ts";
 import { hashOf, type RunPlace, type StoredRun, validMs } from "./run-place.ts";
 
 /**
@@ -15,11 +16,9 @@ export function runObjects(context: Context, repository: Repository): RunPlace {
   const { store } = repository;
   const remove = async (run: string, names: readonly string[]): Promise<void> => {
     const [head = "", ...rest] = names;
-    const isDeleted = await store.delete(head).then(
-      async () => !(await listProgress(repository, run, 0)).some(({ name }) => name === head),
-      () => false,
-    );
-    if (isDeleted) return await inParallel(rest, 8, (name) => store.delete(name));
+    if (await tryDelete(store, head).catch(() => false)) {
+      return await inParallel(rest, 8, async (name) => void (await tryDelete(store, name)));
+    }
     // The objects are locked, or this user may only add some. A prune deletes them later.
     using writer = new ProgressWriter(context, repository, { restore: run, index: 0 });
     await writer.flush("done");

@@ -109,7 +109,7 @@ describe("the record of a run", () => {
   });
 
   for (const [why, remove] of [
-    ["locks its objects", async () => {}],
+    ["locks its objects", () => Promise.reject(new RelightError("DELETION_REFUSED", "locked"))],
     ["refuses to delete", denied],
   ] as const) {
     it(`RN-3: ends in a store that ${why}`, async (context) => {

@@ -14,6 +14,8 @@ export interface BucketOrigin {
   readonly lastSequence: number;
   /** When it was read from the server, if that is known; RFC 3339. */
   readonly takenAt: string | undefined;
+  /** Set if it was read while keys were overwritten, and so may lack some: how many subjects the server counted. */
+  readonly subjects?: number | undefined;
   /** It lacks no write from before the moment. */
   readonly isOfMoment?: true | undefined;
 }

@@ -12,7 +12,7 @@ import { type BucketEntry, endOfLife } from "./bucket-entry.ts";
 import { conditionalHeaders } from "./entry-headers.ts";
 import type { KeySelection } from "./key-selection.ts";
 import { keysRefusals, keysWarnings } from "./keys-checks.ts";
-import { momentGap } from "./moment-gap.ts";
+import { type MomentGap, momentGap } from "./moment-gap.ts";
 
 /** All that a plan is made from. */
 export interface KeysSituation {
@@ -77,8 +77,7 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
     }
     const value = old && { writtenAt: isoTime(old.entry.time), bytes: old.entry.bytes };
     const write = { planned: { key, action, revision: now?.sequence ?? 0, value }, live: now, old };
-    const isUnknown = gap?.isBeforeBackups && !olds.has(key);
-    const reason = isUnknown ? "no backup is old enough to show its value" : obstacleTo(write, situation);
+    const reason = gap && !old ? doubtOf(gap) : obstacleTo(write, situation);
     all.push(reason ? { ...write, planned: { ...write.planned, action: "impossible", reason } } : write);
   }
   const writes = all.filter(({ planned }) => isWrite(planned));
@@ -94,6 +93,10 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
   const warnings = refusals.length > 0 ? [] : [...(gap ? [gap.warning] : []), ...keysWarnings(checked)];
   return { plan, warnings, refusals, writes };
 }
+
+/** Any write that nobody knows may have given a key its value, so none is deleted. */
+const doubtOf = ({ isBeforeBackups }: MomentGap): string =>
+  isBeforeBackups ? "no backup is old enough to show its value" : "it may have had a value that no backup has";
 
 /** The newest entry of each key. Of the same entry in several places, the first that is whole is taken. */
 function oldEntries(places: readonly BucketContents[], situation: KeysSituation): Map<string, OldEntry> {

@@ -12,7 +12,7 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { readAhead } from "../../system/in-parallel.ts";
-import { BucketContents } from "./bucket-contents.ts";
+import { BucketContents, type BucketOrigin } from "./bucket-contents.ts";
 import { nuidOf } from "./bucket-entry.ts";
 
 /** Passes copies of messages to `use`, in ascending order, and reads on when `use` is done with them. */
@@ -93,13 +93,14 @@ export interface BucketBackup {
   readonly source: BackupSource;
   /** RFC 3339. */
   readonly takenAt?: string | undefined;
+  readonly subjects?: BucketOrigin["subjects"];
   /** It is the bucket exactly as it was at the wanted moment. */
   readonly isOfMoment?: true | undefined;
 }
 
 /** Reads the whole backup, so that damage shows before anything is written. Throws what the source throws. */
 export async function readBackupContents(
-  { source, takenAt, isOfMoment }: BucketBackup,
+  { source, takenAt, subjects, isOfMoment }: BucketBackup,
   { kind, moment, ...reading }: ContentsOptions,
 ): Promise<BucketContents> {
   const { signal } = reading;
@@ -108,7 +109,10 @@ export async function readBackupContents(
   const origin = { config: described.config, created: described.created, lastSequence: facts.streamLastSequence };
   // The time of a backup means all of it, although the server's clock may be ahead of the store's.
   const until = takenAt !== undefined && parseRfc3339(takenAt) === moment ? undefined : moment;
-  return await fill(new BucketContents(kind, { ...origin, takenAt, isOfMoment }, until), backupFeed(source, reading));
+  return await fill(
+    new BucketContents(kind, { ...origin, takenAt, subjects, isOfMoment }, until),
+    backupFeed(source, reading),
+  );
 }
 
 async function fill(contents: BucketContents, feed: MessageFeed): Promise<BucketContents> {

@@ -104,6 +104,19 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2
       assert.deepEqual(actionsOf(plan), { a: "impossible" });
     });
 
+    it("KY-09: does not delete a key that may have had a value which no backup has", async () => {
+      const kv = await RawBucket.create(story.nc, "unknown");
+      await kv.put("known", "old");
+      const backups = [await backUp(kv)];
+      await kv.put("a", "old");
+      const to = await thisMoment();
+      await kv.putAll({ a: "new", known: "new" });
+      const prepared = await prepare(kv, { backups, to });
+      assert.deepEqual(actionsOf(prepared.plan), { a: "impossible", known: "change-back" });
+      assert.equal(keysShortfall(prepared.plan, (await execute(prepared)).left)?.exitCode, 3);
+      assert.deepEqual(await kv.values(), { a: "new", known: "old" });
+    });
+
     it("KY-04: brings back only what has no entry, from the newest backup that knows it", async () => {
       const kv = await RawBucket.create(story.nc, "missing");
       await kv.putAll({ lost: "1", newer: "1", deleted: "1", twice: "1", deletedBetween: "1" });

@@ -30,6 +30,7 @@ import { mergeStream } from "./merge-stream.ts";
 import { type MergeEnd, mergedStream } from "./merged-stream.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 import { RelatedMerges } from "./related-merges.ts";
+import { shareAmongMerges } from "./share-among-merges.ts";
 
 /** Streams that are planned at once, and streams that are merged at once. */
 const atOnce = { planned: 8, merged: 4 };
@@ -86,13 +87,15 @@ export class StreamMerges implements Work {
     await lock?.take([...byStream.keys()]);
     const shared = { ...(await safety()), session, lock };
     // A killed merge can leave temporary streams, which may hold the subjects.
-    const clear = withoutStreams(
-      target,
-      [...byStream.keys()].flatMap((stream) => temporaryOf(target, stream)),
+    const temporary = [...byStream.keys()].flatMap((stream) => temporaryOf(target, stream));
+    const { target: clear, ordered: streams } = await shareAmongMerges(
+      withoutStreams(target, temporary),
+      byStream,
+      options,
     );
     const appends = new EarlierAppends(session, options.repository ?? options.recordIn, target);
     const related = new RelatedMerges(shared, clear, { ...options, cut, journal: shared.journal, appends });
-    const planned = await related.planAll(byStream, atOnce.planned, (stream, error) => {
+    const planned = await related.planAll(new Map(streams), atOnce.planned, (stream, error) => {
       if (context.signal?.aborted) throw known(error, context.signal);
       job.fail(stream, error);
     });
@@ -325,8 +328,10 @@ async function byName(
   );
 }
 
-function weightOf({ prepared: { facts, plan }, append }: PlannedMerge): number {
+function weightOf({ prepared: { facts, plan, target }, append }: PlannedMerge): number {
   if (append) return 1;
+  // Tight streams fit only in their order.
+  if (target.tight) return Number.POSITIVE_INFINITY;
   const isAlone = facts.decodedBytes > largeBytes || plan.route === "by-message" || plan.route === "through-mirror";
   return isAlone ? Number.POSITIVE_INFINITY : 1;
 }

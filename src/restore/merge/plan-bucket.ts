@@ -1,6 +1,5 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
-import type { Repository } from "../../repository/repository.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, streamSource } from "../../source/repository-source.ts";
 import { shortNameList } from "../../text/text.ts";
@@ -28,10 +27,8 @@ export interface LiveBucket {
 /** Throws what the sources and the API throw. */
 export async function planBucket(session: Session, bucket: LiveBucket, options: RunOptions): Promise<PlannedBucket> {
   const { stream, sources, followsOrigin } = bucket;
-  const { signal, liftMaxAge, repository, onEvent, bucket: { to, keys: patterns } = {} } = options;
-  const backups = (
-    await Array.fromAsync(sources, (source) => (to && repository ? aroundMoment(source, repository, to) : [{ source }]))
-  ).flat();
+  const { signal, liftMaxAge, onEvent, bucket: { to, keys: patterns } = {} } = options;
+  const backups = (await Array.fromAsync(sources, (source) => (to ? aroundMoment(source, to) : [{ source }]))).flat();
   const described = await Array.fromAsync(backups, ({ source }) => source.describe(signal));
   const totalBytes = described.reduce((most, { storedBytes }) => Math.max(most, storedBytes), 0);
   const onRead = (bytes: number): void => onEvent?.({ kind: "checking", stream, bytes, totalBytes });
@@ -77,13 +74,20 @@ export async function planBucket(session: Session, bucket: LiveBucket, options: 
 }
 
 /** The whole backups before and after a moment. The plan needs to see which sequences came after it. */
-async function aroundMoment(source: BackupSource, repository: Repository, to: Date): Promise<readonly BucketBackup[]> {
+async function aroundMoment(source: BackupSource, to: Date): Promise<readonly BucketBackup[]> {
   if (!(source instanceof RepositorySource)) return [{ source }];
-  const { entry, next } = source.state;
-  const around = [entry, ...(next ? [next] : [])].map((one) => ({
-    source: new RepositorySource(repository, { entry: one }),
-    takenAt: one.takenAt,
-  }));
+  const { repository } = source;
+  const { entry, next, until, seenUntil } = source.state;
+  // The state has told the backups apart by the server's clock, and their own times are the store's.
+  const before = until && entry.takenAt >= to.toISOString() ? new Date(+to - 1).toISOString() : entry.takenAt;
+  const around = await Array.fromAsync([entry, ...(next ? [next] : [])], async (one): Promise<BucketBackup> => {
+    const { exactThrough, state } = await repository.readRecord(one.record);
+    return {
+      source: new RepositorySource(repository, { entry: one }),
+      takenAt: one === entry && seenUntil === undefined ? before : undefined,
+      subjects: exactThrough === undefined ? undefined : state.num_subjects,
+    };
+  });
   if (!entry.record.followed && !next?.record.followed) return around;
   // A follower also has the values that came and went between two states.
   const { warnings } = await streamSource(repository, source.state);

@@ -1,5 +1,6 @@
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { AccountInfo, AccountLimits, StreamConfig } from "../../jetstream/api-types.ts";
+import { formatBytes } from "../../text/text.ts";
 import type { Refusal } from "./restore-plan.ts";
 
 interface Usage {
@@ -76,7 +77,7 @@ export function withStream(
 }
 
 const mebibytes = (bytes: number): string =>
-  `${(bytes / 2 ** 20).toLocaleString("en", { maximumFractionDigits: 1 })} MiB`;
+  bytes < 2 ** 20 ? formatBytes(bytes) : `${(bytes / 2 ** 20).toLocaleString("en", { maximumFractionDigits: 1 })} MiB`;
 
 /**
  * Limits of the account, or of its tier for this number of replicas, that the restore would exceed. `replaced`: the
@@ -132,9 +133,9 @@ export function limitRefusals(
       refusals.push({
         code: "account-reservation",
         text:
-          `the server reserves ${mebibytes(unpacked * factor)} for the archive during a restore; with max_bytes of ` +
+          `the server reserves ${mebibytes(unpacked * factor)} more for the archive during a restore; with max_bytes of ` +
           `all streams, ${mebibytes(reserved + reserve)}, that exceeds the account's ${mebibytes(limit)}`,
-        hint: "Raise the account's limit, or lower max_bytes until the restore is done: of this stream with --config.",
+        hint: `Until the restore is done, raise the account's limit by ${mebibytes(2 ** 20 + reserved + reserve + unpacked * factor - limit)}, or lower the max_bytes of a stream.`,
       });
     }
   }

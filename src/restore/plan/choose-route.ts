@@ -5,6 +5,7 @@ import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { consumersAhead } from "./consumers-ahead.ts";
 import type { Refusal, RestorePlan, RestoreTarget } from "./restore-plan.ts";
+import { maxBytesMeanwhile } from "./share-quota.ts";
 
 /**
  * A server that rebuilds its duplicate window from a v1 archive steps through every missing sequence: too slow beyond
@@ -16,6 +17,9 @@ const largestGapForV1 = 1_000_000;
  * How many missing sequences after the last message the writer records one by one: see formats/archive/v1-writer.ts.
  */
 const writtenOut = 1024;
+
+/** The files with the configuration, which every v1 archive has beside its messages. */
+const leastMetaBytes = 512;
 
 /** The default duplicate window. Source: nats-server server/stream.go (`StreamDefaultDuplicatesWindow`). */
 const defaultWindowNs = 120_000_000_000;
@@ -59,6 +63,8 @@ export function chooseRoute(
     return facts.needsIndex && rules.readsDeletes ? "as-v1" : "as-is";
   }
   if (!rules.accepts.includes("v2")) return "as-v1";
+  // A server reserves nothing for a v2 archive beyond max_bytes.
+  if (target.tight?.has(config.name) && !saysProgress) return "as-is";
   // Clusters do not keep the creation time, and replicate in the v2 format anyway.
   // But up to 2.15.1, a server rebuilds its duplicate window only from a v1 archive.
   const v1 =
@@ -77,6 +83,18 @@ export function unpackedBytes(route: RestorePlan["route"], facts: ArchiveFacts, 
   if (!versionRules(version).reservesArchive) return 0;
   if (route === "as-v1") return facts.bytes ?? facts.decodedBytes;
   return route === "as-is" && facts.format === "v1" ? facts.decodedBytes : 0;
+}
+
+/** The same, less the part of `max_bytes` that a tight stream gets only after its messages. Pure. */
+export function bytesBeyondMaxBytes(
+  { config, route }: Pick<RestorePlan, "config" | "route">,
+  facts: ArchiveFacts,
+  target: RestoreTarget,
+): number {
+  const unpacked = unpackedBytes(route, facts, target.version);
+  const meanwhile = maxBytesMeanwhile(config, facts, target);
+  if (meanwhile === undefined || unpacked === 0) return unpacked;
+  return Math.max(0, unpacked + leastMetaBytes + Math.max(0, meanwhile) - (config.max_bytes ?? 0));
 }
 
 /**

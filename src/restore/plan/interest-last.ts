@@ -34,7 +34,7 @@ export function configToSend({ api }: Session, prepared: PreparedRestore): Strea
   // 2.9 cannot change the retention, and no server changes a sealed stream.
   const changeable = versionRules(api.serverVersion).readsDeletes && config.sealed !== true;
   const isInterestLast = inSteps && changeable && config.retention === "interest" && facts.consumers.length > 0;
-  if (!isInterestLast && !prepared.isMaxBytesLast) return config;
+  if (!isInterestLast && prepared.firstMaxBytes === undefined) return config;
   // 2.10 restores a missing max_consumers as 0, which no update can change.
   const max_consumers = Number(config.max_consumers ?? 0) || -1;
   return {
@@ -42,7 +42,7 @@ export function configToSend({ api }: Session, prepared: PreparedRestore): Strea
     max_consumers,
     description: interimNames.description(nuid.next()),
     ...(isInterestLast ? { retention: "limits" } : {}),
-    ...(prepared.isMaxBytesLast ? { max_bytes: -1 } : {}),
+    ...(prepared.firstMaxBytes === undefined ? {} : { max_bytes: prepared.firstMaxBytes }),
   };
 }
 

@@ -1,5 +1,7 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 
+type Stream = Pick<StreamInfo, "config">;
+
 /** The subjects of an account as a tree of their tokens. */
 interface Branch {
   /** Positions of the streams that have a subject which ends here. */
@@ -7,13 +9,16 @@ interface Branch {
   next?: Map<string, Branch>;
 }
 
-const trees = new WeakMap<readonly StreamInfo[], Branch>();
+const trees = new WeakMap<readonly Stream[], Branch>();
 
 /**
  * The streams whose subjects can overlap with `subjects`. This saves comparing thousands of restored streams with
  * thousands of existing ones, whose subjects often begin alike. The list `streams` must not change afterwards.
  */
-export function overlapCandidates(streams: readonly StreamInfo[], subjects: readonly string[]): readonly StreamInfo[] {
+export function overlapCandidates<One extends Stream>(
+  streams: readonly One[],
+  subjects: readonly string[],
+): readonly One[] {
   const found = new Set<number>();
   const take = (branch: Branch | undefined): void => {
     for (const at of branch?.streams ?? []) found.add(at);
@@ -29,10 +34,10 @@ export function overlapCandidates(streams: readonly StreamInfo[], subjects: read
     }
   };
   for (const subject of subjects) visit(trees.get(streams) ?? treeOf(streams), subject.split("."));
-  return [...found].sort((a, b) => a - b).map((at) => streams[at] as StreamInfo);
+  return [...found].sort((a, b) => a - b).map((at) => streams[at] as One);
 }
 
-function treeOf(streams: readonly StreamInfo[]): Branch {
+function treeOf(streams: readonly Stream[]): Branch {
   const root: Branch = { streams: [] };
   streams.forEach(({ config }, at) => {
     for (const subject of config.subjects ?? []) {

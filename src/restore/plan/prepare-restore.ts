@@ -20,17 +20,24 @@ import { restoreName } from "./plan-config.ts";
 import { highestSeen } from "./plan-copies.ts";
 import { planRestore } from "./plan-restore.ts";
 import type { RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
+import { maxBytesMeanwhile } from "./share-quota.ts";
 
 /**
- * Whether a stream that takes the place of a deleted one gets its `max_bytes` only after its messages. A server needs
- * room for `max_bytes` and the archive together, and in a cluster no request shows whether it has that. Pure.
+ * The `max_bytes` that a stream has until its messages are there, if that is not its own. A server needs room for
+ * `max_bytes` and the archive together. In a cluster no request shows whether it has that, so a stream that takes the
+ * place of a deleted one does not risk it. Pure.
  */
-export const setsMaxBytesLast = ({ config, route }: RestorePlan, facts: ArchiveFacts, target: RestoreTarget): boolean =>
-  target.clustered &&
-  (config.max_bytes ?? -1) > 0 &&
-  config.sealed !== true &&
-  unpackedBytes(route, facts, target.version) > 0 &&
-  !limitsFor(target.account, config).max_bytes_required;
+export function firstMaxBytes(
+  { config, route }: RestorePlan,
+  facts: ArchiveFacts,
+  target: RestoreTarget,
+  isAfterDeletion: boolean,
+): number | undefined {
+  if ((config.max_bytes ?? -1) <= 0 || config.sealed === true) return undefined;
+  if (unpackedBytes(route, facts, target.version) === 0) return undefined;
+  const isLifted = isAfterDeletion && target.clustered && !limitsFor(target.account, config).max_bytes_required;
+  return isLifted ? -1 : maxBytesMeanwhile(config, facts, target);
+}
 
 /** What a restore is planned from, besides the messages. */
 interface RestoreBasis {
@@ -72,8 +79,8 @@ export interface PreparedRestore extends RestoreBasis {
   /** The facts of the stream as it is sent, with the changed consumers. */
   readonly facts: ArchiveFacts;
   readonly plan: RestorePlan;
-  /** See {@link setsMaxBytesLast}. */
-  readonly isMaxBytesLast: boolean;
+  /** See {@link firstMaxBytes}. */
+  readonly firstMaxBytes: number | undefined;
 }
 
 /** Messages get older during the restore. */
@@ -126,15 +133,15 @@ export function withContent(basis: RestoreBasis, content: Content): PreparedRest
     warnings: [...backup.warnings, ...(content.warnings ?? []), ...planned.warnings],
   };
   const plan = withSurroundings(told, basis, content);
-  const isMaxBytesLast = plan.action === "replace" && setsMaxBytesLast(plan, facts, target);
+  const first = { firstMaxBytes: firstMaxBytes(plan, facts, target, plan.action === "replace") };
   const sent = endingAt(asSent(content, plan), facts.streamLastSequence);
-  const prepared = { source, backup, target, options, edit, live, content, facts: sent, plan, isMaxBytesLast };
+  const prepared = { source, backup, target, options, edit, live, content, facts: sent, plan, ...first };
   return basis.closing ? closed(prepared, basis.closing) : prepared;
 }
 
 /** Whether the server creates the stream with all its messages, or not at all. Pure. */
-export const isAtomic = ({ plan: { route, format }, target }: PreparedRestore): boolean =>
-  !target.clustered && (route === "as-v1" || (route === "as-is" && format === "v1"));
+export const isAtomic = ({ plan: { route, format }, target, firstMaxBytes: first }: PreparedRestore): boolean =>
+  !target.clustered && first === undefined && (route === "as-v1" || (route === "as-is" && format === "v1"));
 
 /** The same restore of a stream that no publisher reaches. That holds also if it is planned again. Pure. */
 export function closed(prepared: PreparedRestore, closing: Closing): PreparedRestore {

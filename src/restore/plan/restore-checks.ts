@@ -3,7 +3,7 @@ import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { leftoversOf, leftoverText, type RestoreLeftover, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import { type VersionRules, versionRules } from "../../jetstream/version-rules.ts";
 import { limitRefusals } from "./account-limits.ts";
-import { duplicatesUntil, sequencesRestart, unpackedBytes } from "./choose-route.ts";
+import { bytesBeyondMaxBytes, duplicatesUntil, sequencesRestart } from "./choose-route.ts";
 import { configRefusals, sourceRefusals } from "./config-refusals.ts";
 import { ConsumerFit } from "./consumer-fit.ts";
 import { gapBytes, messageRefusals, messageWarnings } from "./plan-by-message.ts";
@@ -120,7 +120,7 @@ const checkLimits: RefusalCheck = (one) => {
   const way = oneByOne(one);
   const size = { ...facts, decodedBytes: facts.decodedBytes + (way ? gapBytes(way, facts) : 0) };
   const replaced = outcome === "replace" || outcome === "merge" ? existing : leftoverOf(target, config);
-  return limitRefusals(config, size, target.account, replaced, unpackedBytes(route, facts, target.version));
+  return limitRefusals(config, size, target.account, replaced, bytesBeyondMaxBytes({ config, route }, facts, target));
 };
 
 const checkDuplicates: WarningCheck = ({ source, config, route, rules, now }) => {

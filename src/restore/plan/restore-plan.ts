@@ -56,6 +56,10 @@ export interface RestoreTarget {
   readonly halfMade?: readonly RestoreLeftover[];
   /** These are in neither `streams` nor `missing`, but they still take room. */
   readonly leftovers?: Leftovers;
+  /** What the fullest server can still reserve on disk after the run. Only the system account can tell. */
+  readonly unreservedBytes?: number | undefined;
+  /** The streams of the run that have no room for an archive beside all reservations: see `shareQuota`. */
+  readonly tight?: ReadonlySet<string>;
   readonly maxPayload: number;
 }
 

@@ -7,6 +7,7 @@ import type { Shard } from "../../repository/snapshots/shard.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import type { EventContext } from "../../system/context.ts";
+import { type Route, refuseAcrossSites } from "../choose/choose-sites.ts";
 import type { RunTarget, Times } from "../journal/run-place.ts";
 import type { RunRecord, RunWords } from "../journal/run-record.ts";
 import type { StreamJournal } from "../journal/stream-journal.ts";
@@ -25,6 +26,8 @@ export interface RunRequest {
   /** Names or patterns. Empty: all. */
   readonly streams: readonly string[];
   readonly words: RunWords;
+  /** Between sites that are not both named, a run changes no stream that it has not created. */
+  readonly route?: Route | undefined;
   readonly options: { readonly ifExists: IfExists; readonly dryRun?: boolean | undefined };
   /** Damaged messages are left out. */
   readonly salvage?: boolean | undefined;
@@ -60,6 +63,8 @@ export interface Chosen<Facts> {
 
 /** How one account and a whole site differ. */
 export interface RunKind<Facts> extends Pick<PlanRequest<Facts>, "site" | "findStream"> {
+  /** The names of the live streams that these backups would meet. */
+  readonly existing: (states: readonly StreamState[]) => Promise<readonly string[]>;
   /** Set for one account. */
   readonly session?: Session | undefined;
   readonly target: RunTarget;
@@ -96,15 +101,21 @@ export async function joinRun<Facts extends Timed>(
   const { words, shard } = request;
   const { ifExists, dryRun } = request.options;
   const { session } = kind;
-  const choose = (times: Times): Promise<Chosen<Facts>> =>
-    kind.choose({ ...times, at: times.at ?? (request.at ?? timeIn(request.snapshot))?.toISOString() });
+  const choose = async (times: Times, goesOn = false): Promise<Chosen<Facts>> => {
+    const chosen = await kind.choose({
+      ...times,
+      at: times.at ?? (request.at ?? timeIn(request.snapshot))?.toISOString(),
+    });
+    if (!goesOn) await refuseAcrossSites(request.route, ifExists, () => kind.existing(chosen.states));
+    return chosen;
+  };
   if (!shard) {
     const { record, journal } = await openRecord(
       context,
       { words, repository, target: async () => kind.target },
       session,
     );
-    const { states, facts } = await choose(record.times);
+    const { states, facts } = await choose(record.times, ifExists === "merge" && record.earlier.length > 0);
     record.times = facts.times;
     const alone = { bytes: 0, origins: [], awaits: [], isAwaited: false };
     return {

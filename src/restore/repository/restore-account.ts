@@ -40,6 +40,7 @@ export interface RestoredAccount {
   readonly late: readonly LateShard[];
   /** The backups that were restored lack something. */
   readonly isPartial: boolean;
+  readonly route: RunRequest["route"];
   readonly shard: ShardEnd | undefined;
 }
 
@@ -65,6 +66,12 @@ export async function restoreAccount(
     target: accountTarget(request.connected),
     site: siteOf(api),
     findStream: ({ name }) => api.findStream(name),
+    existing: async (states) => {
+      const { streams, missing } = await api.streams();
+      const live = new Set([...streams.map(({ config }) => config.name), ...missing]);
+      const { as, config } = request.options;
+      return states.map(({ entry }) => as ?? config?.name ?? entry.stream).filter((name) => live.has(name));
+    },
     choose: (times) => choose(repository, request, times),
     share: async ({ states, facts }) => ({ streams: await sizeStates(repository, states), facts }),
   });
@@ -102,7 +109,7 @@ export async function restoreAccount(
     work: async ({ streams }) => (streams.size > 0 ? await restore(streams) : undefined),
   });
   const isPartial = lost.length > 0 || mayLackStreams(request, late);
-  return { results, lost, late, isPartial, shard: await run.end(errorsOf(results)) };
+  return { results, lost, late, isPartial, route: request.route, shard: await run.end(errorsOf(results)) };
 }
 
 function backupRequest(request: AccountRequest, { at, latestAt }: Times): BackupRequest {

@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { streamsOfSite } from "../../jetstream/accounts/site.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { siteOf } from "../../jetstream/site-of.ts";
@@ -44,6 +45,7 @@ export interface RestoredAccounts extends RestoredSite {
   readonly late: readonly LateShard[];
   /** The backups that were restored lack something. */
   readonly isPartial: boolean;
+  readonly route: RunRequest["route"];
   readonly shard: ShardEnd | undefined;
   /** Since the plan was agreed to. */
   readonly seconds: number;
@@ -69,6 +71,11 @@ export async function restoreAllAccounts(
     target: { site },
     site,
     findStream: streamFinder(context, access),
+    // The accounts may be mapped to others, so any stream of such a name counts.
+    existing: async (states) => {
+      const live = new Set([...streamsOfSite(await access.survey(signal)).values()].flat());
+      return [...new Set(states.map(({ entry }) => entry.stream))].filter((name) => live.has(name));
+    },
     choose: (times) => chooseSite(repository, request, times),
     share: (chosen) => shareSite(repository, chosen),
   });
@@ -117,7 +124,15 @@ export async function restoreAllAccounts(
   const shard = restored.isCarriedOut || run.shard ? await run.end(errorsAtEnd(restored, request)) : undefined;
   const isPartial =
     lost.length > 0 || mayLackStreams(request, late) || (await lackingBackups(repository, backup)).length > 0;
-  return { ...restored, lost, late, isPartial, shard, seconds: (clock.monotonic() - began) / 1_000 };
+  return {
+    ...restored,
+    lost,
+    late,
+    isPartial,
+    route: request.route,
+    shard,
+    seconds: (clock.monotonic() - began) / 1_000,
+  };
 }
 
 async function backupOf(

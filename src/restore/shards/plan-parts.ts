@@ -1,11 +1,9 @@
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import { byPlace } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { isOutOfReach, keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import { decodeRecord } from "../../repository/snapshots/stream-record.ts";
 import type { StreamState } from "../../source/choose-state.ts";
-import { inParallel } from "../../system/in-parallel.ts";
+import { readRecords } from "../plan/read-records.ts";
 import { originNames } from "../plan/schedule.ts";
 import { type SizedStream, splitStreams } from "./split-streams.ts";
 
@@ -44,30 +42,11 @@ export async function sizeStates(
   states: readonly StreamState[],
   originsOf = originsInAccount,
 ): Promise<SizedState[]> {
-  const found = new Map<StreamState, Pick<SizedState, "bytes" | "origins">>();
-  const take = (state: StreamState, content: Uint8Array): void => {
-    const {
-      config,
-      state: { bytes, messages },
-    } = decodeRecord(content);
+  const found = await readRecords(repository, states, ({ config, state: { bytes, messages } }, { entry }) => {
     // A followed state has the record of the backup that it continues.
-    const size = (bytes / Math.max(1, messages) || 100) * state.entry.messages;
-    found.set(state, { bytes: Math.round(size), origins: originsOf(state.entry, config) });
-  };
-  const passOver = (error: unknown): void => {
-    if (!isOutOfReach(error)) throw error;
-  };
-  const places = states.map((state) => {
-    const { pack, offset, length } = state.entry.record;
-    return { pack, offset, length, state };
+    const size = (bytes / Math.max(1, messages) || 100) * entry.messages;
+    return { bytes: Math.round(size), origins: originsOf(entry, config) };
   });
-  try {
-    for await (const [{ state }, content] of repository.readPieces(places.sort(byPlace))) take(state, content);
-  } catch (error) {
-    passOver(error);
-    const unread = places.filter(({ state }) => !found.has(state));
-    await inParallel(unread, 16, (one) => repository.readPiece(one).then((bytes) => take(one.state, bytes), passOver));
-  }
   return states.map((state) => ({ key: keyOf(state.entry), state, bytes: 0, origins: [], ...found.get(state) }));
 }
 

@@ -5,7 +5,8 @@ import { isOtherSite } from "../../jetstream/site-of.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { restorePrefix } from "../../repository/restores/restore-objects.ts";
 import { isDamage } from "../../repository/snapshots/latest-entries.ts";
-import { claimName, openClaims, winClaim, withdrawClaim } from "../../repository/store/claims.ts";
+import { claimName, winClaim, withdrawClaim } from "../../repository/store/claims.ts";
+import { withoutWithdrawn } from "../../repository/store/deletions.ts";
 import { listOwn } from "../../repository/store/object-names.ts";
 import type { StoredObject } from "../../repository/store/store.ts";
 import { type Context, clockOf, throwIfCancelled } from "../../system/context.ts";
@@ -119,7 +120,7 @@ async function storePlan(
   const rivals = async (): Promise<readonly StoredObject[] | undefined> => {
     const listed = await listOwn(store, `${next}-`);
     if (listed.some(({ name }) => name === `${next}-plan`)) return undefined;
-    const claims = openClaims(listed.filter(({ name }) => name.includes("-claim-") && name !== claim));
+    const claims = withoutWithdrawn(listed.filter(({ name }) => name.includes("-claim-") && name !== claim));
     const now = claims.length > 0 ? Number(await store.now()) : 0;
     return claims.filter(({ modified }) => now - Number(modified) < claimMs);
   };

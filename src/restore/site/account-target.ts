@@ -1,12 +1,14 @@
-import { claimsOf } from "../../jetstream/accounts/account-jwt.ts";
+import { type Claims, claimsOf } from "../../jetstream/accounts/account-jwt.ts";
 import type { AccountInfo, AccountLimits } from "../../jetstream/api-types.ts";
 import { isAtLeast, parseServerVersion } from "../../jetstream/server-version.ts";
+import { timeText } from "../../text/text.ts";
 import { unlimitedAccount } from "../plan/account-limits.ts";
-import type { RestoreTarget } from "../plan/restore-plan.ts";
+import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
 import type { Host } from "./plan-room.ts";
 
 /** Source: github.com/nats-io/jwt `account_claims.go`. A field that is left out is 0. */
 interface JwtLimits {
+  readonly conn?: number;
   readonly mem_storage?: number;
   readonly disk_storage?: number;
   readonly streams?: number;
@@ -30,6 +32,25 @@ export function accountWith(jwt: string, live: AccountInfo = unlimitedAccount): 
     ...live,
     tiers: Object.fromEntries(tiers.map(([name, tier]) => [name, { ...used(name), limits: limitsOf(tier) }])),
   };
+}
+
+/** Why no stream can be restored into an account with this JWT. `now`: ms since 1970. Pure. */
+export function whyClosed(jwt: string, now: number): Refusal | undefined {
+  const { nbf = 0, nats }: Claims & { readonly nbf?: number } = claimsOf(jwt);
+  const refuse = (code: string, text: string, change: string): Refusal => ({
+    code,
+    text: `the account's JWT ${text}`,
+    hint: `Issue the JWT again ${change}, and push it.`,
+  });
+  if (!accountWith(jwt)) return refuse("account-jetstream", "gives it no JetStream", "with limits for JetStream");
+  if (!(nats?.limits as JwtLimits | undefined)?.conn)
+    return refuse("account-connections", "allows no connection", "with two or more");
+  if (nbf * 1_000 <= now) return undefined;
+  return refuse(
+    "account-start",
+    `is valid only from ${timeText(new Date(nbf * 1_000).toISOString())}`,
+    "without that time",
+  );
 }
 
 const limitsOf = (given: JwtLimits): AccountLimits => ({

@@ -108,8 +108,10 @@ async function compareJwts(
 ): Promise<SiteComparison["differences"][number][]> {
   if (!run.hasResolvers) return [];
   const resolvers = await Resolvers.ask(run.link, run);
-  const jwts = await resolvers.newest(accounts.map(({ target }) => target));
-  return accounts.flatMap(({ target, name: about }) => {
+  // A leaf node may have accounts in its own file.
+  const withJwt = accounts.filter(({ target }) => run.jwts.has(target));
+  const jwts = await resolvers.newest(withJwt.map(({ target }) => target));
+  return withJwt.flatMap(({ target, name: about }) => {
     const [lacking, there] = [resolvers.lacking(target), jwts.get(target)];
     if (lacking.length > 0) return [{ about, text: `its JWT is missing on ${shortNameList(lacking)}` }];
     const isOld = there === undefined || isOlderJwt(there, run.jwts.get(target) ?? "");

@@ -44,9 +44,15 @@ export class OriginFinder {
   find(copy: Named, { name, external }: StreamSource): readonly string[] {
     const namesakes = this.#byName.get(name) ?? [];
     const found = external?.api ? this.follow(copy.account, external.api, name) : copy.account;
-    if (found !== undefined) return namesakes.filter(({ account }) => account === found).map(keyOf);
-    const own = splitIdentity(copy.account).account;
-    return this.#imports.has(own) ? [] : namesakes.filter(({ account }) => account !== copy.account).map(keyOf);
+    const isInFile = ({ account }: Named): boolean => !this.#imports.has(splitIdentity(account).account);
+    if (found === undefined)
+      return isInFile(copy) ? namesakes.filter(({ account }) => account !== copy.account).map(keyOf) : [];
+    const exact = namesakes.filter(({ account }) => account === found);
+    const { domain } = splitIdentity(found);
+    if (exact.length > 0 || domain === splitIdentity(copy.account).domain) return exact.map(keyOf);
+    // A leaf node with accounts in its own file has other names for them than its hub.
+    const there = namesakes.filter(({ account }) => splitIdentity(account).domain === domain);
+    return there.filter((one) => isInFile(one) !== isInFile(copy)).map(keyOf);
   }
 
   /** Follows the request for a consumer, as a server sends it, to the account and domain that answer. */

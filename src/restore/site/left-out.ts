@@ -7,7 +7,7 @@ import type { StreamState } from "../../source/choose-state.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { movedStreams } from "./lost-with-site.ts";
 import type { AccountMap } from "./map-accounts.ts";
-import type { Remainder, SitePlan } from "./site-plan.ts";
+import type { PlannedStream, Remainder, SitePlan } from "./site-plan.ts";
 import type { SiteRun } from "./site-run.ts";
 import type { SiteStream } from "./site-streams.ts";
 
@@ -22,6 +22,8 @@ interface Planned {
   readonly plan: SitePlan;
   readonly streams: ReadonlyMap<string, SiteStream>;
   readonly map: AccountMap;
+  /** Deleted streams that a merge would bring back, if they had a place. */
+  readonly crowdedOut: readonly PlannedStream[];
 }
 
 /** A longer command would be hard to read. */
@@ -30,7 +32,7 @@ const mostNamed = 20;
 /** What the old site had, and a plan does not bring back. */
 export function findLeftOut(run: SiteRun, planned: Planned): Finding[] {
   const { backup, accountMap = [] } = run.options;
-  const { neverBackedUp = [], gone = [] } = backup;
+  const { neverBackedUp = [], gone = [], superseded = [] } = backup;
   const names = new AccountNames(backup.record?.accounts ?? backup.accounts);
   const nameOf = (key: string): string => {
     const slash = key.lastIndexOf("/");
@@ -44,6 +46,10 @@ export function findLeftOut(run: SiteRun, planned: Planned): Finding[] {
     ...(lost.size > mostNamed ? [] : ["--yes"]),
   ];
   const merge = shellCommand`relight restore latest ${named} --all-accounts --if-exists merge ${{ typed }}`;
+  const deleted = gone.map(keyOf).filter((key) => !lost.has(key));
+  const meant = new Set(backup.accounts.map(({ id }) => id));
+  const isOfDeletedAccount = (key: string): boolean =>
+    backup.record !== undefined && !meant.has(splitIdentity(key.slice(0, key.lastIndexOf("/"))).account);
   return [
     ...each([...lost].map(nameOf), {
       code: "lost",
@@ -51,17 +57,27 @@ export function findLeftOut(run: SiteRun, planned: Planned): Finding[] {
       hint: `Bring them back, and keep the newer ones, with: ${merge}`,
     }),
     ...each(neverBackedUp.map(nameOf), { code: "no-backup", text: "the old site had it, but no backup has it" }),
-    ...each(
-      gone
-        .map(keyOf)
-        .filter((key) => !lost.has(key))
-        .map(nameOf),
-      {
+    ...each(deleted.map(nameOf), {
+      code: "gone",
+      text: "it is left out, because the last backup found it deleted",
+      hint: `To get its last backup, name it after the snapshot in this command. To get many, name an earlier time.${
+        deleted.some(isOfDeletedAccount) ? " A deleted account then comes back too, and its users can log in." : ""
+      }`,
+    }),
+    ...superseded.map(({ entry, by }): Finding => {
+      const { takenAt, stream } = entry;
+      const beside = shellCommand`relight restore ${takenAt} ${names.inText(keyOf(entry))} --as ${`${stream}_OLD`}`;
+      return {
         code: "gone",
-        text: "it is left out, because the last backup found it deleted",
-        hint: "To get its last backup, name it after the snapshot in this command. To get many, name an earlier time.",
-      },
-    ),
+        about: nameOf(keyOf(entry)),
+        text: `it is left out, because it was deleted, and the newer stream ${by} has its subjects`,
+        hint: `To get its messages without subjects: ${beside}`,
+      };
+    }),
+    ...planned.crowdedOut.map(({ name, refusals }): Finding => {
+      const text = `it is left out, because it was deleted, and has no place: ${refusals[0]?.text}`;
+      return { code: "gone", about: name, text };
+    }),
   ];
 }
 

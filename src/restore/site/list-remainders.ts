@@ -57,6 +57,7 @@ export function listRemainders({ plan, streams, leftOut }: PlannedSite, end: Sit
         text: "it is another account than in the backup, so applications need credentials for it",
       },
     ),
+    ...plan.warnings.flatMap(({ about, text }) => each(about, { code: "warning", text })),
     ...plan.accounts.flatMap(({ name, warnings }) =>
       warnings.map((text): Finding => ({ code: "warning", about: name, text })),
     ),

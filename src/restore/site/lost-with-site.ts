@@ -1,8 +1,8 @@
 import { ignoring } from "../../errors.ts";
-import { splitIdentity } from "../../jetstream/accounts/site.ts";
+import { isLeaf, splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type RestoreRecord, readRestores } from "../../repository/restores/restore-records.ts";
-import type { RecordedAccount } from "../../repository/sites/site-records.ts";
+import type { RecordedAccount, RecordedSite } from "../../repository/sites/site-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { readAhead } from "../../system/in-parallel.ts";
@@ -27,12 +27,25 @@ export interface Disappearance {
 export async function lostWithSite(
   repository: Repository,
   entries: readonly StreamEntry[],
+  site: Pick<RecordedSite, "servers" | "accounts"> | undefined,
 ): Promise<readonly Disappearance[]> {
   if (entries.every(({ vanishedAt, beforeLosses }) => vanishedAt === null && !beforeLosses)) return [];
-  return await lossesWithoutSurvivor(entries, await readRestores(repository), async ({ record }) => {
+  const restores = await readRestores(repository);
+  const createdOf = async ({ record }: StreamEntry): Promise<string | undefined> => {
     const { created } = (await repository.readRecord(record).catch(ignoring())) ?? {};
     return created && new Date(created).toISOString();
-  });
+  };
+  const losses = await lossesWithoutSurvivor(entries, restores, createdOf);
+  // Nothing outlives a deleted account in a leaf node that only it has used. Its JWT was in the hub, so that is asked.
+  const hubs = new Set(site?.servers.filter((server) => !isLeaf(server)).map(({ domain }) => domain));
+  const gone = new Set(site?.accounts.filter(({ vanishedAt }) => vanishedAt).map(({ id }) => id));
+  const isInHub = ({ account }: Entry): boolean => hubs.has(splitIdentity(account).domain);
+  const isDoubted = (entry: Entry): boolean => !isInHub(entry) && gone.has(splitIdentity(entry.account).account);
+  if (!losses.some(({ entry }) => isDoubted(entry))) return losses;
+  const witnesses = entries.some(isInHub) ? entries.filter((one) => isInHub(one) || isDoubted(one)) : entries;
+  const withHub = await lossesWithoutSurvivor(witnesses, restores, createdOf, () => null);
+  const confirmed = new Set(withHub.map(({ entry }) => entry));
+  return losses.filter(({ entry }) => !isDoubted(entry) || confirmed.has(entry));
 }
 
 type Restore = Pick<RestoreRecord, "account" | "stream" | "at" | "backups" | "fromAccount">;
@@ -48,11 +61,12 @@ export function movedStreams(entries: readonly Entry[], restores: readonly Resto
   );
 }
 
-/** `createdOf` gives undefined if the stream's record cannot be read. */
+/** `createdOf` gives undefined if the stream's record cannot be read. Streams of one `placeOf` are lost together. */
 export async function lossesWithoutSurvivor<Given extends Entry>(
   entries: readonly Given[],
   restores: readonly Restore[],
   createdOf: (entry: Given) => Promise<string | undefined>,
+  placeOf = ({ account }: Given): string | null => splitIdentity(account).domain,
 ): Promise<readonly Disappearance[]> {
   const found: Disappearance[] = [];
   const restoresOf = Map.groupBy(restores, keyOf);
@@ -63,7 +77,7 @@ export async function lossesWithoutSurvivor<Given extends Entry>(
     const restored = (restoresOf.get(keyOf(entry)) ?? []).flatMap(({ at }) => (at <= entry.takenAt ? at : []));
     return { entry, born: created && newestTime([created, ...restored]) };
   };
-  for (const own of Map.groupBy(entries, ({ account }) => splitIdentity(account).domain).values()) {
+  for (const own of Map.groupBy(entries, placeOf).values()) {
     let losses: Disappearance[] = own.flatMap((entry) =>
       entry.vanishedAt === null || moved.has(keyOf(entry))
         ? []

@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { isAccountKey } from "../../jetstream/accounts/account-key.ts";
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { accountIdentity, type SiteAccount, splitIdentity } from "../../jetstream/accounts/site.ts";
 import { shortNameList } from "../../text/text.ts";
@@ -29,7 +30,7 @@ export class AccountMap {
       const target = (fresh.some(({ name }) => name === to) ? new AccountNames(fresh) : this.#names.site).identityOf(
         to,
       );
-      const isKnown = site.accounts.some((one) => one.id === target) || (!site.listsAll && /^A[A-Z2-7]{55}$/.test(to));
+      const isKnown = site.accounts.some((one) => one.id === target) || (!site.listsAll && isAccountKey(to));
       if (!isKnown) throw unknown("the site", to, site.accounts);
       if ((this.#ids.get(id) ?? target) !== target)
         throw new RelightError("USAGE", `--map-account names ${from} twice`);

@@ -76,7 +76,7 @@ export class OtherAccounts implements Elsewhere, AsyncDisposable {
       if (!follows && (await run.judge(session, copy, info)) === "back") return;
       for (const next of copy.copies) await this.#takeAway(next.copy, follows, new Set([...path, copy]));
       const { repository, tool, signal } = run.options;
-      const job = { ...(await safetyInRepository(session, repository, tool)), session };
+      const job = { ...(await safetyInRepository(session, repository.target, tool)), session };
       const isContinued = (await job.journal.unfinished(copy.stream)) !== undefined;
       const entry = { config: withoutAside(info.config), backups: copy.states.map((state) => run.sourceOf(state)) };
       const { deleted } = await takeCopyAway({ signal }, job, { entry, live: info, isContinued });

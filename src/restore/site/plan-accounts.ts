@@ -1,4 +1,4 @@
-import { claimsOf, isOlderJwt } from "../../jetstream/accounts/account-jwt.ts";
+import { claimsOf, isOlderJwt, isSignedByOperator } from "../../jetstream/accounts/account-jwt.ts";
 import type { SiteSurvey } from "../../jetstream/accounts/site.ts";
 import { originsFirst } from "../../jetstream/origins-first.ts";
 
@@ -81,7 +81,8 @@ function decide(
       `Put the operator into their configuration, or pass ${mapping}.`,
     );
   }
-  if (!isTrusted(jwt, site.operators)) {
+  // A resolver stores any JWT. The server checks its issuer only when a user connects.
+  if (!isSignedByOperator(jwt, site.operators)) {
     return refuse(
       "other-operator",
       "its JWT is signed by a key that the servers' operator does not have",
@@ -92,12 +93,6 @@ function decide(
   // A resolver deletes a JWT that has expired.
   const refusal = expiry(jwt, now);
   return { action: refusal ? "refuse" : "push", refusal };
-}
-
-/** A resolver stores any JWT. The server checks its issuer only when a user connects. */
-function isTrusted(jwt: string, operators: readonly string[]): boolean {
-  const { iss } = claimsOf(jwt);
-  return operators.map(claimsOf).some(({ sub, nats }) => sub === iss || nats?.signing_keys?.some((key) => key === iss));
 }
 
 function expiry(jwt: string, now: number): Refusal | undefined {

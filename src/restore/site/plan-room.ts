@@ -71,17 +71,23 @@ export interface Demand {
   readonly bytes: number;
   /** It exists, so its `max_bytes` is reserved already. */
   readonly exists?: boolean | undefined;
+  /** It gets only what the others leave. */
+  readonly isLast?: boolean | undefined;
+}
+
+export interface PlannedRoom {
+  readonly room: DomainRoom;
+  /** Why a stream has no place, by its key. */
+  readonly refusals: ReadonlyMap<string, Refusal>;
+  /** What the fullest server can still reserve on disk afterwards. */
+  readonly unreservedBytes: number;
 }
 
 /**
- * Places the streams of one domain on its servers, the largest first. Returns why a stream has no place, by key. The
- * servers choose by themselves later, so this shows only that there is a way. Pure.
+ * Places the streams of one domain on its servers, the largest first. The servers choose by themselves later, so this
+ * shows only that there is a way. Pure.
  */
-export function planRoom(
-  domain: string | null,
-  given: readonly Host[],
-  demands: readonly Demand[],
-): { readonly room: DomainRoom; readonly refusals: ReadonlyMap<string, Refusal> } {
+export function planRoom(domain: string | null, given: readonly Host[], demands: readonly Demand[]): PlannedRoom {
   const hosts = structuredClone(given);
   const total = (kind: "file" | "memory"): DomainRoom["file"] => ({
     needed: demands.reduce((sum, one) => sum + (kindOf(one) === kind ? sizeOf(one) * replicasOf(one) : 0), 0),
@@ -89,11 +95,14 @@ export function planRoom(
   });
   const room = { domain, servers: hosts.map(({ name }) => name).sort(), file: total("file"), memory: total("memory") };
   const refusals = new Map<string, Refusal>();
-  for (const demand of demands.toSorted((a, b) => sizeOf(b) - sizeOf(a))) {
+  for (const demand of demands.toSorted(
+    (a, b) => Number(a.isLast ?? 0) - Number(b.isLast ?? 0) || sizeOf(b) - sizeOf(a),
+  )) {
     const refusal = hosts.length === 0 ? noServer(domain) : place(demand, hosts);
     if (refusal) refusals.set(demand.key, refusal);
   }
-  return { room, refusals };
+  const withDisk = hosts.filter(({ file }) => file.most > 0);
+  return { room, refusals, unreservedBytes: Math.min(...withDisk.map(({ file }) => file.most - file.reserved)) };
 }
 
 const kindOf = ({ config }: Demand): "file" | "memory" => (config.storage === "memory" ? "memory" : "file");

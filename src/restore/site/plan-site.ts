@@ -9,6 +9,7 @@ import type { Refusal } from "../plan/restore-plan.ts";
 import { continueAfterCopies, startAfterCopied } from "./continue-after-copies.ts";
 import { pinToHomeClusters } from "./home-clusters.ts";
 import { type Finding, findLeftOut } from "./left-out.ts";
+import { loweredLimits } from "./lowered-limits.ts";
 import { AccountMap } from "./map-accounts.ts";
 import { withOtherOrigins } from "./other-origins.ts";
 import { planAccounts } from "./plan-accounts.ts";
@@ -32,7 +33,7 @@ export interface PlannedSite {
 
 /** Looks at the servers and the backups, and changes nothing. Throws USAGE, and the errors of the system account. */
 export async function planSite(run: SiteRun): Promise<PlannedSite> {
-  const { backup, accountMap = [], signal, priority, ifExists } = run.options;
+  const { backup, accountMap = [], signal, ifExists } = run.options;
   const [survey] = await Promise.all([run.access.survey(signal), run.readRecords()]);
   const map = new AccountMap(accountMap, backup.accounts, survey);
   run.servers = survey.servers.length;
@@ -64,7 +65,10 @@ export async function planSite(run: SiteRun): Promise<PlannedSite> {
     const account = byTarget.get(splitIdentity(identity).account) as PlannedAccount;
     const isKnown =
       account.action === "push" || (survey.listsAll && run.jwts.has(account.target) && survey.gaps.length === 0);
-    const isLookedAt = (run.live.has(identity) || !isKnown) && !isDomainMissing(run, splitIdentity(identity).domain);
+    // Only the account sees the streams of a leaf node that does not share the system account.
+    const isUnseen = run.hostsOf(identity).length === 0 && !run.lacking.has(account.target);
+    const isLookedAt =
+      (run.live.has(identity) || !isKnown || isUnseen) && !isDomainMissing(run, splitIdentity(identity).domain);
     garbage.used(streams.length);
     const planned = await planStreams(run, { account, streams, isLookedAt });
     return survey.listsAll ? planned : planned.map(withResolverHint);
@@ -72,20 +76,30 @@ export async function planSite(run: SiteRun): Promise<PlannedSite> {
   const all = (
     await Array.fromAsync(readAhead([...Map.groupBy(own, ({ account }) => account)], 4, planAccount))
   ).flat();
-  const { room, planned } = withRoom(run, withOtherOrigins(all, streams));
-  const work = planned.filter(({ action }) => action !== "refuse" && action !== "skip");
+  const { room, planned: placed } = withRoom(run, withOtherOrigins(all, streams));
+  const hasNoPlace = (one: PlannedStream): boolean => run.isDeleted(one) && one.refusals.some(isLackOfPlace);
+  const [planned, crowdedOut] = [placed.filter((one) => !hasNoPlace(one)), placed.filter(hasNoPlace)];
+  // The others do not wait for a leaf node that may be gone.
+  const isUnseen = ({ account }: PlannedStream): number => Number(run.hostsOf(account).length === 0);
+  const work = planned
+    .filter(({ action }) => action !== "refuse" && action !== "skip")
+    .sort((a, b) => isUnseen(a) - isUnseen(b));
   const steps = planSteps(
     work.map(({ key, account, origins }) => {
       const one = streams.get(key) as SiteStream;
       const waits = one.origins.some(({ origin }) => origin.isMeant && !run.isOwn(origin));
-      return { key, account, origins, waits, priority: priority?.((one.states[0] as StreamState).entry) ?? 0 };
+      return { key, account, origins, waits, priority: run.priorityOf(one) };
     }),
     ifExists === "merge",
   );
   const fits = !planned.some(({ refusals }) => refusals.some(isLackOfRoom));
-  const plan = { room, accounts, streams: planned, steps, fits };
-  return { plan, streams, map, survey, leftOut: findLeftOut(run, { plan, streams, map }) };
+  const warnings = loweredLimits(backup.record?.servers ?? [], survey.servers);
+  const plan = { room, accounts, streams: planned, steps, fits, warnings };
+  return { plan, streams, map, survey, leftOut: findLeftOut(run, { plan, streams, map, crowdedOut }) };
 }
+
+/** Other streams have taken its subjects or its room, or its servers are gone. */
+const isLackOfPlace = ({ code }: Refusal): boolean => /^(site-|account-|subjects$)/.test(code);
 
 const unseenAccount = "the servers have no full resolver, so its JWT is not pushed; check that they know it";
 
@@ -107,6 +121,7 @@ async function accountsOf(
     ...((await resolvers?.newest(targets)) ?? []),
   ]);
   const stored = new Map(backup.accounts.map(({ id, jwt }) => [id, jwt]));
+  run.access.expect(stored);
   const accounts = planAccounts({ backup, site, jwts, map, now: clockOf(run.options).now() });
   return await Array.fromAsync(accounts, async (decided) => {
     const { id, target, action } = decided;
@@ -148,6 +163,7 @@ function withRoom(run: SiteRun, all: readonly PlannedWithDemand[]): { room: Doma
       own.flatMap(({ demand }) => demand ?? []),
     );
     room.push(placed.room);
+    run.unreserved.set(domain, placed.unreservedBytes);
     for (const [key, refusal] of placed.refusals) refusals.set(key, refusal);
   }
   const planned = all.map(({ planned }): PlannedStream => {

@@ -3,14 +3,16 @@ import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StreamState } from "../../source/choose-state.ts";
+import { clockOf } from "../../system/context.ts";
 import { unlimitedAccount, withStream } from "../plan/account-limits.ts";
 import { unlessCancelled } from "../plan/live-copies.ts";
 import { serverOf } from "../plan/observe-target.ts";
 import { checkCopying } from "../plan/plan-checks.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
 import type { Refusal, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
+import { claimOf, shareQuota } from "../plan/share-quota.ts";
 import { targetStreams } from "../plan/target-streams.ts";
-import { accountWith, withHosts } from "./account-target.ts";
+import { accountWith, whyClosed, withHosts } from "./account-target.ts";
 import { type Decision, decideStream, mayPass } from "./decide-stream.ts";
 import type { Demand } from "./plan-room.ts";
 import type { PlannedAccount, PlannedStream } from "./site-plan.ts";
@@ -39,12 +41,6 @@ export const refusalOf = (error: unknown): Refusal => {
 const startsText =
   "its sources get an opt_start_seq, because in memory it would copy everything again; remove that once they have copied a new message";
 
-const noJetStream: Refusal = {
-  code: "account-jetstream",
-  text: "the account's JWT gives it no JetStream",
-  hint: "Issue the JWT again with limits for JetStream, and push it.",
-};
-
 /** Plans them as the engine will, from the limits in the JWT where the site lacks the account. Throws CANCELLED. */
 export async function planStreams(
   run: SiteRun,
@@ -54,7 +50,8 @@ export async function planStreams(
   const identity = streams[0]?.account ?? "";
   const jwt = run.jwts.get(splitIdentity(identity).account);
   if (account.refusal) return refuseAll(account.refusal);
-  if (jwt !== undefined && !accountWith(jwt)) return refuseAll(noJetStream);
+  const closed = jwt === undefined ? undefined : whyClosed(jwt, clockOf(run.options).now());
+  if (closed) return refuseAll(closed);
   await using opened = new AsyncDisposableStack();
   const empty = {
     ...serverOf(new JetStreamApi(run.access.system)),
@@ -69,23 +66,29 @@ export async function planStreams(
     if (session) seen = await run.observeSettled(session, identity, streams);
   } catch (error) {
     unlessCancelled(error);
-    // The streams of a leaf domain that has outlived its hub can be reached only after the push.
-    if (!run.lacking.has(account.target)) return refuseAll(refusalOf(error));
+    // A leaf domain that has outlived its hub can be reached only after the push. An unseen one may still be connecting.
+    if (!run.lacking.has(account.target) && run.hostsOf(identity).length > 0) return refuseAll(refusalOf(error));
     session = undefined;
   }
   const coming = streams.flatMap(({ backup }) => (backup ? [[backup.config.name, backup.config] as const] : []));
-  let target: RestoreTarget = {
+  const limited = {
     ...seen,
     coming: new Map(coming),
     account: (jwt && accountWith(jwt, seen.account)) || seen.account,
   };
+  const shared = shareQuota<SiteStream>(
+    limited,
+    streams,
+    ({ backup }) => backup && claimOf(backup, run.optionsFor("fail")),
+  );
+  let { target } = shared;
   // A cluster may take long over what a killed run has left. The stream's step decides again.
   const unlessUnsettled = (error: unknown): Decision => {
     if (run.options.continues === undefined || !mayPass(error)) throw error;
     return { action: "merge" };
   };
-  const all: PlannedWithDemand[] = [];
-  for (const one of streams) {
+  const all = new Map<SiteStream, PlannedWithDemand>();
+  for (const one of shared.ordered.toSorted((a, b) => Number(run.isDeleted(a)) - Number(run.isDeleted(b)))) {
     try {
       if (one.unreadable) throw one.unreadable;
       const isThere = run.live.get(identity)?.includes(one.stream);
@@ -94,15 +97,15 @@ export async function planStreams(
         ? await decideStream(run, session, seen, one).catch(unlessUnsettled)
         : { action: anew };
       const { planned, demand } = await planStream(run, one, decision, target);
-      all.push({ planned, demand });
+      all.set(one, { planned, demand });
       const existing = targetStreams(seen).byName.get(one.stream);
       if (demand) target = { ...target, account: withStream(target.account, demand.config, demand.bytes, existing) };
     } catch (error) {
       unlessCancelled(error);
-      all.push(refused(one, refusalOf(error)));
+      all.set(one, refused(one, refusalOf(error)));
     }
   }
-  return all;
+  return streams.map((one) => all.get(one) as PlannedWithDemand);
 }
 
 async function planStream(
@@ -132,8 +135,10 @@ async function planStream(
   const ifExists =
     targetStreams(target).byName.has(one.stream) || target.missing.includes(one.stream) ? "merge" : "fail";
   const { plan } = prepareRestore(source, backup, target, run.optionsFor(ifExists));
-  // The plan of the room knows more about replicas.
-  const refusals = plan.refusals.filter(({ code }) => code !== "replicas");
+  // The plan of the room knows more about replicas. A live stream that lacks nothing needs no room for an archive.
+  const refusals = plan.refusals.filter(
+    ({ code }) => code !== "replicas" && !(existing && code === "account-reservation"),
+  );
   const starts = (one.states[0]?.config?.sources ?? []).filter(
     (source) => !one.backup?.config.sources?.includes(source),
   );
@@ -152,7 +157,13 @@ async function planStream(
     demand:
       refusals.length > 0
         ? undefined
-        : { key: one.key, config: plan.config, bytes: lacking, exists: existing !== undefined },
+        : {
+            key: one.key,
+            config: plan.config,
+            bytes: lacking,
+            exists: existing !== undefined,
+            isLast: run.isDeleted(one),
+          },
   };
 }
 

@@ -75,11 +75,11 @@ export class Resolvers {
     return this.#lists.filter(({ ids }) => !ids.has(id)).map(({ server }) => server);
   }
 
-  /** The newest JWT that any server has of each of these accounts. */
+  /** The newest JWT that any server has of each of these accounts. One that no server gives is left out. */
   async newest(accounts: readonly string[]): Promise<Map<string, string>> {
     const jwts = new Map<string, string>();
     await inParallel(accounts, 16, async (id) => {
-      const jwt = await this.#newest(id);
+      const jwt = await this.#newest(id).catch(ignoring("TIMEOUT"));
       if (jwt !== undefined) jwts.set(id, jwt);
     });
     return jwts;

@@ -12,7 +12,7 @@ import { type PlannedSite, planSite } from "./plan-site.ts";
 import { Resolvers } from "./resolvers.ts";
 import type { RestoredSite } from "./restored-site.ts";
 import { failed, runStep } from "./run-step.ts";
-import { isChanging, isSent, type SitePlan } from "./site-plan.ts";
+import { isChanging, isSent, type PlannedAccount, type SitePlan } from "./site-plan.ts";
 import { type RestoreSiteOptions, SiteRun, type SiteStreamResult } from "./site-run.ts";
 import type { SiteStream } from "./site-streams.ts";
 import { Tally } from "./tally.ts";
@@ -43,6 +43,7 @@ export async function restoreSite(access: SiteAccess, options: RestoreSiteOption
       plan,
       isCarriedOut: false,
       pushed: [],
+      toPushAgain: [],
       failedAccounts: [],
       results: [],
       comparison: undefined,
@@ -69,8 +70,14 @@ export async function restoreSite(access: SiteAccess, options: RestoreSiteOption
     results: [...tally.results.values()],
     comparison: options.signal?.aborted ? undefined : await compareSite(run, there, tally.compared, isThere),
   };
-  return { plan, isCarriedOut: true, pushed, ...end, remainders: listRemainders(planned, end) };
+  // The run that was killed may have pushed them.
+  const kept = options.continues === undefined ? [] : there.filter((one) => hasStoredJwt(run, planned, one));
+  const toPushAgain = [...new Set([...pushed, ...kept.map(({ name }) => name)])];
+  return { plan, isCarriedOut: true, pushed, toPushAgain, ...end, remainders: listRemainders(planned, end) };
 }
+
+const hasStoredJwt = (run: SiteRun, { survey }: PlannedSite, { id, target, action }: PlannedAccount): boolean =>
+  action === "keep" && id === target && id !== survey.systemAccount && run.hasResolvers && run.jwts.has(id);
 
 function errorOf(refusals: readonly Refusal[]): RelightError {
   const code = refusals.some((one) => one.code === "exists") ? "STREAM_EXISTS" : "RESTORE_REFUSED";
@@ -102,7 +109,7 @@ async function pushAccounts(
 
 /** Restores the streams that have no result yet, step by step. */
 async function restoreSteps(run: SiteRun, { plan, streams }: PlannedSite, tally: Tally): Promise<void> {
-  const { signal, part, parallel, priority } = run.options;
+  const { signal, part, parallel } = run.options;
   const sizes = new Map(plan.streams.map((one) => [one.key, isSent(one) ? one.bytes : 0]));
   const garbage = new GarbageNudge({ everyBytes: 10 });
   const tasks = plan.steps.map((step, index) => {
@@ -110,7 +117,7 @@ async function restoreSteps(run: SiteRun, { plan, streams }: PlannedSite, tally:
     const own = all.filter((one) => !tally.outcomeOf(one));
     const isLarge = own.length > small.mostStreams || own.some(({ key }) => (sizes.get(key) ?? 0) > largeBytes);
     const isAlone = isLarge || parallel !== undefined;
-    const priorities = all.flatMap(({ states }) => states.map(({ entry }) => priority?.(entry) ?? 0));
+    const priorities = all.map((one) => run.priorityOf(one));
     return {
       key: String(index),
       after: step.after.map(String),

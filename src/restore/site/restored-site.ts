@@ -9,6 +9,8 @@ export interface RestoredSite {
   readonly isCarriedOut: boolean;
   /** The names of the accounts whose JWTs were pushed. */
   readonly pushed: readonly string[];
+  /** The names of the accounts that have the JWT of a backup now. It lets in the users that were revoked since. */
+  readonly toPushAgain: readonly string[];
   /** Accounts that the site did not get. */
   readonly failedAccounts: readonly { readonly name: string; readonly error: RelightError }[];
   readonly results: readonly SiteStreamResult[];

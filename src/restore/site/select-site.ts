@@ -11,6 +11,7 @@ import { timeIn } from "../../repository/snapshots/times.ts";
 import { type Moment, type StreamState, statesOf } from "../../source/choose-state.ts";
 import { findStreams } from "../../source/select-streams.ts";
 import { newestTime } from "../../time/newest-time.ts";
+import { type Superseded, settleSubjects } from "../plan/settle-subjects.ts";
 import { accountsLostWith, lostWithSite } from "./lost-with-site.ts";
 
 /** A site as its backups have it at one moment. */
@@ -25,6 +26,9 @@ export interface SiteBackup {
   readonly others?: readonly StreamState[] | undefined;
   /** Streams that are left out, because the site no longer had them. */
   readonly gone?: readonly StreamEntry[] | undefined;
+  /** "ACCOUNT/STREAM" of the deleted streams that only a merge brings back. They get what the others leave. */
+  readonly deleted?: readonly string[] | undefined;
+  readonly superseded?: readonly Superseded[] | undefined;
   /** Only for `latest`, if backups have seen the new servers. "ACCOUNT/STREAM" of the streams that went with the old ones. */
   readonly lost?: readonly string[] | undefined;
   /** "ACCOUNT/STREAM" of those that the system account saw, and that no backup has. */
@@ -47,7 +51,7 @@ export async function selectSite(repository: Repository, given: SiteSelection): 
   const [record, newest] = await Promise.all([readSiteRecord(repository, { at }), readSiteRecord(repository)]);
   const entries = all.map(({ entry }) => entry);
   const isLatest = snapshot === "latest" && selection.at === undefined;
-  const losses = isLatest ? await lostWithSite(repository, entries) : [];
+  const losses = isLatest ? await lostWithSite(repository, entries, record) : [];
   const lost = new Set(losses.map(({ entry }) => keyOf(entry)));
   const lostAccounts = new Set(accountsLostWith(losses, record?.accounts ?? [], entries));
   const known = new Map(
@@ -58,7 +62,9 @@ export async function selectSite(repository: Repository, given: SiteSelection): 
     (withGone || state.entry.vanishedAt === null || lost.has(keyOf(state.entry))) &&
     known.get(idOf(state))?.vanishedAt === undefined;
   const isWhole = streams.length === 0;
-  const states = isWhole ? all.filter(isThere) : await findNamed(repository, selection, lost);
+  const meant = isWhole ? all.filter(isThere) : await findNamed(repository, selection, lost);
+  const isDeleted = (entry: StreamEntry): boolean => isWhole && entry.vanishedAt !== null && !lost.has(keyOf(entry));
+  const { states, superseded } = await settleSubjects(repository, meant, isDeleted);
   const ids = new Set(states.map(idOf));
   // An earlier JWT would let users in that were revoked since.
   const jwts = new Map(newest?.accounts.map((account) => [account.id, account]));
@@ -71,11 +77,13 @@ export async function selectSite(repository: Repository, given: SiteSelection): 
       hint: hintWith`Name an earlier snapshot or time. See them with: ${suggested`relight snapshots`}`,
     });
   }
-  const chosen = new Set(states.map(({ entry }) => keyOf(entry)));
+  const chosen = new Set(meant.map(({ entry }) => keyOf(entry)));
   const others = all.filter(({ entry }) => !chosen.has(keyOf(entry)));
   return {
     record,
     states,
+    superseded,
+    deleted: states.flatMap(({ entry }) => (isDeleted(entry) ? keyOf(entry) : [])),
     others: others.filter(isThere),
     accounts: [...ids].sort().map((id) => jwts.get(id) ?? { id, name: id, jwt: null }),
     lost: isLatest ? [...lost].filter((key) => chosen.has(key)) : undefined,

@@ -28,10 +28,10 @@ const kills = [{ lines: 1, afterMs: 20 }, { lines: 2 }, { lines: 3, afterMs: 30 
 for (const [version, size, ifExists] of testedCases<readonly [string, 1 | 3, string]>(
   [
     ["2.14", 1, "merge"],
-    ["2.15", 3, "fail"],
+    ["2.15", 1, "fail"],
   ],
   ["2.10", 3, "fail"],
-  ["2.15", 1, "fail"],
+  ["2.15", 3, "fail"],
 )) {
   it(`a killed restore of ${size} on ${version} (${ifExists}) is finished from another host, beside publishers and backups`, async () => {
     await using story = await SiteStory.start({ version, size, accounts });

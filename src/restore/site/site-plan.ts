@@ -8,8 +8,16 @@ export interface SitePlan {
   readonly accounts: readonly PlannedAccount[];
   readonly streams: readonly PlannedStream[];
   readonly steps: readonly SiteStep[];
-  /** False: a stream is refused for lack of servers, tags or space, or by its account's limits. */
+  /** False: a stream is refused for lack of servers, tags or space. The limits of one account do not count. */
   readonly fits: boolean;
+  /** Where the servers allow less than the old ones. */
+  readonly warnings: readonly SiteWarning[];
+}
+
+export interface SiteWarning {
+  /** The names of the servers. */
+  readonly about: readonly string[];
+  readonly text: string;
 }
 
 /** What the servers of one domain have, and what the restore needs. Bytes count every replica. */
@@ -80,14 +88,14 @@ export interface Remainder {
     | "new-users"
     | "held"
     | "warning";
-  /** The names of the accounts or streams. */
+  /** The names of the accounts, streams or servers. */
   readonly about: readonly string[];
   readonly text: string;
   readonly hint?: string | undefined;
 }
 
 /** Whether a refusal says that the site is too small. Pure. */
-export const isLackOfRoom = ({ code }: Refusal): boolean => /^(site|account)-/.test(code);
+export const isLackOfRoom = ({ code }: Refusal): boolean => code.startsWith("site-");
 
 /** Whether the backup of a stream goes to the servers. Pure. */
 export const isSent = ({ action }: PlannedStream): boolean => action === "create" || action === "merge";

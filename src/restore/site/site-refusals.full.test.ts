@@ -17,7 +17,7 @@ import { LocalServer } from "../../drill/servers/local-server.ts";
 const inSeconds = (seconds: number): Date => new Date(Date.now() + seconds * 1_000);
 
 describe("the restore of a site", () => {
-  it("changes nothing if servers, tags, space, a domain or an account's limit are lacking", async () => {
+  it("changes nothing if servers, tags, space or a domain are lacking", async () => {
     const accounts = [{ name: "SHOP", leaf: true }, "TIGHT"];
     await using story = await SiteStory.start({ size: 3, leaf: true, accounts, server: () => ({ tags: ["ssd"] }) });
     const { site } = story;

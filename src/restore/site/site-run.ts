@@ -17,7 +17,7 @@ import { askedOn, expectBackup, judgeStream, type Verdict } from "../../source/j
 import { RepositorySource } from "../../source/repository-source.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { type Context, clockOf } from "../../system/context.ts";
-import { retry, until } from "../../system/until.ts";
+import { type Patience, retry, until } from "../../system/until.ts";
 import type { JobProgress } from "../job/job-meter.ts";
 import { observeTarget } from "../plan/observe-target.ts";
 import type { IfExists, RestoreOptions, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
@@ -110,12 +110,16 @@ export class SiteRun {
   /** The accounts that some resolver lacks. A leaf node cannot connect for them yet. */
   readonly lacking = new Set<string>();
   hosts: readonly Host[] = [];
+  /** By domain: see `RestoreTarget.unreservedBytes`. */
+  readonly unreserved = new Map<string | null, number>();
   /** How many servers answer the system account. */
   servers = 1;
   systemAccount: string | null = null;
   /** Whether any of them has a full resolver. */
   hasResolvers = false;
   readonly #began: number;
+  readonly #deleted: ReadonlySet<string>;
+  #unseenUntil: number | undefined;
   #restores: ReadonlyMap<string, readonly RestoreRecord[]> = new Map();
   #merging: ReadonlyMap<string, unknown> = new Map();
 
@@ -123,13 +127,14 @@ export class SiteRun {
     this.access = access;
     this.options = options;
     this.#began = clockOf(options).monotonic();
+    this.#deleted = new Set(options.backup.deleted);
     this.link = access.link(options.signal);
   }
 
   /** Reads what earlier restores have recorded. Throws the repository's read errors. */
   async readRecords(): Promise<void> {
-    const { repository } = this.options;
-    const [restores, reports] = await Promise.all([readRestores(repository), readMergeReports(repository)]);
+    const { target } = this.options.repository;
+    const [restores, reports] = await Promise.all([readRestores(target), readMergeReports(target)]);
     this.#restores = Map.groupBy(restores, keyOf);
     this.#merging = unfinishedMerges(reports, restores);
   }
@@ -145,6 +150,16 @@ export class SiteRun {
 
   isOwn({ key, isMeant }: SiteStream): boolean {
     return isMeant && (this.options.part?.has(key) ?? true);
+  }
+
+  /** Whether somebody has deleted the stream, and only a merge of the whole site brings it back. */
+  isDeleted({ key }: Pick<SiteStream, "key">): boolean {
+    return this.#deleted.has(key);
+  }
+
+  priorityOf(stream: SiteStream): number {
+    if (this.isDeleted(stream)) return Number.MIN_SAFE_INTEGER;
+    return this.options.priority?.((stream.states[0] as StreamState).entry) ?? 0;
   }
 
   sourceOf(state: StreamState): BackupSource {
@@ -174,25 +189,37 @@ export class SiteRun {
   }
 
   /** The same, but it waits until JetStream answers the account. */
-  openWhenReady(account: string, streams: readonly SiteStream[]): Promise<Session> {
+  async openWhenReady(account: string, streams: readonly SiteStream[]): Promise<Session> {
+    await using opened = new AsyncDisposableStack();
+    let session: Session | undefined;
     let tries = 0;
     const open = async (): Promise<Session> => {
       tries++;
-      await using opened = new AsyncDisposableStack();
-      const session = opened.use(await this.open(account, streams));
+      // Each login asks all servers for its account. That keeps a leaf node with a cache from fetching the JWT.
+      if (session?.api.connection.isClosed() !== false) session = opened.use(await this.open(account, streams));
       await session.api.accountInfo();
-      opened.move();
       return session;
     };
     const isPassing = (error: unknown): boolean =>
       isRelightError(error, "JETSTREAM_UNAVAILABLE", "TIMEOUT", "CONNECT_FAILED") ||
       (isRelightError(error, "AUTH_FAILED") && tries < refusedTries);
-    return retry(this.options, timings.pushedAccount, open, isPassing);
+    const ready = await retry(this.options, this.#patienceFor(account), open, isPassing);
+    opened.move();
+    return ready;
+  }
+
+  /** Nothing shows whether an unseen leaf node runs. They all share one wait, or each that is gone would add its own. */
+  #patienceFor(account: string): Patience {
+    if (this.hostsOf(account).length > 0) return timings.pushedAccount;
+    const now = clockOf(this.options).monotonic();
+    this.#unseenUntil ??= now + timings.pushedAccount.withinMs;
+    return { ...timings.pushedAccount, withinMs: Math.max(0, this.#unseenUntil - now) };
   }
 
   /** Throws what `observeTarget` throws. */
   async observe(session: Session, account: string): Promise<RestoreTarget> {
-    return withHosts(await observeTarget(session), this.hostsOf(account));
+    const unreservedBytes = this.unreserved.get(splitIdentity(account).domain);
+    return { ...withHosts(await observeTarget(session), this.hostsOf(account)), unreservedBytes };
   }
 
   /**

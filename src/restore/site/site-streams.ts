@@ -9,6 +9,7 @@ import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { originsOf } from "../plan/copying-rules.ts";
 import { unlessCancelled } from "../plan/live-copies.ts";
+import { sizeOf } from "../plan/share-quota.ts";
 import { OriginFinder } from "./find-origins.ts";
 import type { SiteBackup } from "./select-site.ts";
 
@@ -26,7 +27,12 @@ export interface SiteStream {
   /** Oldest first. */
   states: readonly StreamState[];
   /** As its first backup has them. Undefined if that cannot be read. */
-  backup?: { readonly config: StreamConfig; readonly lastSequence: number; readonly lastTime: string | null };
+  backup?: {
+    readonly config: StreamConfig;
+    readonly lastSequence: number;
+    readonly lastTime: string | null;
+    readonly bytes: number;
+  };
   unreadable?: RelightError;
   readonly origins: Link[];
   readonly copies: Link[];
@@ -74,7 +80,7 @@ export async function readSiteStreams(
     garbage.used(1);
     try {
       const { config, facts } = await sourceOf(one.states[0] as StreamState).describe(signal);
-      one.backup = { config, lastSequence: facts.streamLastSequence, lastTime: facts.lastTime };
+      one.backup = { config, lastSequence: facts.streamLastSequence, lastTime: facts.lastTime, bytes: sizeOf(facts) };
       // A backup may have seen the temporary stream of a restore.
       if (restoreLeftover(config)?.kind === "origin") streams.delete(one.key);
     } catch (error) {

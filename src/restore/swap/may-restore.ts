@@ -7,12 +7,12 @@ import { interimNames, restoreLeftover } from "../../jetstream/restore-leftovers
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { formatBytes } from "../../text/text.ts";
-import { unpackedBytes } from "../plan/choose-route.ts";
+import { bytesBeyondMaxBytes } from "../plan/choose-route.ts";
 import { configToSend, lateConsumers } from "../plan/interest-last.ts";
 import { serverOf } from "../plan/observe-target.ts";
 import { gapBytes } from "../plan/plan-by-message.ts";
 import { planWayBack } from "../plan/plan-restore.ts";
-import { type PreparedRestore, prepareRestore, refusal, setsMaxBytesLast } from "../plan/prepare-restore.ts";
+import { firstMaxBytes, type PreparedRestore, prepareRestore, refusal } from "../plan/prepare-restore.ts";
 import { readContent } from "../plan/read-content.ts";
 import { noWayBack } from "../plan/restore-checks.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
@@ -44,7 +44,7 @@ export async function requireWayBack(session: Session, source: BackupSource): Pr
   const facts = content.format === "v1" ? content : { ...content, decodedBytes: existing.state.bytes };
   const plan = planWayBack({ config, facts, expired: 0 }, target);
   const described = prepareRestore(source, backup, target, { ifExists: "replace" });
-  const back = { ...described, facts, plan, isMaxBytesLast: setsMaxBytesLast(plan, facts, target) };
+  const back = { ...described, facts, plan, firstMaxBytes: firstMaxBytes(plan, facts, target, true) };
   if (plan.refusals.length > 0) throw refusal(back);
   await requirePermissions(session, back);
   const unpublishable = plan.route === "by-message" ? (await readContent(back, {})).unpublishable : undefined;
@@ -79,14 +79,14 @@ async function requirePermissions(session: Session, prepared: PreparedRestore): 
  */
 async function askServer(
   { api }: Session,
-  { plan, facts }: PreparedRestore,
+  { plan, facts, target }: PreparedRestore,
   existing: StreamInfo,
 ): Promise<Refusal | undefined> {
-  const { config, route } = plan;
+  const { config } = plan;
   // A single server still counts the reservation of the existing stream.
   const isCounted = !api.connection.info?.cluster && existing.config.storage === (config.storage ?? "file");
   const freed = isCounted ? Math.max(0, existing.config.max_bytes ?? 0) : 0;
-  const needed = Math.max(0, config.max_bytes ?? 0) + unpackedBytes(route, facts, api.serverVersion);
+  const needed = Math.max(0, config.max_bytes ?? 0) + bytesBeyondMaxBytes(plan, facts, target);
   const asked = { config: { ...config, max_bytes: needed > freed ? needed - freed : -1 }, state: {} };
   try {
     await api.request(`STREAM.RESTORE.${plan.stream}`, asked);

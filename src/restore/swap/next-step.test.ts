@@ -4,8 +4,8 @@ import fc from "fast-check";
 import { ModelRunner, type RunnerSetting } from "../../../test/support/swap-model/model-runner.ts";
 import { type ModelAccident, ModelWorld } from "../../../test/support/swap-model/model-world.ts";
 import { isLong, testSeed } from "../../../test/support/tested-versions.ts";
-import type { SwapState } from "./next-step.ts";
-import { planOf } from "./swap-facts.ts";
+import { afterSetback, type SwapState } from "./next-step.ts";
+import { planOf, type SetbackCause, type SwapFact } from "./swap-facts.ts";
 
 /** What may happen between two requests of a run. */
 const disturbances = ["kill", "second-runner", "controller", "publisher", "fails", "lost-answer"] as const;
@@ -175,5 +175,20 @@ describe(`the loop of a swap, against a model (RELIGHT_SEED=${testSeed})`, () =>
       "transferred",
     ]);
     assert.deepEqual([...seen.ends].sort(), ["done", "given-up", "stopped", undefined]);
+  });
+});
+
+describe("a creation in a cluster", () => {
+  const planned = { kind: "planned", work: "create", keeps: false, isContinued: false } as SwapFact;
+  const setbacks = (cause: SetbackCause, count: number): SwapFact[] => Array(count).fill({ kind: "setback", cause });
+
+  it("is asked for again and again while it goes to a dead server, but not for ever", () => {
+    assert.deepEqual(afterSetback([planned, ...setbacks("misplaced", 11)]), { pauseMs: 0 });
+    assert.equal(afterSetback([planned, ...setbacks("misplaced", 12)]), "stop");
+  });
+
+  it("waits for a name only if it has deleted a stream of that name itself", () => {
+    assert.equal(afterSetback([planned, ...setbacks("contested", 1)]), "stop");
+    assert.deepEqual(afterSetback([planned, { kind: "deleting" }, ...setbacks("contested", 1)]), { pauseMs: 1_000 });
   });
 });

@@ -158,9 +158,10 @@ export function afterSetback(facts: readonly SwapFact[]): { readonly pauseMs: nu
   const setbacks = allOf(since(facts, "gave-up"), "setback");
   const cause = setbacks.at(-1)?.cause;
   const isRestored = since(facts, "planned", "gave-up", "deleting").some(({ kind }) => kind === "restored");
+  if (cause === "misplaced" && setbacks.length < mostAttempts) return { pauseMs: 0 };
   if (work === "create") {
-    // It has nothing to put back. A cluster needs a while to clear a killed restore away.
-    const isLeftBehind = isContinued && (cause === "contested" || cause === "timeout");
+    // It has nothing to put back. A cluster needs a while to clear a killed or a deleted restore away.
+    const isLeftBehind = (isContinued || hasDeleted(facts)) && (cause === "contested" || cause === "timeout");
     const mayPass = isRestored ? cause === "timeout" : isLeftBehind || cause === "no-receiver";
     return mayPass && setbacks.length < mostFailures ? { pauseMs: 1_000 } : "stop";
   }

@@ -1,7 +1,7 @@
 import { withoutAside } from "../../jetstream/aside.ts";
 import type { History } from "../../source/merge/history.ts";
 import { mergeHistories } from "../../source/merge/merge-histories.ts";
-import { type PreparedRestore, prepareRestore, setsMaxBytesLast } from "../plan/prepare-restore.ts";
+import { firstMaxBytes, type PreparedRestore, prepareRestore } from "../plan/prepare-restore.ts";
 import { verifyRestore } from "../plan/read-content.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { closedConfig } from "./closed-config.ts";
@@ -22,5 +22,5 @@ export async function preparePutBack({ taken, mayClose }: Sending, target: Resto
   // The stream is gone, so an estimate must not stop its return. Expired messages would be gone in any case.
   const refusals = prepared.plan.refusals.filter(({ code }) => code !== "max-age" && !code.startsWith("account-"));
   const plan = { ...prepared.plan, refusals, action: refusals.length > 0 ? "refuse" : "merge" } as const;
-  return { ...prepared, plan, isMaxBytesLast: setsMaxBytesLast(plan, prepared.facts, target) };
+  return { ...prepared, plan, firstMaxBytes: firstMaxBytes(plan, prepared.facts, target, true) };
 }

@@ -22,6 +22,7 @@ export function causeOf(error: unknown): SetbackCause {
   if (context.overtaken) return "consumers";
   if (context.isScaleUp === true) return "no-scale";
   if (code === "STREAM_EXISTS" || code === "SOURCE_CHANGED" || code === "STREAM_NOT_FOUND") return "contested";
+  if (context.isMisplaced === true) return "misplaced";
   if (context.noReceiver === true) return "no-receiver";
   return code === "TIMEOUT" ? "timeout" : "failure";
 }

@@ -46,13 +46,15 @@ export interface Saved {
 /**
  * `contested`: somebody else has changed the stream or taken its name. `consumers`: somebody was quicker with a
  * consumer. `no-scale`: a single replica could not get the others. `no-receiver`: no server took the archive.
- * `dangerous`: any further request could do harm.
+ * `misplaced`: the cluster chose a dead server for the archive, and chooses anew each time. `dangerous`: any further
+ * request could do harm.
  */
 export type SetbackCause =
   | "contested"
   | "consumers"
   | "no-scale"
   | "no-receiver"
+  | "misplaced"
   | "timeout"
   | "failure"
   | "cancelled"

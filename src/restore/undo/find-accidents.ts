@@ -108,7 +108,8 @@ export class Accidents {
   }
 
   static async open(repository: Repository, session: Session): Promise<Accidents> {
-    const [restores, reports] = await Promise.all([readRestores(repository), readMergeReports(repository)]);
+    const { target } = repository;
+    const [restores, reports] = await Promise.all([readRestores(target), readMergeReports(target)]);
     return new Accidents(repository, session, restores, reports);
   }
 
@@ -232,7 +233,9 @@ export class Accidents {
     if (!isBucketName(last.stream) || (loss && loss !== "messages-lost") || isUndone(this.#since(last), last))
       return undefined;
     const record = last.record.followed ? (await this.#snapshotOf(last)).record : known;
-    const found = await findMassDeletion({}, this.#session.api, record, info).catch(ignoring());
+    const found = await findMassDeletion({}, this.#session.api, record, info).catch(
+      ignoring("STREAM_NOT_FOUND", "SNAPSHOT_UNSUPPORTED"),
+    );
     return found && { keys: found.deleted, upTo: info.state.last_seq };
   }
 

@@ -11,7 +11,8 @@ export async function makeDirectory(path: string): Promise<void> {
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === "EEXIST" && (await isDirectory(path))) return;
-    if (code !== "ENOENT" || dirname(path) === path || (await isDirectory(dirname(path)))) throw error;
+    if (code !== "ENOENT" || dirname(path) === path) throw error;
+    // Another writer may have made the parent just now, so it is tried once more either way.
     await makeDirectory(dirname(path));
     await mkdir(path, { mode: 0o700 }).catch(async (again: NodeJS.ErrnoException) => {
       if (again.code !== "EEXIST") throw again;

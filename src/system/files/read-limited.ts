@@ -2,6 +2,7 @@ import { closeSync, createReadStream, openSync, readSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { type ErrorCode, RelightError } from "../../errors.ts";
 import { fileSystemFailure } from "./file-system-error.ts";
+import { requirePath } from "./require-path.ts";
 
 /** The most MiB in each kind of file that people write or name. docs/limits.md states them. */
 const largest = {
@@ -25,12 +26,14 @@ const limitOf = ({ kind }: LimitedFile): number => largest[kind] * 1024 * 1024;
 
 /** Reads a file, or refuses it at its limit. It counts what it reads, because a pipe has no size. */
 export async function readLimited(path: string, file: LimitedFile): Promise<Buffer> {
+  requirePath(path, file.code, file.kind);
   const { onError = fileSystemFailure(`cannot read ${path}`) } = file;
   return withinLimit(await buffer(createReadStream(path, { end: limitOf(file) })).catch(onError), path, file);
 }
 
 /** The same, for callers that cannot wait. */
 export function readLimitedSync(path: string, file: LimitedFile): Buffer {
+  requirePath(path, file.code, file.kind);
   const { onError = fileSystemFailure(`cannot read ${path}`) } = file;
   const bytes = Buffer.allocUnsafe(limitOf(file) + 1);
   let [length, handle]: [number, number | undefined] = [0, undefined];

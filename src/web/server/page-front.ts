@@ -103,6 +103,7 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   NOT_ALLOWED: 403,
   LOCKED: 409,
   PLAN_OUTDATED: 409,
+  SITE_MISMATCH: 409,
 };
 
 function statusOf({ code, exitCode }: RelightError): number {

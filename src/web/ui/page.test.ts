@@ -102,7 +102,8 @@ describe("the page in a browser", () => {
     await tabTo("APP/ORDERS");
     await page.keyboard.press("Enter");
     await role("heading", "Wrong: ORDERS").waitFor();
-    assert.equal(await page.title(), "ORDERS · Relight");
+    // The title changes a moment after the view.
+    await eventually(async () => assert.equal(await page.title(), "ORDERS · Relight"));
 
     await tabTo("Look at the time before");
     await page.keyboard.press("Enter");

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { testedVersions } from "../tested-versions.ts";
+import { testedCases, testedVersions } from "../tested-versions.ts";
 import type { Round } from "./plan-round.ts";
 import { playRounds, tellRound } from "./play-rounds.ts";
 
@@ -32,7 +32,7 @@ describe("accidents with a controller", () => {
     it(`MG-21: are undone on ${version} after a kill while the stream has one replica`, () =>
       areUndone(
         version,
-        [false, true].flatMap((isSent) => {
+        testedCases([true], false).flatMap((isSent) => {
           const kill = { after: "scale", requests: 0, isSent } as const;
           return [
             { ...purge, kill },
@@ -57,7 +57,7 @@ describe("accidents with a controller", () => {
   });
 
   it("MG-09: are undone after a kill while a stream in memory mirrors its temporary one", async () => {
-    const rounds = [3, 4, 5, 6].map(
+    const rounds = testedCases([4, 5], 3, 6).map(
       (requests): Round => ({
         ...purge,
         number: requests,
@@ -74,5 +74,5 @@ describe("accidents with a controller", () => {
   });
 
   it("MG-22: leave a work queue on 2.15 with consumers that deliver everything", () =>
-    areUndone("2.15", [queue, queue, queue]));
+    areUndone("2.15", testedCases([queue], queue, queue)));
 });

@@ -22,6 +22,7 @@ export const clientKinds = [
 export type ClientKind = (typeof clientKinds)[number] | "go watch";
 
 const natsPy = "nats-py==2.17.0";
+const mostStarts = 4;
 const here = import.meta.dirname;
 
 /** A program that reads a stream, and is never restarted. */
@@ -42,6 +43,17 @@ export class RealClient implements Disposable {
 
   /** Builds or installs the client at its first use. Its durable consumer is {@link consumerOf} its kind. */
   static async start(kind: ClientKind, url: string, stream: string): Promise<RealClient> {
+    // A client gives its first request 5 s, and a cluster on a busy machine can take longer.
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await RealClient.#start(kind, url, stream);
+      } catch (error) {
+        if (attempt === mostStarts) throw error;
+      }
+    }
+  }
+
+  static async #start(kind: ClientKind, url: string, stream: string): Promise<RealClient> {
     const [language, way = ""] = kind.split(" ");
     const { command, env } = await programOf(language);
     const args = [...command.slice(1), url, way, stream, consumerOf(kind)];

@@ -102,3 +102,9 @@ export const azureError = (status: number, code: string): Answered => ({
   headers: { "content-type": "application/xml", "x-ms-error-code": code, "x-ms-request-id": "1" },
   body: `<?xml version="1.0"?><Error><Code>${code}</Code><Message>refused\nRequestId:1</Message></Error>`,
 });
+
+/** Gives every DELETE this answer, and leaves the other requests to `others`. */
+export const refusingDeletions =
+  (answer: Answered, others: Meddle = (_, forward) => forward()): Meddle =>
+  async (asked, forward) =>
+    asked.method === "DELETE" ? answer : await others(asked, forward);

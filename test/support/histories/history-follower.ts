@@ -4,10 +4,15 @@ import { type FollowOptions, followStreams } from "../../../src/backup/follow/fo
 import { followText } from "../../../src/backup/follow/follow-text.ts";
 import type { Session } from "../../../src/jetstream/session.ts";
 import type { Repository } from "../../../src/repository/repository.ts";
+import type { Conditions } from "./plan-conditions.ts";
 
 /** Deletions are listed a little later than messages are read. */
 const settledMs = 1_200;
 const patienceMs = 120_000;
+
+/** The earliest time of this host that a time of the store can mean. A bucket tells whole seconds. */
+export const earliestTime = (time: string, { storeClockMs }: Conditions): number =>
+  Date.parse(time) - storeClockMs - (storeClockMs === 0 ? 0 : 1_000);
 
 /** What `relight backup --follow` does, all through a history. */
 export class HistoryFollower implements AsyncDisposable {
@@ -18,7 +23,8 @@ export class HistoryFollower implements AsyncDisposable {
   #confirmedAt = 0;
   #failure: unknown;
 
-  constructor(repository: Repository, open: () => Promise<Session>, snapshotEveryMs: number) {
+  constructor(repository: Repository, open: () => Promise<Session>, conditions: Conditions) {
+    const { snapshotEveryMs, crowd } = conditions;
     const connect: FollowOptions["connect"] = async () => {
       if (this.#session?.api.connection.isClosed() ?? true) this.#session = await open();
       return { sessions: [this.#session as Session], unreachable: [] };
@@ -31,8 +37,9 @@ export class HistoryFollower implements AsyncDisposable {
       onEvent: (event) => this.#said.push(followText(event)),
       onSnapshot: ({ snapshot }) =>
         this.#said.push(["snapshot", ...snapshot.unexpected.map(({ code }) => code)].join(" ")),
-      onConfirmed: async ([stream]) => {
-        this.#confirmedAt = Date.parse(stream?.at ?? "") || 0;
+      onConfirmed: async (streams) => {
+        const times = streams.map(({ at }) => earliestTime(at, conditions));
+        this.#confirmedAt = streams.length > crowd ? Math.min(...times) : 0;
       },
     }).catch((error: unknown) => {
       this.#failure = error;

@@ -3,9 +3,12 @@ import { backupToRepository } from "../../../src/backup/repository/backup-to-rep
 import { openSettingsSession } from "../../../src/jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../../../src/jetstream/connection/resolve-connection-settings.ts";
 import type { Session } from "../../../src/jetstream/session.ts";
+import { newestEntries } from "../../../src/repository/log/latest-followed.ts";
 import { newKeyPair } from "../../../src/repository/packs/keys.ts";
 import { Repository } from "../../../src/repository/repository.ts";
+import type { StreamEntry } from "../../../src/repository/snapshots/snapshot.ts";
 import { DiskStore } from "../../../src/repository/store/disk/disk-store.ts";
+import type { Store } from "../../../src/repository/store/store.ts";
 import { verifyAndReport } from "../../../src/repository/verify/verify-repository.ts";
 import type { RestoreOptions } from "../../../src/restore/plan/restore-plan.ts";
 import { restoreStreams } from "../../../src/restore/restore-streams.ts";
@@ -13,26 +16,41 @@ import { exitCodeOfRun } from "../../../src/results/exit-code-of.ts";
 import { repositorySources } from "../../../src/source/repository-source.ts";
 import { selectStreams } from "../../../src/source/select-streams.ts";
 import { HistoryFollower } from "./history-follower.ts";
+import type { Conditions } from "./plan-conditions.ts";
 
 const tool = "relight test";
+
+export interface RepositoryPlace {
+  readonly directory: string;
+  readonly account: string;
+  /** The stream of the history. */
+  readonly stream: string;
+  /** Default: in the directory. */
+  readonly store?: Store | undefined;
+}
 
 /** Relight with one repository: what its commands do, without a process for each. The only door to the product. */
 export class HistoryRepository {
   readonly #directory: string;
   readonly #account: string;
+  readonly #stream: string;
+  readonly #store: Store;
   readonly #identity: string;
 
-  private constructor(directory: string, account: string, identity: string) {
+  private constructor({ directory, account, stream, store }: RepositoryPlace, identity: string) {
     this.#directory = directory;
     this.#account = account;
+    this.#stream = stream;
+    this.#store = store ?? new DiskStore(join(directory, "repository"));
     this.#identity = identity;
   }
 
-  static async init(directory: string, account: string): Promise<HistoryRepository> {
+  static async init(place: RepositoryPlace): Promise<HistoryRepository> {
     // Keys, because deriving them from a password takes long at every opening.
     const { identity, recipient } = await newKeyPair();
-    await Repository.init(new DiskStore(join(directory, "repository")), { recipients: [recipient] });
-    return new HistoryRepository(directory, account, identity as string);
+    const made = new HistoryRepository(place, identity as string);
+    await Repository.init(made.#store, { recipients: [recipient] });
+    return made;
   }
 
   /** Returns the snapshot and what the backup said. Throws unless the command would end with 0 or 16. */
@@ -47,15 +65,26 @@ export class HistoryRepository {
     return { snapshot: id, said: [`exit ${exitCode}`, ...how, ...unexpected.map(({ code }) => code)].join(", ") };
   }
 
-  async follow(url: string, snapshotEveryMs: number): Promise<HistoryFollower> {
-    return new HistoryFollower(await this.#open(), () => this.#connect(url), snapshotEveryMs);
+  async follow(url: string, conditions: Conditions): Promise<HistoryFollower> {
+    let repository = await this.#open();
+    if (conditions.isWriteOnly) {
+      const { identity, recipient } = await newKeyPair();
+      await repository.keyRing.add({ recipients: [recipient] }, { messages: false });
+      repository = await Repository.open(this.#store, { identities: [identity as string] });
+    }
+    return new HistoryFollower(repository, () => this.#connect(url), conditions);
+  }
+
+  /** The last state of each stream. `status` counts the loss from its time. */
+  async latest(): Promise<ReadonlyMap<string, StreamEntry>> {
+    return new Map([...(await newestEntries(await this.#open())).values()].map((entry) => [entry.stream, entry]));
   }
 
   /** `snapshot`: an id, "latest" or a time. */
   async restore(url: string, snapshot: string, chosen: RestoreOptions): Promise<void> {
     await using session = await this.#connect(url);
     const repository = await this.#open();
-    const states = await selectStreams(repository, { snapshot, streams: [] });
+    const states = await selectStreams(repository, { snapshot, streams: [this.#stream] });
     const options = { ...chosen, tool, safetyDirectory: this.#directory, signal: AbortSignal.timeout(180_000) };
     for (const result of await restoreStreams(session, {
       sources: repositorySources(repository, states),
@@ -68,7 +97,10 @@ export class HistoryRepository {
   /** What a restore of that snapshot or time warns of. */
   async warnings(snapshot: string): Promise<readonly string[]> {
     const repository = await this.#open();
-    const [source] = repositorySources(repository, await selectStreams(repository, { snapshot, streams: [] }));
+    const [source] = repositorySources(
+      repository,
+      await selectStreams(repository, { snapshot, streams: [this.#stream] }),
+    );
     return (await source?.describe())?.warnings ?? [];
   }
 
@@ -78,7 +110,7 @@ export class HistoryRepository {
   }
 
   #open(): Promise<Repository> {
-    return Repository.open(new DiskStore(join(this.#directory, "repository")), { identities: [this.#identity] });
+    return Repository.open(this.#store, { identities: [this.#identity] });
   }
 
   #connect(server: string): Promise<Session> {

@@ -10,13 +10,17 @@ import { versionAtLeast } from "../stream-info.ts";
 import { TcpProxy } from "../tcp-proxy.ts";
 import { Dice } from "../trials/dice.ts";
 import { Application, type Read } from "./application.ts";
+import { Crowd } from "./crowd.ts";
 import { damageStore } from "./damage-store.ts";
 import { type Backup, type History, type Kill, type Route, type Step, tellStep } from "./history.ts";
-import type { HistoryFollower } from "./history-follower.ts";
+import { earliestTime, type HistoryFollower } from "./history-follower.ts";
 import { HistoryRepository } from "./history-repository.ts";
+import { HistoryStore } from "./history-store.ts";
 import { type Evidence, judgeBackup, type Seen } from "./judge-backup.ts";
 import { patiently } from "./patiently.ts";
+import { type Conditions, planConditions, tellConditions } from "./plan-conditions.ts";
 import type { Stage } from "./stage.ts";
+import type { Written } from "./writer.ts";
 
 export interface Played {
   readonly history: History;
@@ -28,6 +32,8 @@ export interface Played {
   readonly warnings?: readonly string[];
   /** The number of backups that were restored and judged. */
   readonly judged: number;
+  /** How many of them were not what the stream had, and warned of that. */
+  readonly warned: number;
 }
 
 export interface Props {
@@ -48,12 +54,17 @@ class Fault extends Error {}
 export async function playHistory(history: History, props: Props): Promise<Played> {
   const { stage, directory } = props;
   const account = accountOf(history);
-  const played = { history, story: [] as string[], judged: 0 };
+  const played = { history, story: [] as string[], judged: 0, warned: 0 };
   try {
     await using nc = await stage.connect(account);
     await using target = await stage.connect(account, stage.target);
-    const repository = await HistoryRepository.init(directory, account);
-    await new Player(played, props, { app: new Application(nc, history), target, repository }).play();
+    const app = new Application(nc, history);
+    const conditions = props.follow ? planConditions(history) : undefined;
+    if (conditions) played.story.push(`follow: ${tellConditions(conditions)}`);
+    await using place = await HistoryStore.start(join(directory, "repository"), conditions);
+    const repository = await HistoryRepository.init({ directory, account, stream: app.stream, store: place.store });
+    const crowd = new Crowd(nc, conditions?.crowd ?? 0);
+    await new Player(played, props, { app, crowd, target, place, repository, conditions }).play();
     return { ...played, faults: [] };
   } catch (error) {
     const faults = error instanceof Fault ? error.message.split("\n") : [`the step could not be played: ${error}`];
@@ -76,10 +87,22 @@ interface Cast {
   /** A connection to the server that backups are restored on. */
   readonly target: NatsConnection;
   readonly repository: HistoryRepository;
+  readonly place: HistoryStore;
+  readonly crowd: Crowd;
+  /** Set if a follower runs. */
+  readonly conditions: Conditions | undefined;
+}
+
+/** What is known of a history so far. */
+interface Playing {
+  readonly history: History;
+  readonly story: string[];
+  judged: number;
+  warned: number;
 }
 
 class Player {
-  readonly #played: { readonly history: History; readonly story: string[]; judged: number };
+  readonly #played: Playing;
   readonly #props: Props;
   readonly #cast: Cast;
   readonly #account: string;
@@ -91,7 +114,7 @@ class Player {
   #lastRead: Read | undefined;
   #follower: HistoryFollower | undefined;
 
-  constructor(played: { history: History; story: string[]; judged: number }, props: Props, cast: Cast) {
+  constructor(played: Playing, props: Props, cast: Cast) {
     this.#played = played;
     this.#props = props;
     this.#cast = cast;
@@ -100,15 +123,17 @@ class Player {
   }
 
   async play(): Promise<void> {
-    const { app, repository } = this.#cast;
+    const { app, crowd, repository, conditions } = this.#cast;
     await app.create();
+    await crowd.create();
     {
-      const { follow, stage } = this.#props;
-      await using follower = follow
-        ? await repository.follow(stage.server().url, this.#dice.pick([7_000, 3_600_000]))
-        : undefined;
+      const server = this.#props.stage.server();
+      const delayMs = (conditions?.linkMs ?? 0) / 2;
+      await using link = delayMs > 0 ? await TcpProxy.start({ targetPort: server.port, delayMs }) : undefined;
+      await using follower = conditions && (await repository.follow((link ?? server).url, conditions));
       this.#follower = follower;
-      await follower?.confirmed();
+      await follower?.confirmed().catch(blame("following failed"));
+      if (follower && conditions?.crowd) await this.#crowdDuringOutage(follower, conditions);
       await this.#steps(this.#played.history.steps);
     }
     assert.ok(this.#backups.length > 0, "the history has no backup");
@@ -123,6 +148,29 @@ class Player {
       await this.#judge(repository, snapshot, evidence);
     }
     await app.remove();
+    await crowd.remove();
+  }
+
+  async #crowdDuringOutage(follower: HistoryFollower, { outageMs }: Conditions): Promise<void> {
+    const { crowd, place, repository } = this.#cast;
+    this.#played.story.push("the other streams are busy while the store is away");
+    await place.whileAway(0, () => Promise.all([crowd.write(), sleep(outageMs)]));
+    await follower.confirmed().catch(blame("following failed"));
+    const latest = await repository.latest();
+    const behind = [...(await crowd.ends())].filter(([name, last]) => latest.get(name)?.messages !== last);
+    if (behind.length > 0) throw new Fault(`the repository lacks messages of ${behind.length} streams`);
+    this.#note(follower.said().replaceAll(/[^;]*CROWD[^;]*;?/g, ""));
+  }
+
+  /** While a writer is at work, and maybe the store is away: all that was acknowledged by the time of `latest` is in it. */
+  async #checkFigure(written: readonly Written[], conditions: Conditions): Promise<void> {
+    const { app, place, repository } = this.#cast;
+    const latest = (): ReturnType<HistoryRepository["latest"]> => repository.latest();
+    const { outageMs } = conditions;
+    const entry = (await (outageMs ? place.whileAway(outageMs, latest) : latest())).get(app.stream);
+    const safeUntil = earliestTime(entry?.takenAt ?? "", conditions);
+    const lost = written.filter(({ seq = 0, at = safeUntil }) => at < safeUntil && seq > (entry?.lastSequence ?? 0));
+    if (lost.length > 0) throw new Fault(`it is said to be safe until ${entry?.takenAt}, but lacks ${lost[0]?.seq}`);
   }
 
   async #steps(steps: readonly Step[] = [], when = ""): Promise<void> {
@@ -150,7 +198,8 @@ class Player {
   async #backUp({ busy, link, fresh, via }: Backup): Promise<string | undefined> {
     const { app } = this.#cast;
     const { history, story } = this.#played;
-    const repository = fresh ? await HistoryRepository.init(this.#path(), this.#account) : this.#cast.repository;
+    const place = { directory: this.#path(), account: this.#account, stream: app.stream };
+    const repository = fresh ? await HistoryRepository.init(place) : this.#cast.repository;
     const server = this.#props.stage.server(via);
     const slow = { delayMs: this.#dice.pick([2, 15]), bytesPerSecond: this.#dice.pick([700_000, 2_000_000]) };
     await using proxy = link && (await TcpProxy.start({ targetPort: server.port, ...(link === "slow" && slow) }));
@@ -177,7 +226,7 @@ class Player {
 
   /** Judges what the follower has: last, and at a moment. The moment of a busy step lies among the writes. */
   async #look(follower: HistoryFollower, { busy }: Backup): Promise<void> {
-    const { app, repository } = this.#cast;
+    const { app, repository, conditions } = this.#cast;
     const { history, story } = this.#played;
     const caughtUp = (): Promise<void> => follower.confirmed().catch(blame("following failed"));
     await caughtUp();
@@ -189,7 +238,11 @@ class Player {
     // A time has whole milliseconds, and the last message may be from within this one.
     await sleep(2);
     const moment = new Date().toISOString();
-    if (writing) await sleep(300).then(writing.stop).then(caughtUp);
+    if (writing) {
+      await sleep(300);
+      await this.#checkFigure(written, conditions as Conditions).finally(writing.stop);
+      await caughtUp();
+    }
     const after = await app.read(busy ? undefined : before);
     this.#lastRead = after;
     this.#note(`${moment}: ${after.messages.length} messages up to ${after.info.state.last_seq}; ${follower.said()}`);
@@ -228,6 +281,7 @@ class Player {
       evidence.written.length > 0 &&
       warnings.some((one) => one.includes("may be missing")) &&
       faults.every((one) => /^(subjects lack|it ends at)/.test(one));
+    if (faults.length > 0) this.#played.warned++;
     if (warnings.length > 0) this.#note(`warned: ${warnings.join("; ")}`);
     if (faults.length > 0 && !isAdmitted)
       throw new Fault(faults.map((fault) => `in the restored backup, ${fault}`).join("\n"));

@@ -10,6 +10,8 @@ export interface Written {
   /** Base64. */
   readonly data: string;
   seq?: number;
+  /** When the acknowledgement came, in ms. */
+  at?: number;
 }
 
 /** What an object store says of an object. */
@@ -42,6 +44,7 @@ export class Writer {
   async publish(subject: string, payload: Buffer, fields?: HeaderFields): Promise<void> {
     const written = this.#note(subject, payload);
     written.seq = await this.#request(subject, payload, fields);
+    written.at = Date.now();
   }
 
   async publishBatch(messages: readonly (readonly [subject: string, size: number])[]): Promise<void> {
@@ -60,7 +63,7 @@ export class Writer {
         continue;
       }
       const last = await this.#request(subject, payload, [...fields, ["Nats-Batch-Commit", "1"]]);
-      for (const [at, written] of batch.entries()) written.seq = last - index + at;
+      for (const [at, written] of batch.entries()) [written.seq, written.at] = [last - index + at, Date.now()];
     }
   }
 

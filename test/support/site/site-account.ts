@@ -19,6 +19,8 @@ export interface AccountChoices extends JwtTimes {
   readonly importsFrom?: readonly string[];
   /** The account is also connected to the leaf domain. Only for the first accounts of a site. */
   readonly leaf?: boolean;
+  /** Further claims in the JWT's own words, such as `revocations` or `authorization`. */
+  readonly claims?: object;
 }
 
 /** The `external` of a mirror or source in the account `copy`, for an origin in the account `origin`. */
@@ -71,6 +73,7 @@ export class SiteAccount {
       default_permissions: { pub: {}, sub: {} },
       exports: exports ? exportsOf(name) : [],
       imports: importsFrom.flatMap((origin) => importsOf(origin, keyOf(origin), name)),
+      ...this.choices.claims,
     };
     this.jwt = signJwt(this.key, operator, name, claims, this.choices);
   }

@@ -151,10 +151,16 @@ export class TestSite implements AsyncDisposable {
 
   /** Issues an account's JWT again, with the same keys, and pushes it. JWTs count in seconds: see `issued`. */
   async updateAccount(name: string, changes: Partial<AccountChoices>): Promise<void> {
+    this.reissue(name, changes);
+    await this.push(name);
+  }
+
+  /** The same without the push. Returns the JWT. */
+  reissue(name: string, changes: Partial<AccountChoices>): string {
     const account = this.account(name);
     account.choices = { ...account.choices, ...changes };
     account.sign(this.#operator, (origin) => this.account(origin).key);
-    await this.push(name);
+    return account.jwt;
   }
 
   /** Deletes an account from the hub's resolvers, as `nsc push --prune` does. Its key stays in the directory. */

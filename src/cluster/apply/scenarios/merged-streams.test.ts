@@ -11,7 +11,7 @@ import { RecoveryCluster } from "../../../../test/support/recovery-cluster.ts";
 import { runRelight } from "../../../../test/support/relight-process.ts";
 import { runKilled, Watcher } from "../../../../test/support/run-killed.ts";
 import { createConsumer, createStream } from "../../../../test/support/stream-setup.ts";
-import { testedVersions } from "../../../../test/support/tested-versions.ts";
+import { testedCases, testedVersions } from "../../../../test/support/tested-versions.ts";
 import { UndoScene } from "../../../../test/support/undo-scene.ts";
 import { watchedStore } from "../../../../test/support/watched-store.ts";
 import { backupToRepository } from "../../../backup/repository/backup-to-repository.ts";
@@ -54,7 +54,7 @@ function madeBackups(on: RecoveryCluster): readonly string[] {
 
 for (const version of testedVersions(["2.15"], "2.10")) {
   describe(`a recovery of streams that are in use, on ${version}`, () => {
-    for (const how of ["--restore", "--if-exists"]) {
+    for (const how of testedCases(["--if-exists"], "--restore")) {
       it(`CA-20: ${how} merges streams that were created again`, async () => {
         await using on = await RecoveryCluster.start({ version, size: 3 });
         const names = ["AFTER", "BEFORE", "EMPTY", "TWICE", "SEEN", "BUSY", "MIXED"];
@@ -170,7 +170,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       assert.deepEqual(await copy().stored(), await restored.stored());
     });
 
-    for (const from of ["a directory", "a repository"]) {
+    for (const from of testedCases(["a repository"], "a directory")) {
       it(`CA-01: takes messages again after a kill in the middle of a merge from ${from}`, async () => {
         await using on = await RecoveryCluster.start({ version, size: 4 });
         const { repository, texts } = await goodDay(on, ["ORDERS"]);

@@ -1,4 +1,5 @@
-import type { BlobClient, BlobItem, ContainerClient } from "@azure/storage-blob";
+import type { BlobClient, BlobItem, BlobRequestConditions, ContainerClient } from "@azure/storage-blob";
+import type { BucketRules } from "../bucket-rules.ts";
 import { foreignAnswer } from "../remote/network-failure.ts";
 import type {
   Download,
@@ -8,15 +9,16 @@ import type {
   ObjectKey,
   Page,
   PageQuery,
-  RemoteFailure,
   RemoteLocks,
   RemoteService,
   Upload,
   Versioning,
 } from "../remote/remote-service.ts";
+import { RemoteFailure } from "../remote/remote-service.ts";
 import type { ArchiveState, ByteRange } from "../store.ts";
 import type { AzureAccount } from "./azure-account.ts";
 import { containerClient } from "./azure-client.ts";
+import { deleteBlob, immutabilityHint, isMarker } from "./azure-deletions.ts";
 import { azureFailure, serverOf } from "./azure-errors.ts";
 
 const dayMs = 24 * 3_600_000;
@@ -25,16 +27,13 @@ const fixedLocks = {
   instead: "Migrate the container to version-level immutability, whose locks can be extended.",
 };
 
-const lockHint =
-  "Give this identity the role Storage Blob Data Owner, or the SAS the permission to set immutability policies (i).";
-
 /** A container of Azure Blob Storage. */
 export class AzureService implements RemoteService {
   readonly locks: RemoteLocks = {
     rule: (spareKey, signal) => this.#lockRule(spareKey, signal),
-    ruleHint: lockHint,
+    ruleHint: immutabilityHint,
     set: (object, lock, signal) => this.#lock(object, lock, signal),
-    setHint: lockHint,
+    setHint: immutabilityHint,
   };
   readonly #account: AzureAccount;
   readonly #container: ContainerClient;
@@ -53,7 +52,7 @@ export class AzureService implements RemoteService {
       // Some kinds of account have no versions, or cannot begin a listing in the middle.
       const isUnsupported = /^(?:FeatureNot|InvalidQueryParameter|UnsupportedQueryParameter)/.test(error.code ?? "");
       if (!isUnsupported || !(query.withVersions || query.from)) throw error;
-      return this.#list({ ...query, withVersions: false, from: undefined }, abortSignal);
+      return this.list(query.from ? { ...query, from: undefined } : { ...query, withVersions: false }, abortSignal);
     });
   }
 
@@ -77,6 +76,11 @@ export class AzureService implements RemoteService {
     const options = { abortSignal, maxRetryRequests: 0 };
     const answer = await this.#blob(object).download(range?.offset, range?.length, options);
     if (answer.requestId === undefined) throw this.#foreign();
+    if (isMarker(answer)) {
+      // The attempt is aborted, and the unread body then reports that.
+      answer.readableStreamBody?.on("error", () => {});
+      throw new RemoteFailure("missing", "the blob is being deleted");
+    }
     return {
       body: answer.readableStreamBody as AsyncIterable<Buffer>,
       isRange: answer.contentRange !== undefined,
@@ -85,19 +89,34 @@ export class AzureService implements RemoteService {
   }
 
   async create(key: string, { content, body, md5 }: Upload, abortSignal: AbortSignal): Promise<void> {
-    const options = { conditions: { ifNoneMatch: "*" }, blobHTTPHeaders: { blobContentMD5: md5 }, abortSignal };
-    const answer = await this.#container.getBlockBlobClient(key).upload(body, content.length, options);
-    if (answer.requestId === undefined) throw this.#foreign();
+    const blob = this.#container.getBlockBlobClient(key);
+    const upload = async (conditions: BlobRequestConditions): Promise<void> => {
+      const options = { conditions, blobHTTPHeaders: { blobContentMD5: md5 }, abortSignal };
+      if ((await blob.upload(body, content.length, options)).requestId === undefined) throw this.#foreign();
+    };
+    await upload({ ifNoneMatch: "*" }).catch(async (error: unknown) => {
+      if (this.failureOf(error).reason !== "exists") throw error;
+      // A deletion that was killed has left its marker.
+      const there = await blob.getProperties({ abortSignal }).catch(() => undefined);
+      if (!there?.etag || !isMarker(there)) throw error;
+      await upload({ ifMatch: there.etag });
+    });
   }
 
   async delete(key: string, abortSignal: AbortSignal): Promise<void> {
-    await this.#blob({ key }).delete({ abortSignal });
+    await deleteBlob(this.#container.getBlockBlobClient(key), abortSignal);
   }
 
   /** Only Azure's management API has the setting. */
   async versioning(prefix: string, abortSignal: AbortSignal): Promise<Versioning> {
     const { objects } = await this.list({ prefix, size: 100, withVersions: true }, abortSignal);
     return objects.some(({ version }) => version !== undefined) ? "on" : "off";
+  }
+
+  async rules(prefix: string, abortSignal: AbortSignal): Promise<BucketRules> {
+    const keepsVersions = (await this.versioning(prefix, abortSignal)) === "on";
+    const hiddenBecause = "only Azure's management API has them";
+    return { maker: "Azure Blob Storage", prefix, keepsVersions, rules: [], hiddenBecause };
   }
 
   /** Only Azure's management API tells the default retention, so this writes a blob and looks at its lock. */
@@ -114,7 +133,8 @@ export class AzureService implements RemoteService {
     const { lastModified, immutabilityPolicyExpiresOn, immutabilityPolicyMode } = await blob.getProperties({
       abortSignal,
     });
-    const refusal = await blob.delete({ abortSignal }).then(
+    // A prune deletes it if Azure refuses now.
+    const refusal = await deleteBlob(blob, abortSignal).then(
       () => undefined,
       (error: { readonly code?: string }) => error.code,
     );
@@ -144,7 +164,7 @@ export class AzureService implements RemoteService {
   };
 
   failureOf(error: unknown): RemoteFailure {
-    return azureFailure(error, this.#account);
+    return error instanceof RemoteFailure ? error : azureFailure(error, this.#account);
   }
 
   #blob({ key, version }: ObjectKey): BlobClient {
@@ -160,11 +180,15 @@ export class AzureService implements RemoteService {
 /** Azure writes the mode with and without a capital. */
 const isLocked = (mode: string | undefined): boolean => mode?.toLowerCase() === "locked";
 
-function listed({ name, versionId, isCurrentVersion, properties }: BlobItem, withVersions = false): ListedObject {
+function listed(
+  { name, versionId, isCurrentVersion, properties, metadata }: BlobItem,
+  withVersions = false,
+): ListedObject {
   const { contentLength = 0, lastModified, contentMD5, accessTier, immutabilityPolicyExpiresOn: until } = properties;
   return {
     key: name,
     version: versionId,
+    isDeletion: isMarker({ metadata }),
     bytes: contentLength,
     modified: lastModified,
     created: properties.createdOn,

@@ -37,9 +37,9 @@ describe("a store in Azure Blob Storage", () => {
   };
 
   describe("with a SAS for the container", () => {
-    itIsAStore(async () => {
+    itIsAStore(async (refusesDeletions) => {
       const address = await emulator.makeBucket();
-      use(`SharedAccessSignature=${sasFor(address)}`);
+      use(`SharedAccessSignature=${sasFor(address, refusesDeletions ? "rcwl" : "rcwdl")}`);
       return { store: azureStore(address), async [Symbol.asyncDispose]() {} };
     });
   });
@@ -159,7 +159,7 @@ describe("a store in Azure Blob Storage", () => {
     let locked: Answered = { status: 200, headers: { "x-ms-request-id": "1" } };
     proxy.meddle = async ({ method, url }, forward) => {
       if (url.searchParams.get("comp") === "immutabilityPolicies") return locked;
-      if (method === "DELETE" && url.pathname.includes("packs")) return azureError(409, "BlobImmutableDueToPolicy");
+      if (method !== "GET" && url.pathname.includes("packs")) return azureError(409, "BlobImmutableDueToPolicy");
       const until = new Date(Date.now() + 30 * dayMs).toUTCString();
       const policy = { "x-ms-immutability-policy-until-date": until, "x-ms-immutability-policy-mode": "locked" };
       return withHeaders(await forward(), method === "HEAD" ? policy : { [setting]: "true" });
@@ -175,7 +175,7 @@ describe("a store in Azure Blob Storage", () => {
         ]),
       [["needed", new Date(+now + 30 * dayMs).toUTCString(), "Locked"]],
     );
-    await store.delete("packs/spare");
+    await assert.rejects(store.delete("packs/spare"), { code: "DELETION_REFUSED" });
     assert.deepEqual(
       (await store.list("")).map(({ name }) => name),
       ["packs/needed", "packs/spare"],

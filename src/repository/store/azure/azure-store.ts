@@ -12,5 +12,5 @@ export function azureStore(address: string, options: AzureSettings & RemoteOptio
   const place = bucketAddress(address, "azure://container/prefix", /^[a-z0-9][a-z0-9-]{1,61}[a-z0-9]$/, hint);
   const connect = async (): Promise<AzureService> =>
     await AzureService.connect(await findAccount(address, options), place.bucket);
-  return new RemoteStore({ ...place, connect }, options);
+  return new RemoteStore({ ...place, connect, leavesMarkers: true }, options);
 }

@@ -1,21 +1,17 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, readdir, rm, utimes, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readdir, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { itIsAStore } from "../../../../test/support/store-tests.ts";
 import { inTemporaryDirectory } from "../../../../test/support/temporary-directory.ts";
+import { temporaryStore } from "../../../../test/support/temporary-store.ts";
 import { DiskStore } from "./disk-store.ts";
 
 describe("a store in a directory", () => {
-  itIsAStore(async () => {
-    const directory = await mkdtemp(join(tmpdir(), "relight-store-"));
-    const dispose = (): Promise<void> => rm(directory, { recursive: true, force: true });
-    return { store: new DiskStore(join(directory, "made", "when", "needed")), [Symbol.asyncDispose]: dispose };
-  });
+  itIsAStore(temporaryStore);
 
   it("shows no partial objects after a writer is killed", async () => {
     await inTemporaryDirectory(async (directory) => {

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { open, readdir, rm, stat } from "node:fs/promises";
+import { open, readdir, rm, stat, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { getSystemErrorMap } from "node:util";
 import { RelightError } from "../../../errors.ts";
@@ -8,8 +8,10 @@ import { isDirectory, makeDirectory } from "../../../system/files/make-directory
 import { placeNewFile } from "../../../system/files/place-new-file.ts";
 import { syncDirectory, writeDurably } from "../../../system/files/staged-directory.ts";
 import { isSystemEntry } from "../../../system/files/system-entries.ts";
+import { withinSite } from "../site-folder.ts";
 import {
   type ByteRange,
+  deletionRefused,
   gatherPaced,
   isDated,
   objectExists,
@@ -98,6 +100,8 @@ export class DiskStore implements Store {
       if (isNew) await makeDirectory(dirname(path));
       const access = await accessOf(this.address);
       if (isNew) await giveFolderAccess(dirname(path), access);
+      // The folder of a site may be new too.
+      if (isNew && name !== withinSite(name)) await giveFolderAccess(dirname(dirname(path)), access);
       // Best effort: what is left only takes space.
       await this.#tidy(dirname(path)).catch(() => {});
       await writeDurably(staged, pace ? pacedParts(bytes, pace) : bytes, (file) => giveAccess(file, access));
@@ -111,8 +115,11 @@ export class DiskStore implements Store {
   }
 
   async delete(name: string): Promise<void> {
-    await rm(join(this.address, name), { force: true }).catch((error: unknown) => {
-      throw this.#error(`cannot delete ${name}`, error);
+    await unlink(join(this.address, name)).catch((error: NodeJS.ErrnoException) => {
+      if (error.code === "ENOENT") return;
+      const failure = this.#error(`cannot delete ${name}`, error);
+      if (error.code !== "EACCES" && error.code !== "EPERM") throw failure;
+      throw deletionRefused(this, name, `permission denied (${error.code})`, failure.hint);
     });
   }
 

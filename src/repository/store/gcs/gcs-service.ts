@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { Readable } from "node:stream";
 import type { BucketMetadata, FileMetadata } from "@google-cloud/storage";
+import type { BucketRules } from "../bucket-rules.ts";
 import { brokenConnection, foreignAnswer } from "../remote/network-failure.ts";
 import {
   type Download,
@@ -19,6 +20,7 @@ import {
 import type { ByteRange } from "../store.ts";
 import type { GcsClient } from "./gcs-client.ts";
 import { gcsFailure } from "./gcs-errors.ts";
+import { rulesIn } from "./gcs-rules.ts";
 
 interface Listing {
   readonly kind?: string;
@@ -62,8 +64,12 @@ export class GcsService implements RemoteService {
       .request<Listing | undefined>(`${this.#path}/o`, { queryParameters, signal })
       .catch(this.#noBucket);
     if (data?.kind !== "storage#objects") throw foreignAnswer(this.#client.server);
-    const objects = (data.items ?? []).map(listed).sort((a, b) => Number(a.version) - Number(b.version));
-    return { objects, next: data.nextPageToken, date: new Date(headers.get("date") ?? "") };
+    return {
+      objects: (data.items ?? []).map(listed),
+      next: data.nextPageToken,
+      date: new Date(headers.get("date") ?? ""),
+      inOrder: (versions) => versions.toSorted((a, b) => Number(a.version) - Number(b.version)),
+    };
   }
 
   async read({ key, version }: ObjectKey, range: ByteRange | undefined, signal: AbortSignal): Promise<Download> {
@@ -124,6 +130,22 @@ export class GcsService implements RemoteService {
       // The usual roles do not show a bucket's settings.
       if (this.failureOf(error).reason === "permission") return "on";
       throw error;
+    }
+  }
+
+  async rules(prefix: string, signal: AbortSignal): Promise<BucketRules> {
+    const known = { maker: "Google Cloud Storage", prefix };
+    try {
+      const settings = await this.#settings(signal);
+      return { ...known, keepsVersions: settings.versioning?.enabled === true, rules: rulesIn(settings) };
+    } catch (error) {
+      if (this.failureOf(error).reason !== "permission") throw error;
+      const { objects } = await this.list(
+        { prefix: `${prefix}snapshots/pending-`, size: 100, withVersions: true },
+        signal,
+      );
+      const keepsVersions = objects.some(({ ended }) => ended !== undefined);
+      return { ...known, keepsVersions, rules: [], hiddenBecause: "that takes storage.buckets.get" };
     }
   }
 

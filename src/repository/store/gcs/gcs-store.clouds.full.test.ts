@@ -93,7 +93,7 @@ describe("a store in Google Cloud Storage", () => {
       patches.map(({ url, body }) => [url.pathname.split("/").at(-1), url.search, JSON.parse(String(body))]),
       [["packs%2Fneeded", `?generation=${original?.version}`, { retention }]],
     );
-    await store.delete("packs/spare");
+    await assert.rejects(store.delete("packs/spare"), { code: "DELETION_REFUSED" });
     assert.equal((await store.list("packs/spare")).length, 1);
 
     answers.patch = googleError(403, "forbidden");

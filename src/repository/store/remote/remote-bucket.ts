@@ -9,7 +9,7 @@ import {
   type Pace,
   type StoredObject,
 } from "../store.ts";
-import { type Attempt, RemoteConnection, type RemoteOptions } from "./remote-connection.ts";
+import { RemoteConnection, type RemoteOptions } from "./remote-connection.ts";
 import {
   type ListedObject,
   type ObjectKey,
@@ -19,6 +19,7 @@ import {
   type RemotePlace,
   unlessReason,
 } from "./remote-service.ts";
+import type { Attempt } from "./watched-attempt.ts";
 
 const codes: { readonly [Key in Reason]?: ErrorCode } = {
   "no bucket": "BUCKET_NOT_FOUND",
@@ -29,8 +30,8 @@ const codes: { readonly [Key in Reason]?: ErrorCode } = {
   locked: "STORE_DENIED",
 };
 
-/** All pages of a listing. Its date is that of the last one. */
-export type Listing = Omit<Page, "next">;
+/** Objects from one or more pages. Its date is that of the last one. */
+export type Listing = Pick<Page, "objects" | "date" | "isVersioned">;
 
 /** Names the version to read in place of the one that a download has got. Undefined if that is the right one. */
 export type FindBetter = (version: string | undefined) => Promise<string | undefined>;
@@ -61,20 +62,42 @@ export class RemoteBucket {
     return { key: this.#prefix + name, version: version || undefined };
   }
 
+  async list(prefix: string, after = ""): Promise<Listing> {
+    const pages = await Array.fromAsync(this.#pages(prefix, after, false));
+    return { objects: pages.flatMap(({ objects }) => objects.filter(isContent)), date: pages.at(-1)?.date };
+  }
+
+  /** See `RemotePlace.leavesMarkers`. */
+  async leftMarkers(): Promise<readonly StoredObject[]> {
+    const markers: StoredObject[] = [];
+    for await (const { objects } of this.#pages("", "", false)) {
+      for (const object of objects) if (!isContent(object)) markers.push(this.stored(object));
+    }
+    return markers;
+  }
+
+  /** Yields the versions of one key at a time, oldest first, and holds one page. It may leave out the names before `from`. */
+  async *versions(prefix: string, from = ""): AsyncGenerator<Listing> {
+    let open: readonly ListedObject[] = [];
+    for await (const { objects, next, date, isVersioned, inOrder } of this.#pages(prefix, from, true)) {
+      const keys = [...Map.groupBy([...open, ...objects], ({ key }) => key)].sort(([a], [b]) => (a < b ? -1 : 1));
+      // The next page may have more versions of the last key.
+      open = (next && keys.pop()?.[1]) || [];
+      for (const [, versions] of keys) yield { objects: inOrder?.(versions) ?? versions, date, isVersioned };
+    }
+  }
+
   /** Each page is retried by itself. */
-  async list(prefix: string, { withVersions = false, after = "" } = {}): Promise<Listing> {
+  async *#pages(prefix: string, after: string, withVersions: boolean): AsyncGenerator<Page> {
     const from = after ? this.#prefix + after : undefined;
-    const pages: (readonly ListedObject[])[] = [];
-    let isVersioned = false;
-    for (let token: string | undefined; ; ) {
+    let token: string | undefined;
+    do {
       const query = { prefix: this.#prefix + prefix, from, token, size: this.#pageSize, withVersions };
       const page = await this.connection.run(({ service, signal }) => service.list(query, signal));
       // Consoles make an object for each folder.
-      pages.push(page.objects.filter(({ key }) => !key.endsWith("/")));
-      isVersioned ||= page.isVersioned === true;
-      if (!page.next) return { objects: pages.flat(), date: page.date, isVersioned };
+      yield { ...page, objects: page.objects.filter(({ key }) => !key.endsWith("/")) };
       token = page.next;
-    }
+    } while (token);
   }
 
   /** The first page that has objects after `after`. */
@@ -83,7 +106,10 @@ export class RemoteBucket {
     for (let token: string | undefined; ; ) {
       const query = { prefix: this.#prefix + prefix, from, token, size: this.#pageSize };
       const { objects, next } = await this.connection.run(({ service, signal }) => service.list(query, signal));
-      const found = objects.map(this.stored).filter(({ name }) => name > after && !name.endsWith("/"));
+      const found = objects
+        .filter(isContent)
+        .map(this.stored)
+        .filter(({ name }) => name > after && !name.endsWith("/"));
       if (found.length > 0 || !next)
         return { objects: found.sort((a, b) => (a.name < b.name ? -1 : 1)), isLast: !next };
       token = next;
@@ -97,7 +123,7 @@ export class RemoteBucket {
       if (service.find) return await service.find(key, signal);
       for (let token: string | undefined; ; ) {
         const { objects, next } = await service.list({ prefix: key, token, size: this.#pageSize }, signal);
-        if (objects.length > 0 || !next) return objects.find((object) => object.key === key);
+        if (objects.length > 0 || !next) return objects.find((object) => object.key === key && isContent(object));
         token = next;
       }
     });
@@ -113,7 +139,7 @@ export class RemoteBucket {
       // A server without range support sends the whole object.
       return { better, bytes: range ? bytes.subarray(isRange ? 0 : range.offset).subarray(0, range.length) : bytes };
     };
-    return await this.connection.run(read, pace);
+    return await this.connection.run(read, { pace });
   }
 
   /** The same as `Store.get` gives it: a range that begins after the end is empty. */
@@ -139,6 +165,8 @@ export class RemoteBucket {
     };
   }
 }
+
+const isContent = ({ isDeletion }: ListedObject): boolean => !isDeletion;
 
 /** Ends the body as soon as a better version is found, or the search has failed. */
 async function* unlessReplaced(

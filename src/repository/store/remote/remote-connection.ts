@@ -1,23 +1,17 @@
 import { isRelightError } from "../../../errors.ts";
 import type { Clock } from "../../../system/clock.ts";
 import { type Context, clockOf } from "../../../system/context.ts";
-import type { Pace } from "../store.ts";
 import type { RetryOptions } from "../store-kind.ts";
 import { Backoff, defaultRetryTimeoutMs } from "./backoff.ts";
+import { Patience } from "./patience.ts";
 import { type Reason, RemoteFailure, type RemoteService } from "./remote-service.ts";
+import { type Attempt, type Transfer, WatchedAttempt } from "./watched-attempt.ts";
 
 export interface RemoteOptions extends RetryOptions, Pick<Context, "clock"> {
   /** An attempt is given up when nothing has moved for this long. Default: a minute. */
   readonly idleMs?: number | undefined;
   /** How many objects a page of a listing has. Default: the most that the service gives. */
   readonly pageSize?: number | undefined;
-}
-
-export interface Attempt {
-  readonly service: RemoteService;
-  readonly signal: AbortSignal;
-  /** Call it for each part of a transfer. It waits for the rate limit, and shows that the attempt is not stuck. */
-  readonly moved: Pace;
 }
 
 /** Give up early on a store that has never answered: its address is probably wrong. */
@@ -34,6 +28,7 @@ export class RemoteConnection {
   readonly #retryTimeoutMs: number;
   readonly #idleMs: number;
   readonly #clock: Clock;
+  readonly #patience = new Patience();
   #service: Promise<RemoteService> | undefined;
   #hasWorked = false;
 
@@ -46,8 +41,8 @@ export class RemoteConnection {
     this.#clock = clockOf(options);
   }
 
-  /** Throws a RemoteFailure, and what `connect` throws. */
-  async run<Result>(work: (attempt: Attempt) => Promise<Result>, pace?: Pace): Promise<Result> {
+  /** `work` may run several times, also at once. Throws a RemoteFailure, and what `connect` throws. */
+  async run<Result>(work: (attempt: Attempt) => Promise<Result>, transfer: Transfer = {}): Promise<Result> {
     const backoff = new Backoff(this.#clock, this.#retryTimeoutMs);
     let hasReconnected = false;
     for (let moves = 0; ; ) {
@@ -55,7 +50,9 @@ export class RemoteConnection {
       let service: RemoteService | undefined;
       try {
         service = await connecting;
-        const result = await this.#attempt(service, work, pace);
+        const idleMs = this.#hasWorked ? this.#idleMs : Math.min(firstIdleMs, this.#idleMs);
+        const watch = { ...transfer, service, idleMs, clock: this.#clock, patience: this.#patience };
+        const result = await new WatchedAttempt(work, watch).run();
         this.#hasWorked = true;
         return result;
       } catch (error) {
@@ -88,37 +85,5 @@ export class RemoteConnection {
     if (fingerprint === undefined) return this.#hasWorked;
     // The next attempt reports a failure to find any.
     return (await this.#connected().catch(() => undefined))?.fingerprint !== fingerprint;
-  }
-
-  async #attempt<Result>(
-    service: RemoteService,
-    work: (attempt: Attempt) => Promise<Result>,
-    pace: Pace | undefined,
-  ): Promise<Result> {
-    const idleMs = this.#hasWorked ? this.#idleMs : Math.min(firstIdleMs, this.#idleMs);
-    const abort = new AbortController();
-    const stuck = Promise.withResolvers<never>();
-    const giveUp = (): void => {
-      const message = `the store has not answered for ${idleMs / 1000} s`;
-      stuck.reject(new RemoteFailure("transient", message, "Check the network, and the store's address."));
-    };
-    let isWatched = !service.hasTimeouts;
-    const watch = (): (() => void) | undefined => (isWatched ? this.#clock.after(idleMs, giveUp) : undefined);
-    let stopWatching = watch();
-    const moved: Pace = async (bytes) => {
-      stopWatching?.();
-      await pace?.(bytes);
-      stopWatching = watch();
-    };
-    try {
-      // A client does not heed the signal while it fetches a token.
-      return await Promise.race([work({ service, signal: abort.signal, moved }), stuck.promise]);
-    } catch (error) {
-      abort.abort();
-      throw error;
-    } finally {
-      isWatched = false;
-      stopWatching?.();
-    }
   }
 }

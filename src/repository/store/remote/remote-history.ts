@@ -1,5 +1,5 @@
 import { systemClock } from "../../../system/clock.ts";
-import type { ByteRange, ObjectVersion, Pace, StoredObject, StoreHistory } from "../store.ts";
+import type { ByteRange, ObjectVersion, Pace, PickVersions, StoredObject, StoreHistory } from "../store.ts";
 import { folderOf, isWrittenOnce, originalOf } from "../versions.ts";
 import type { FindBetter, Listing, RemoteBucket } from "./remote-bucket.ts";
 import { type ListedObject, type Lock, RemoteFailure, unlessReason } from "./remote-service.ts";
@@ -25,42 +25,47 @@ export class RemoteHistory implements StoreHistory {
     this.#bucket = bucket;
   }
 
-  async list(prefix: string): Promise<readonly ObjectVersion[] | undefined> {
+  async list(prefix: string, pick: PickVersions = (all) => all): Promise<readonly ObjectVersion[] | undefined> {
     const bucket = this.#bucket;
     try {
-      const listing = await bucket.list(prefix, { withVersions: true }).catch(unlessReason("no versions"));
-      if (listing === undefined || !(await this.#keepsVersions(prefix, listing))) return undefined;
-      return versionsOf(listing, bucket.stored).map(({ lock: _lock, ...one }) => one);
+      const picked: ObjectVersion[] = [];
+      let isVersioned = false;
+      for await (const listing of bucket.versions(prefix)) {
+        isVersioned ||= listing.isVersioned || hasOld(listing);
+        const versions = versionsOf(listing, bucket.stored).map(({ lock: _lock, ...one }) => one);
+        for (const one of pick(versions)) picked.push(withoutPage(one));
+      }
+      return isVersioned || (await this.#keepsVersions(prefix)) ? picked : undefined;
     } catch (failure) {
-      return bucket.fail()(failure);
+      return failure instanceof RemoteFailure && failure.reason === "no versions" ? undefined : bucket.fail()(failure);
     }
   }
 
-  async #keepsVersions(prefix: string, listing: Listing): Promise<boolean> {
+  async #keepsVersions(prefix: string): Promise<boolean> {
     const bucket = this.#bucket;
-    const hasOld = ({ objects }: Listing): boolean => objects.some(({ ended }) => ended !== undefined);
-    if (listing.isVersioned || hasOld(listing)) return true;
     const setting = await bucket.connection.run(({ service, signal }) => service.versioning(bucket.at("").key, signal));
     if (setting !== "off") return setting === "on";
     // Old versions stay when somebody switches versioning off.
-    return prefix !== "" && hasOld(await bucket.list("", { withVersions: true }));
+    for await (const listing of prefix === "" ? [] : bucket.versions("")) if (hasOld(listing)) return true;
+    return false;
   }
 
   async get({ name, version }: ObjectVersion, range?: ByteRange, pace?: Pace): Promise<Uint8Array> {
     return await this.#bucket.bytesOf(this.#bucket.at(name, version), range, pace).catch(this.#bucket.fail(name));
   }
 
-  /** For each object, the version that Relight wrote, with its lock. Throws a RemoteFailure. */
+  /** For each object of a sorted list, the version that Relight wrote, with its lock. Throws a RemoteFailure. */
   async originals(objects: readonly StoredObject[]): Promise<readonly LockedObject[]> {
-    const originals = new Map<string, LockedObject>();
-    // The folders of leases are left out, where old versions may pile up.
-    for (const folder of new Set(objects.map(({ name }) => folderOf(name)))) {
-      for (const [name, versions] of Map.groupBy(await this.#versions(folder), ({ name }) => name)) {
+    const originals = new Map<string, LockedObject>(objects.map((object) => [object.name, object]));
+    // The folders of leases are left out, and so is the old part of the log: their old versions pile up.
+    for (const [folder, [first]] of Map.groupBy(objects, ({ name }) => folderOf(name))) {
+      for await (const versions of this.#versions(folder, folder.endsWith("logs/") ? first?.name : undefined)) {
         const original = originalOf(versions);
-        if (original) originals.set(name, { ...original, isOverwritten: original !== versions.at(-1) });
+        if (!original || !originals.has(original.name)) continue;
+        originals.set(original.name, withoutPage({ ...original, isOverwritten: original !== versions.at(-1) }));
       }
     }
-    return objects.map((object) => originals.get(object.name) ?? object);
+    return [...originals.values()];
   }
 
   /** Reads as `Store.get` promises. With versions, the first read of an object costs a listing. Throws a RemoteFailure. */
@@ -91,39 +96,46 @@ export class RemoteHistory implements StoreHistory {
   /** Returns the id of the original, if that is not the version that was read. */
   async #lookUp(name: string, read?: string): Promise<string | undefined> {
     if (!isWrittenOnce(name)) return undefined;
-    const listed = await this.#versions(name).catch(unlessReason("permission"));
-    const versions = listed?.filter((one) => one.name === name) ?? [];
+    const listed = await Array.fromAsync(this.#versions(name)).catch(unlessReason("permission"));
+    const versions = listed?.find(([one]) => one?.name === name) ?? [];
     const original = originalOf(versions)?.version;
     return original === (read ?? versions.at(-1)?.version) ? undefined : original;
   }
 
-  async #versions(prefix: string): Promise<readonly RemoteVersion[]> {
-    const listing = await this.#bucket.list(prefix, { withVersions: true }).catch(unlessReason("no versions"));
-    return listing ? versionsOf(listing, this.#bucket.stored) : [];
+  /** Yields those of one name at a time. */
+  async *#versions(prefix: string, from?: string): AsyncGenerator<readonly RemoteVersion[]> {
+    try {
+      for await (const listing of this.#bucket.versions(prefix, from)) yield versionsOf(listing, this.#bucket.stored);
+    } catch (failure) {
+      unlessReason("no versions")(failure);
+    }
   }
 }
 
+const hasOld = ({ objects }: Listing): boolean => objects.some(({ ended }) => ended !== undefined);
+
+/** A parsed string keeps the whole text of its page in memory. A copy does not. */
+const withoutPage = <One>(version: One): One => structuredClone(version);
+
 /**
- * Turns a listing of versions into writes and deletions. A deletion whose time is unknown gets the latest time that is
+ * Turns the versions of one key into writes and deletions. A deletion whose time is unknown gets the latest time that is
  * possible, so that the object is there at every earlier one. Pure.
  */
 function versionsOf(
   { objects, date = new Date(systemClock.now()) }: Listing,
   stored: (object: ListedObject) => StoredObject,
 ): readonly RemoteVersion[] {
-  return [...Map.groupBy(objects, ({ key }) => key).values()].flatMap((versions) =>
-    versions.flatMap((object, at): readonly RemoteVersion[] => {
-      const { key, version = "", tag, lock, ended, created } = object;
-      if (object.isDeletion) return [{ ...stored(object), version, isDeletion: true }];
-      const written = { ...stored(object), version, tag, lock };
-      const next = versions[at + 1];
-      if (ended === undefined) return [written];
-      // Without a time, only an unchanged time of creation shows that the object was replaced, and not made anew.
-      const isReplaced =
-        next && (ended === "unknown" ? created && +created === Number(next.created) : ended >= next.modified);
-      if (isReplaced) return [written];
-      const deleted = stored({ key, bytes: 0, modified: ended === "unknown" ? (next?.modified ?? date) : ended });
-      return [written, { ...deleted, version: `${version} deleted`, isDeletion: true }];
-    }),
-  );
+  return objects.flatMap((object, at): readonly RemoteVersion[] => {
+    const { key, version = "", tag, lock, ended, created } = object;
+    if (object.isDeletion) return [{ ...stored(object), version, isDeletion: true }];
+    const written = { ...stored(object), version, tag, lock };
+    const next = objects[at + 1];
+    if (ended === undefined) return [written];
+    // Without a time, only an unchanged time of creation shows that the object was replaced, and not made anew.
+    const isReplaced =
+      next && (ended === "unknown" ? created && +created === Number(next.created) : ended >= next.modified);
+    if (isReplaced) return [written];
+    const deleted = stored({ key, bytes: 0, modified: ended === "unknown" ? (next?.modified ?? date) : ended });
+    return [written, { ...deleted, version: `${version} deleted`, isDeletion: true }];
+  });
 }

@@ -63,7 +63,8 @@ export async function renewLocks(
     // An object keeps the mode that it has, because a change takes more permissions.
     const lock = { until, isFinal: object.lock?.isFinal ?? rule.isFinal };
     try {
-      if (object.lock === undefined || object.lock.until < until) {
+      // Services tell whole seconds, and refuse to shorten a lock by a part of one.
+      if (object.lock === undefined || +object.lock.until < +until - 1_000) {
         const at = { ...bucket.at(object.name, object.version), isOverwritten: object.isOverwritten ?? false };
         await connection.run(({ service, signal }) => service.locks.set(at, lock, signal));
       }

@@ -1,4 +1,5 @@
 import type { Readable } from "node:stream";
+import type { BucketRules } from "../bucket-rules.ts";
 import type { ArchiveState, ArchiveTier, ByteRange, StoredObject } from "../store.ts";
 import type { BucketAddress } from "./bucket-address.ts";
 
@@ -19,8 +20,10 @@ export interface ListedObject extends ObjectKey, Pick<StoredObject, "bytes" | "m
   readonly lock?: Lock | undefined;
   /** A hash of the content. */
   readonly tag?: string | undefined;
-  /** This version is no content, but the record of a deletion. A service that has those never sets `ended`. */
+  /** This version is no content, but the record of a deletion. */
   readonly isDeletion?: boolean | undefined;
+  /** Set for the current version, by a service that needs this to sort them. */
+  readonly isLatest?: boolean | undefined;
   /** When this version was deleted or replaced, if it was. "unknown" if the service does not record that. */
   readonly ended?: Date | "unknown" | undefined;
   /** When the first of the versions that replaced each other was written, if the service tells. */
@@ -45,7 +48,7 @@ export interface PageQuery {
   /** The `next` of the page before. */
   readonly token?: string | undefined;
   readonly size?: number | undefined;
-  /** Asks for all versions, oldest first, and for their locks. */
+  /** Asks for all versions and their locks. Those of one key follow each other, oldest first, also across pages. */
   readonly withVersions?: boolean;
 }
 
@@ -57,6 +60,8 @@ export interface Page {
   readonly date?: Date | undefined;
   /** The answer alone shows that the bucket keeps versions. */
   readonly isVersioned?: boolean | undefined;
+  /** Set if the versions of a key do not come oldest first. It gets all of them as they were listed, and sorts them. */
+  readonly inOrder?: (versions: readonly ListedObject[]) => readonly ListedObject[];
 }
 
 export interface Download {
@@ -113,8 +118,8 @@ export interface RemoteLocks {
 }
 
 /**
- * One bucket, through its maker's client. Each method makes one attempt, may be called again after a failure, and ends
- * when its signal is aborted. Whatever it throws, and whatever a download's body throws, is given to `failureOf`.
+ * One bucket, through its maker's client. Each method makes one attempt, may be called again after a failure or while
+ * it still waits, and ends when its signal is aborted. Whatever it or a download's body throws is given to `failureOf`.
  */
 export interface RemoteService {
   list(query: PageQuery, signal: AbortSignal): Promise<Page>;
@@ -123,8 +128,11 @@ export interface RemoteService {
   read(object: ObjectKey, range: ByteRange | undefined, signal: AbortSignal): Promise<Download>;
   /** Fails if the object exists. */
   create(key: string, upload: Upload, signal: AbortSignal): Promise<void>;
+  /** Fails as "locked" or "permission" if the object stays. */
   delete(key: string, signal: AbortSignal): Promise<void>;
   versioning(prefix: string, signal: AbortSignal): Promise<Versioning>;
+  /** A missing permission is no failure here. */
+  rules(prefix: string, signal: AbortSignal): Promise<BucketRules>;
   readonly locks: RemoteLocks;
   /** Only for a service whose archived objects cannot be read. */
   readonly archive?: {
@@ -144,6 +152,8 @@ export interface RemotePlace extends BucketAddress {
   connect(): Promise<RemoteService>;
   /** A change may be missing in listings for a while. */
   readonly listsLate?: boolean;
+  /** A deletion that is cut short may leave a marker as the current version, which listings show with `isDeletion`. */
+  readonly leavesMarkers?: boolean;
   /** Its answers have no date that can be trusted, so its clock is read from an object that is written for that. */
   readonly hasUndatedAnswers?: boolean;
 }

@@ -2,7 +2,13 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { after, before, describe, it } from "node:test";
 import { type Emulator, emulators } from "../../../../test/support/clouds/emulators.ts";
-import { azureError, googleError, type Meddle, MeddlingProxy } from "../../../../test/support/clouds/meddling-proxy.ts";
+import {
+  azureError,
+  googleError,
+  type Meddle,
+  MeddlingProxy,
+  refusingDeletions,
+} from "../../../../test/support/clouds/meddling-proxy.ts";
 import { itIsAStore } from "../../../../test/support/store-tests.ts";
 import { SleeplessClock } from "../../../../test/support/test-clock.ts";
 import { freePorts } from "../../../drill/servers/free-ports.ts";
@@ -44,6 +50,9 @@ for (const [name, start] of emulators) {
       async () =>
         name === "Azurite" ? azureError(status, azure) : googleError(status, google);
 
+    const held =
+      name === "Azurite" ? azureError(409, "BlobImmutableDueToLegalHold") : googleError(403, "objectUnderActiveHold");
+
     async function behindProxy(
       options: RemoteOptions = {},
     ): Promise<{ readonly store: Store; readonly proxy: MeddlingProxy } & AsyncDisposable> {
@@ -56,17 +65,23 @@ for (const [name, start] of emulators) {
 
     for (const prefix of ["", "/nats/a b+c%41 ü/"]) {
       describe(`with the prefix "${prefix}"`, () => {
-        itIsAStore(async () => {
-          emulator.use();
-          return { store: await openStore((await emulator.makeBucket()) + prefix), async [Symbol.asyncDispose]() {} };
+        itIsAStore(async (refusesDeletions) => {
+          const proxy = await MeddlingProxy.start(emulator.origin);
+          proxy.meddle = refusingDeletions(held);
+          emulator.use(refusesDeletions ? proxy.origin : undefined);
+          return {
+            store: await openStore((await emulator.makeBucket()) + prefix),
+            [Symbol.asyncDispose]: () => proxy[Symbol.asyncDispose](),
+          };
         });
       });
     }
 
     describe("with rate limits, behind a network that loses, repeats and cuts requests", () => {
-      itIsAStore(async () => {
+      itIsAStore(async (refusesDeletions) => {
         const opened = await behindProxy();
-        opened.proxy.meddle = inTurn(Object.values(faults), 3);
+        const faulty = inTurn(Object.values(faults), 3);
+        opened.proxy.meddle = refusesDeletions ? refusingDeletions(held, faulty) : faulty;
         return { ...opened, store: limitedStore(opened.store, { upload: 1e6, download: 1e6 }, new SleeplessClock()) };
       });
     });
@@ -170,7 +185,7 @@ for (const [name, start] of emulators) {
       await failsWith(await openStore(store.address.replace("test-", "none-")), { code: "BUCKET_NOT_FOUND" });
       proxy.meddle = refusal(403, "AuthorizationPermissionMismatch", "forbidden");
       await failsWith(store, { code: "STORE_DENIED", message: /do not permit/, hint: /role Storage/ });
-      await store.delete("config");
+      await assert.rejects(store.delete("config"), { code: "DELETION_REFUSED" });
       proxy.meddle = refusal(401, "InvalidAuthenticationInfo", "authError");
       await failsWith(store, { code: "STORE_DENIED", message: /not accepted/ });
       await assert.rejects(store.delete("config"), { code: "STORE_DENIED" });

@@ -3,9 +3,12 @@ import { Readable } from "node:stream";
 import { RelightError } from "../../../errors.ts";
 import type { Clock } from "../../../system/clock.ts";
 import { clockOf } from "../../../system/context.ts";
+import type { BucketRules } from "../bucket-rules.ts";
+import { deleteSpare, tryDelete } from "../deletions.ts";
 import { PagedListing } from "../list-pages.ts";
 import {
   type ByteRange,
+  deletionRefused,
   isDated,
   objectExists,
   type Pace,
@@ -17,16 +20,11 @@ import {
 } from "../store.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import { RemoteBucket } from "./remote-bucket.ts";
-import type { Attempt, RemoteOptions } from "./remote-connection.ts";
+import type { RemoteOptions } from "./remote-connection.ts";
 import { RemoteHistory } from "./remote-history.ts";
 import { renewLocks } from "./remote-locks.ts";
-import {
-  type ArchivedObject,
-  type Purpose,
-  type RemoteFailure,
-  type RemotePlace,
-  unlessReason,
-} from "./remote-service.ts";
+import { type ArchivedObject, type Purpose, RemoteFailure, type RemotePlace, unlessReason } from "./remote-service.ts";
+import type { Attempt } from "./watched-attempt.ts";
 
 /** The prefix of objects that are written only to read the store's clock. */
 const clockPrefix = "clock-";
@@ -57,7 +55,7 @@ export class RemoteStore implements Store {
   }
 
   async list(prefix: string, after = ""): Promise<readonly StoredObject[]> {
-    const { objects } = await this.#bucket.list(prefix, { after }).catch(this.#bucket.fail());
+    const { objects } = await this.#bucket.list(prefix, after).catch(this.#bucket.fail());
     return await this.#corrected(objects.map(this.#bucket.stored), (name) => name.startsWith(prefix) && name > after);
   }
 
@@ -91,13 +89,27 @@ export class RemoteStore implements Store {
     const bucket = this.#bucket;
     await bucket.connection
       .run(({ service, signal }) => service.delete(bucket.at(name).key, signal))
-      .then(() => this.#recent?.note(name, "deleted"), unlessReason("missing", "locked", "permission"))
+      .catch((failure: unknown) => {
+        if (!(failure instanceof RemoteFailure && ["locked", "permission"].includes(failure.reason))) {
+          return unlessReason("missing")(failure);
+        }
+        throw deletionRefused(this, name, failure.message, failure.hint);
+      })
       .catch(bucket.fail());
+    this.#recent?.note(name, "deleted");
   }
 
   async renewLocks(isNeeded: (object: StoredObject) => boolean, now: Date): Promise<RenewedLocks> {
-    const isLasting = (object: StoredObject): boolean => !object.name.startsWith(clockPrefix) && isNeeded(object);
-    return await renewLocks(this.#bucket, this, isLasting, now).catch(this.#bucket.fail());
+    // Only locks make a deletion leave a marker, so this is the time to finish those.
+    if (this.#place.leavesMarkers) await deleteSpare(this, await this.#bucket.leftMarkers().catch(this.#bucket.fail()));
+    return await renewLocks(this.#bucket, this, isNeeded, now).catch(this.#bucket.fail());
+  }
+
+  async rules(): Promise<BucketRules> {
+    const bucket = this.#bucket;
+    return await bucket.connection
+      .run(({ service, signal }) => service.rules(bucket.at("").key, signal))
+      .catch(bucket.fail());
   }
 
   async now(): Promise<Date> {
@@ -119,7 +131,8 @@ export class RemoteStore implements Store {
     // Every run reads the clock before it writes, so the service needs no further object for its tests.
     await this.#put(name, Buffer.from("Deleted at once."), "trial");
     const found = await this.#find(name);
-    await this.delete(name);
+    // A prune deletes it if the store refuses now.
+    await tryDelete(this, name);
     if (found) return found.modified;
     throw new RelightError("STORE_FAILED", `${this.address} does not have an object that was just written`);
   }
@@ -132,7 +145,7 @@ export class RemoteStore implements Store {
       return service.create(bucket.at(name).key, { content, body, isPaced: pace !== undefined, md5, purpose }, signal);
     };
     await bucket.connection
-      .run(create, pace)
+      .run(create, { pace, sentBytes: content.length })
       .catch(async (failure: unknown) => {
         // A service may refuse to replace an object before it looks at the condition.
         unlessReason("exists", "locked", "permission")(failure);

@@ -34,6 +34,8 @@ export class S3BriefObjects {
   readonly #writer: S3Writer;
   readonly #clock: Clock;
   #written: readonly Version[] = [];
+  /** Writes that got no answer, and so may have left a version whose id is unknown. */
+  #unanswered: readonly { readonly key: string }[] = [];
   readonly #left: LeftVersions[] = [];
   /** The bucket's default retention, once a deletion has met it. */
   #rule: Pick<Lock, "isFinal"> | undefined;
@@ -48,31 +50,44 @@ export class S3BriefObjects {
     const until = new Date(this.#clock.now() + lockedMs);
     const lock = this.#isAllowed && this.#rule ? { until, isFinal: this.#rule.isFinal } : undefined;
     try {
-      const id = await this.#writer.write(call, key, upload, lock);
+      const id = await this.#write(call, key, upload, lock);
       if (id) this.#written = [...this.#written.slice(1 - remembered), { key, id, isLockShort: Boolean(lock) }];
     } catch (error) {
       if (!lock || !isDeclined(error) || statusOf(error) === 412 || statusOf(error) === 404) throw error;
       // A policy demands longer locks, or the permission is missing. But a slow write may just have outlived its lock.
       if (this.#clock.now() < until.getTime()) this.#isAllowed = false;
-      await this.#writer.write(call, key, upload);
+      await this.#write(call, key, upload);
     }
   }
 
-  /** Deletes any object. Returns false if the server keeps it. */
-  async delete(call: S3Call, key: string): Promise<boolean> {
-    const versions = this.#written.filter((one) => one.key === key);
-    const isDeleted =
-      versions.length > 0 && this.#isAllowed
-        ? await this.#deleteBrief(call, key, versions)
-        : (await deleteObject(call, key)) !== undefined;
-    this.#written = this.#written.filter((one) => !versions.includes(one));
-    return isDeleted;
+  async #write(call: S3Call, key: string, upload: Upload, lock?: Lock): Promise<string | undefined> {
+    const write = { key };
+    this.#unanswered = [...this.#unanswered.slice(1 - remembered), write];
+    const answered = (): void => {
+      this.#unanswered = this.#unanswered.filter((one) => one !== write);
+    };
+    const id = await this.#writer.write(call, key, upload, lock).catch((error: unknown) => {
+      if (isDeclined(error)) answered();
+      throw error;
+    });
+    answered();
+    return id;
   }
 
-  async #deleteBrief(call: S3Call, key: string, versions: readonly Version[]): Promise<boolean> {
+  /** Deletes any object. Throws the server's refusal. */
+  async delete(call: S3Call, key: string): Promise<void> {
+    const versions = this.#written.filter((one) => one.key === key);
+    // To delete the known versions would uncover an unknown one.
+    const areAll = this.#writer.refusesOverwrites || !this.#unanswered.some((one) => one.key === key);
+    if (versions.length > 0 && areAll && this.#isAllowed) await this.#deleteBrief(call, key, versions);
+    else await deleteObject(call, key);
+    this.#written = this.#written.filter((one) => !versions.includes(one));
+  }
+
+  async #deleteBrief(call: S3Call, key: string, versions: readonly Version[]): Promise<void> {
     await this.#deleteLeft(call);
     const ids = versions.map(({ id }) => id);
-    if (await deleteVersions(call, key, ids)) return true;
+    if (await deleteVersions(call, key, ids)) return;
     const isLockShort = versions.every((one) => one.isLockShort);
     if (!isLockShort && this.#rule === undefined) {
       this.#rule = await lockRule(call).catch((error: unknown): undefined => {
@@ -81,12 +96,8 @@ export class S3BriefObjects {
       // Without locks, it is the permission that is missing.
       this.#isAllowed = this.#rule !== undefined;
     }
-    const deleted = await deleteObject(call, key);
-    if (isLockShort) {
-      const marker = deleted?.marker === undefined ? [] : [deleted.marker];
-      this.#left.push({ key, ids: [...ids, ...marker], due: this.#clock.monotonic() + againMs });
-    }
-    return deleted !== undefined;
+    const marker = await deleteObject(call, key);
+    if (isLockShort) this.#left.push({ key, ids: [...ids, ...marker], due: this.#clock.monotonic() + againMs });
   }
 
   async #deleteLeft(call: S3Call): Promise<void> {
@@ -103,24 +114,21 @@ export class S3BriefObjects {
   }
 }
 
-async function deleteVersions(call: S3Call, key: string, ids: readonly string[]): Promise<boolean> {
-  for (const id of ids) if ((await deleteObject(call, key, id)) === undefined) return false;
+/** Returns false if a version is locked, or if we lack the permission to delete it. */
+async function deleteVersions({ sdk, send, Bucket }: S3Call, Key: string, ids: readonly string[]): Promise<boolean> {
+  for (const VersionId of ids) {
+    try {
+      await send(new sdk.DeleteObjectCommand({ Bucket, Key, VersionId }));
+    } catch (error) {
+      if (!isDeclined(error)) throw error;
+      if (statusOf(error) !== 404) return false;
+    }
+  }
   return true;
 }
 
-/** Returns undefined if the object is locked, or if we lack the permission to delete it. */
-async function deleteObject(
-  { sdk, send, Bucket }: S3Call,
-  Key: string,
-  VersionId?: string,
-): Promise<{ readonly marker: string | undefined } | undefined> {
-  try {
-    const answer = await send(new sdk.DeleteObjectCommand({ Bucket, Key, VersionId }));
-    return { marker: answer.DeleteMarker ? answer.VersionId : undefined };
-  } catch (error) {
-    if (VersionId !== undefined && statusOf(error) === 404) return { marker: undefined };
-    if (VersionId !== undefined && isDeclined(error)) return undefined;
-    if (["AccessDenied", "InvalidRequest"].includes((error as Error).name)) return undefined;
-    throw error;
-  }
+/** Returns the id of the delete marker, if one was made. */
+async function deleteObject({ sdk, send, Bucket }: S3Call, Key: string): Promise<readonly string[]> {
+  const { DeleteMarker, VersionId } = await send(new sdk.DeleteObjectCommand({ Bucket, Key }));
+  return DeleteMarker && VersionId !== undefined ? [VersionId] : [];
 }

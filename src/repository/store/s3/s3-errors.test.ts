@@ -73,11 +73,18 @@ describe("an S3 store that cannot be used", () => {
     await assert.rejects(store.put("config", Buffer.from("here")), { code: "STORE_DENIED", hint: /kms:Decrypt/ });
   });
 
-  it("takes a missing permission to delete for a lock, but not a disabled account", async () => {
+  it("tells a refused deletion from a disabled account", async () => {
     await using server = await UnrulyS3.start();
     const store = s3Store(address, { endpoint: server.endpoint });
-    server.fault = () => s3Error(403, "AccessDenied");
-    await store.delete("config");
+    for (const [status, code] of [
+      [403, "AccessDenied"],
+      [409, "ObjectLockedByBucketPolicy"],
+      [400, "InvalidRequest"],
+      [405, "MethodNotAllowed"],
+    ] as const) {
+      server.fault = () => s3Error(status, code);
+      await assert.rejects(store.delete("config"), { code: "DELETION_REFUSED", message: new RegExp(code) });
+    }
     server.fault = () => s3Error(403, "AllAccessDisabled");
     await assert.rejects(store.delete("config"), { code: "STORE_DENIED", message: /AllAccessDisabled/ });
   });

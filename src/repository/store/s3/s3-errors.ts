@@ -36,6 +36,8 @@ function isTransient(error: unknown): boolean {
   if (error instanceof ProxyFailure) return error.status === undefined || error.status >= 500;
   // The upload was changed on its way.
   if (name === "BadDigest" || name === "KMS.ThrottlingException") return true;
+  // Wasabi says this with 400.
+  if (name === "RequestRateLimitExceeded") return true;
   // Another write of the same object was under way.
   if (name === "ConditionalRequestConflict" || name === "OperationAborted") return true;
   // The client has corrected its clock from the response.
@@ -68,6 +70,17 @@ export const isUnsupported = (error: unknown): boolean =>
   [400, 404, 405, 501].includes(statusOf(error) ?? 0) &&
   isDeclined(error) &&
   (error as Failure).name !== "NoSuchBucket";
+
+/** R2 and the S3 API of Google name a lock. Amazon says "AccessDenied". */
+export const isLocked = (error: unknown): boolean =>
+  /^(?:ObjectLocked|RetentionPolicyNotMet|ObjectUnderActiveHold)/.test((error as Failure).name);
+
+/** The server keeps an object that it was asked to delete. A refusal of the whole account is more than that. */
+export const isKept = (error: unknown): boolean =>
+  [400, 403, 405, 409, 423].includes(statusOf(error) ?? 0) &&
+  isDeclined(error) &&
+  !isForeign(error as Failure) &&
+  !/^(?:AllAccessDisabled|AccountProblem|RequestTimeTooSkewed)$/.test((error as Failure).name);
 
 /** A key that is disabled or deleted gives 400, and a missing permission 403. */
 const isOfKms = ({ name, message = "" }: Failure): boolean => name.startsWith("KMS.") || /\bkms:[A-Z]/.test(message);
@@ -104,6 +117,7 @@ export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
       headerOf(error, "x-amz-delete-marker") === "true" ? hint : undefined,
     );
   }
+  if (isLocked(error)) return failure("locked", `the object is locked (${name})`);
   if (status === 412) return failure("exists", `${name}: ${message}`);
   if (status === 416) return failure("past the end", `${name}: ${message}`);
   if (name === "InvalidObjectState") {

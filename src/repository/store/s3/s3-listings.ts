@@ -1,4 +1,4 @@
-import type { _Object, ListObjectVersionsCommandInput } from "@aws-sdk/client-s3";
+import type { _Object } from "@aws-sdk/client-s3";
 import type { ListedObject, Page, PageQuery } from "../remote/remote-service.ts";
 import type { ArchiveTier } from "../store.ts";
 import type { S3Call } from "./s3-client.ts";
@@ -22,26 +22,30 @@ export async function listObjects(
   return { objects: Contents.map(listed), next: NextContinuationToken };
 }
 
-/** Gives all versions as one page, because those of one object can be put in order only together. */
-export async function listVersions({ sdk, send, Bucket }: S3Call, Prefix: string): Promise<Page> {
-  const found: (ListedObject & { readonly rank: number })[] = [];
-  let input: ListObjectVersionsCommandInput = { Bucket, Prefix };
-  for (let isLast = false; !isLast; ) {
-    const page = await send(new sdk.ListObjectVersionsCommand(input));
-    for (const { VersionId: version = "null", ETag: tag, IsLatest, ...entry } of page.Versions ?? []) {
-      found.push({ ...listed(entry), ...timeInId(version), version, tag, rank: IsLatest ? 2 : 0 });
-    }
-    for (const { VersionId: version = "null", IsLatest, ...entry } of page.DeleteMarkers ?? []) {
-      found.push({ ...listed(entry), ...timeInId(version), version, isDeletion: true, rank: IsLatest ? 2 : 1 });
-    }
-    isLast = !page.IsTruncated || page.NextKeyMarker === undefined;
-    input = { ...input, KeyMarker: page.NextKeyMarker, VersionIdMarker: page.NextVersionIdMarker };
-  }
-  // S3 lists the newest first, and the SDK takes the markers out of that order. Times have whole seconds.
-  const objects = found
-    .reverse()
-    .sort((a, b) => Number(a.rank === 2) - Number(b.rank === 2) || +a.modified - +b.modified || a.rank - b.rank);
-  return { objects, next: undefined, isVersioned: objects.some(({ version }) => isVersionId(version)) };
+export async function listVersions({ sdk, send, Bucket }: S3Call, { prefix, from, token }: PageQuery): Promise<Page> {
+  // A listing begins after its marker.
+  const markers = token ? (JSON.parse(token) as object) : { KeyMarker: from?.slice(0, -1) };
+  const page = await send(new sdk.ListObjectVersionsCommand({ Bucket, Prefix: prefix, ...markers }));
+  const { Versions = [], DeleteMarkers = [], NextKeyMarker: KeyMarker, NextVersionIdMarker: VersionIdMarker } = page;
+  const objects = [...Versions, ...DeleteMarkers].map((entry, at): ListedObject => {
+    const { VersionId: version = "null", IsLatest: isLatest } = entry;
+    const kind = at < Versions.length ? { tag: Versions[at]?.ETag } : { isDeletion: true };
+    return { ...listed(entry), ...timeInId(version), version, isLatest, ...kind };
+  });
+  return {
+    objects,
+    next: page.IsTruncated && KeyMarker !== undefined ? JSON.stringify({ KeyMarker, VersionIdMarker }) : undefined,
+    isVersioned: objects.some(({ version }) => isVersionId(version)),
+    inOrder,
+  };
+}
+
+/** S3 lists the newest first, and the SDK takes the markers out of that order. Times have whole seconds. */
+function inOrder(versions: readonly ListedObject[]): readonly ListedObject[] {
+  const after = (a = false, b = false): number => Number(a) - Number(b);
+  return versions
+    .toReversed()
+    .sort((a, b) => after(a.isLatest, b.isLatest) || +a.modified - +b.modified || after(a.isDeletion, b.isDeletion));
 }
 
 function listed(

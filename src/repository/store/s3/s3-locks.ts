@@ -1,7 +1,7 @@
 import type { ObjectLockMode, ObjectLockRetention } from "@aws-sdk/client-s3";
 import type { Lock, LockSigns, ObjectKey, OriginalKey } from "../remote/remote-service.ts";
 import type { S3Call } from "./s3-client.ts";
-import { isDeclined, isUnsupported, statusOf } from "./s3-errors.ts";
+import { isDeclined, isKept, isUnsupported, statusOf } from "./s3-errors.ts";
 import { isVersionId } from "./s3-listings.ts";
 import { headObject } from "./s3-reads.ts";
 
@@ -44,12 +44,7 @@ export async function lockObject(
 }
 
 /** Implements `RemoteLocks.signs`. */
-export async function signsOfLocks(
-  call: S3Call,
-  key: string,
-  spareKey: string,
-  deleteSpare: () => Promise<unknown>,
-): Promise<LockSigns> {
+export async function signsOfLocks(call: S3Call, key: string, spareKey: string): Promise<LockSigns> {
   const { sdk, send, Bucket } = call;
   const head = await headObject(call, { key });
   if (head?.ObjectLockMode || (await retentionOf(call, { key }))?.RetainUntilDate) return "locks";
@@ -61,7 +56,10 @@ export async function signsOfLocks(
     // Amazon refuses a write without a checksum only in a bucket with a default retention. It takes no permission to see that.
     return (error as Error).name === "InvalidRequest" ? "locks" : otherwise;
   }
-  await deleteSpare();
+  // A prune deletes it if the server refuses now.
+  await send(new sdk.DeleteObjectCommand({ Bucket, Key: spareKey })).catch((error: unknown) => {
+    if (!isKept(error)) throw error;
+  });
   return otherwise;
 }
 

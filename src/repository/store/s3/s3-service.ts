@@ -1,4 +1,5 @@
 import type { S3Client } from "@aws-sdk/client-s3";
+import type { BucketRules } from "../bucket-rules.ts";
 import {
   type ArchivedObject,
   type Download,
@@ -16,10 +17,11 @@ import type { ArchiveState, ByteRange } from "../store.ts";
 import { archiveState, thaw } from "./s3-archive.ts";
 import type { S3BriefObjects } from "./s3-brief-objects.ts";
 import type { OpenClient, S3Call } from "./s3-client.ts";
-import { isDenied, isUnsupported, otherRegion, s3Failure, statusOf } from "./s3-errors.ts";
+import { isDenied, isKept, isLocked, isUnsupported, otherRegion, s3Failure, statusOf } from "./s3-errors.ts";
 import { listObjects, listVersions } from "./s3-listings.ts";
 import { lockObject, lockRule, signsOfLocks } from "./s3-locks.ts";
 import { getObject, headObject } from "./s3-reads.ts";
+import { readRules } from "./s3-rules.ts";
 import type { S3Writer } from "./s3-writer.ts";
 
 /** A bucket, and what its answers have shown so far. It outlives the clients. */
@@ -52,7 +54,7 @@ export class S3Service implements RemoteService {
   async list(query: PageQuery, signal: AbortSignal): Promise<Page> {
     if (!query.withVersions) return await listObjects(this.#call(signal), query);
     try {
-      const page = await listVersions(this.#call(signal), query.prefix);
+      const page = await listVersions(this.#call(signal), query);
       this.#bucket.hidesVersions = false;
       return page;
     } catch (error) {
@@ -83,19 +85,21 @@ export class S3Service implements RemoteService {
     if (upload.purpose !== "trial") return;
     await writer.learn(() =>
       brief.put(call, key, upload).catch((error: unknown) => {
-        if (statusOf(error) !== 412) throw error;
+        if (statusOf(error) !== 412 && !isLocked(error)) throw error;
       }),
     );
   }
 
   async delete(key: string, signal: AbortSignal): Promise<void> {
-    const isDeleted = await this.#bucket.brief.delete(this.#call(signal), key).catch((error: unknown) => {
-      // A plain lack of permission is no error here. So this is a refusal of the whole account, which must be reported.
-      const failure = this.failureOf(error);
-      if (failure.reason !== "permission") throw failure;
-      throw new RemoteFailure("credentials", failure.message, failure.hint, { cause: error });
+    await this.#bucket.brief.delete(this.#call(signal), key).catch((error: unknown) => {
+      const { reason, message, hint } = this.failureOf(error);
+      if (isKept(error)) {
+        const allow = "Allow this user s3:DeleteObject, or wait until the object's lock has ended.";
+        const { name, message: words } = error as Error;
+        throw new RemoteFailure("locked", `${name}: ${words}`, reason === "permission" ? allow : undefined);
+      }
+      throw reason === "permission" ? new RemoteFailure("credentials", message, hint, { cause: error }) : error;
     });
-    if (!isDeleted) throw new RemoteFailure("locked", "the object is locked, or this user may not delete it");
   }
 
   /** A bucket that has had versions keeps the status "Suspended". */
@@ -110,6 +114,10 @@ export class S3Service implements RemoteService {
     }
   }
 
+  rules(prefix: string, signal: AbortSignal): Promise<BucketRules> {
+    return readRules(this.#call(signal), prefix, this.#bucket.endpoint);
+  }
+
   readonly locks: RemoteLocks = {
     rule: (_spareKey, signal) => lockRule(this.#call(signal)),
     ruleHint: "Allow this user s3:GetBucketObjectLockConfiguration.",
@@ -119,7 +127,7 @@ export class S3Service implements RemoteService {
     versionsHint: "Allow this user s3:ListBucketVersions and s3:GetObjectVersion.",
     signs: async (key, spareKey, signal) => {
       const call = this.#call(signal);
-      return await signsOfLocks(call, key, spareKey, () => this.#bucket.brief.delete(call, spareKey));
+      return await signsOfLocks(call, key, spareKey);
     },
   };
 

@@ -9,6 +9,7 @@ import {
   PutObjectCommand,
 } from "@aws-sdk/client-s3";
 import { BucketStory } from "../../../../test/support/bucket-story.ts";
+import { MeddlingProxy, refusingDeletions } from "../../../../test/support/clouds/meddling-proxy.ts";
 import { findS3Server } from "../../../../test/support/find-s3-server.ts";
 import { RepositoryStory } from "../../../../test/support/repository-story.ts";
 import { S3Server } from "../../../../test/support/s3-server.ts";
@@ -26,10 +27,15 @@ const server = findS3Server();
 describe("a store in an S3 bucket", () => {
   const start = (): Promise<S3Server> => S3Server.start(server);
 
-  itIsAStore(async () => {
-    const server = await start();
-    const store = s3Store(`s3://${await server.makeBucket()}/nats/east`, { endpoint: server.endpoint });
-    return { store, [Symbol.asyncDispose]: () => server[Symbol.asyncDispose]() };
+  itIsAStore(async (refusesDeletions) => {
+    const started = new AsyncDisposableStack();
+    const server = started.use(await start());
+    const proxy = refusesDeletions ? started.use(await MeddlingProxy.start(server.endpoint)) : undefined;
+    if (proxy) proxy.meddle = refusingDeletions({ status: 403, body: "<Error><Code>AccessDenied</Code></Error>" });
+    const store = s3Store(`s3://${await server.makeBucket()}/nats/east`, {
+      endpoint: proxy?.origin ?? server.endpoint,
+    });
+    return { store, [Symbol.asyncDispose]: () => started.disposeAsync() };
   });
 
   it("accepts streaming uploads", async () => {

@@ -15,6 +15,10 @@ export class S3Writer {
   /** Backblaze B2 refuses the header. Wasabi, Garage and Google ignore it. */
   #condition: "unknown" | "honoured" | "ignored" | "refused" = "unknown";
 
+  get refusesOverwrites(): boolean {
+    return this.#condition === "honoured";
+  }
+
   /** Fails if the key is taken. It asks only a server that may not say so when the object is written. */
   async refuseExisting(call: S3Call, key: string): Promise<void> {
     if (this.#condition === "honoured") return;

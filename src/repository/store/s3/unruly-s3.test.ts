@@ -42,8 +42,9 @@ function busyForAWhile(clock: TestClock): Fault {
 }
 
 describe("a store in an S3 bucket whose server is busy or slow, and loses or repeats requests", () => {
-  itIsAStore(async () => {
+  itIsAStore(async (refusesDeletions) => {
     const server = await UnrulyS3.start();
+    if (refusesDeletions) server.amazon.keptDays = 30;
     server.fault = inTurn(Object.values(faults));
     const store = s3Store(`s3://${server.bucket}/nats/east`, {
       endpoint: server.endpoint,
@@ -130,8 +131,6 @@ describe("a store in an S3 bucket whose server is busy or slow, and loses or rep
     assert.deepEqual(await forget(), [["locked by the store"], ["last"]]);
     server.fault = () => undefined;
     assert.deepEqual(await forget(), [[], ["last"]]);
-    // The notes of the runs could not be deleted, and would keep everything for a month.
-    for (const key of server.objects.keys()) if (key.startsWith("snapshots/pending-")) server.objects.delete(key);
     await pruneRepository(repository, { graceMs: 0 });
     server.fault = locked;
     const first = await pruneRepository(repository, { graceMs: 0 });

@@ -1,7 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { applyRecovery } from "../../../cluster/apply/apply-recovery.ts";
+import type { ClusterSession } from "../../../cluster/apply/cluster-session.ts";
 import { planRecovery } from "../../../cluster/apply/plan-recovery.ts";
 import type { RecoveryEvent } from "../../../cluster/apply/recovery-request.ts";
+import { siteOfCluster } from "../../../cluster/apply/site-of-cluster.ts";
 import type { ClusterPlan } from "../../../cluster/plan/cluster-plan.ts";
 import { noWords, type OperatorWords } from "../../../cluster/plan/plan-request.ts";
 import { RelightError } from "../../../errors.ts";
@@ -13,6 +15,7 @@ import type { Jobs, RunningJob } from "./jobs.ts";
 import type { Servers } from "./servers.ts";
 
 interface OpenPlan {
+  readonly repository: Repository;
   readonly plan: ClusterPlan;
   readonly words: OperatorWords;
   readonly document: ClusterDocument;
@@ -40,8 +43,9 @@ export class RecoveryService {
     await using session = await this.#servers.openCluster(signal);
     const server = (session.system ?? session.account?.connection)?.info;
     if (server && !server.cluster) return standaloneDocument(server);
+    const repository = await this.#repositoryOf(session, signal);
     const { clusterState, ledger, file, plan } = await planRecovery({
-      repository: this.#repository,
+      repository,
       // It is closed here.
       connect: async () => ({ ...session, [Symbol.asyncDispose]: async () => {} }),
       ledger: undefined,
@@ -64,8 +68,14 @@ export class RecoveryService {
       plan: isForRelight ? randomBytes(8).toString("hex") : null,
       confirm: gone.length > 0 ? gone : [cluster],
     };
-    this.#open = { plan, words, document };
+    this.#open = { plan, words, repository, document };
     return document;
+  }
+
+  /** The page shows one site, and its servers may be another. */
+  async #repositoryOf(session: ClusterSession, signal: AbortSignal): Promise<Repository> {
+    const { site } = this.#repository;
+    return site ? await siteOfCluster({ signal }, this.#repository, session, undefined) : this.#repository;
   }
 
   /** Throws PLAN_OUTDATED, USAGE for a wrong confirmation, and what beginning a job throws. */
@@ -89,7 +99,12 @@ export class RecoveryService {
     return job;
   }
 
-  async #recover({ plan, words }: OpenPlan, job: RunningJob, signal: AbortSignal, user: string): Promise<string> {
+  async #recover(
+    { plan, words, repository }: OpenPlan,
+    job: RunningJob,
+    signal: AbortSignal,
+    user: string,
+  ): Promise<string> {
     const outcome = await applyRecovery(
       {
         connect: () => this.#servers.openCluster(signal),
@@ -97,7 +112,7 @@ export class RecoveryService {
         backups: [],
         accept: [],
         ledger: undefined,
-        repository: this.#repository,
+        repository,
         only: new Set(plan.steps.map(({ id }) => id)),
         tool: this.#servers.tool,
         occasion: `${user} ordered it on the page`,

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { isRelightError, RelightError } from "../../../errors.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
+import type { Session } from "../../../jetstream/session.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import {
   type BackupRequest,
@@ -10,6 +11,7 @@ import {
   optionsToRestore,
   selectBackups,
 } from "../../../restore/choose/choose-backups.ts";
+import { acrossSites, chooseSites, isGuarded } from "../../../restore/choose/choose-sites.ts";
 import { defaultNotesDirectory } from "../../../restore/pending/note-files.ts";
 import { type RestoredFrom, restoreWords } from "../../../restore/pending/pending-restore.ts";
 import { PendingRestores } from "../../../restore/pending/pending-restores.ts";
@@ -126,10 +128,15 @@ export class RestoreService implements AsyncDisposable {
     let results: readonly StreamRestoreResult[];
     try {
       await using session = await this.#servers.openAccount(account, signal);
-      chosen = await chooseBackups(this.#repository, session, wanted, selected);
-      results = await restoreStreams(session, { ...(await this.#optionsOf(request, chosen)), dryRun: true, signal });
+      const repository = await this.#towards(session, request, { signal, dryRun: true });
+      chosen = await chooseBackups(repository, session, wanted, selected);
+      results = await restoreStreams(session, {
+        ...(await this.#optionsOf(repository, request, chosen)),
+        dryRun: true,
+        signal,
+      });
     } catch (error) {
-      if (!isRelightError(error) || signal.aborted) throw error;
+      if (!isRelightError(error) || error.code === "SITE_MISMATCH" || signal.aborted) throw error;
       const warnings = [`No server was asked whether this is possible: ${error.message}. The command will check it.`];
       return {
         ...about,
@@ -163,7 +170,7 @@ export class RestoreService implements AsyncDisposable {
     const warnings: string[] = [];
     const isSeveral = namesOf(request).length > 1;
     const results = await restoreStreams(session, {
-      ...(await this.#optionsOf(request, chosen)),
+      ...(await this.#optionsOf(await this.#towards(session, request, { signal }), request, chosen)),
       safetySnapshot: true,
       signal,
       onUnrecorded: (warning) => warnings.push(`Warning: ${warning}.`),
@@ -187,9 +194,22 @@ export class RestoreService implements AsyncDisposable {
     return [resultText(result.done), ...warnings].join(" ");
   }
 
-  async #optionsOf(request: Request, chosen: ChosenBackups): Promise<RestoreStreamsOptions> {
+  /** The page shows one site, and changes no stream of another. Throws SITE_MISMATCH, and what `chooseSites` throws. */
+  async #towards(
+    session: Session,
+    request: Request,
+    { signal, dryRun }: { readonly signal: AbortSignal; readonly dryRun?: boolean },
+  ): Promise<Repository> {
+    const { site: from } = this.#repository;
+    if (from === undefined) return this.#repository;
+    const { repository, route } = await chooseSites({ signal }, this.#repository, session, { from, dryRun });
+    if (isGuarded(route) && ifExistsOf(request)) throw acrossSites(route, request.isUndo ? "an undo" : "this restore");
+    return repository;
+  }
+
+  async #optionsOf(repository: Repository, request: Request, chosen: ChosenBackups): Promise<RestoreStreamsOptions> {
     return {
-      ...(await optionsToRestore(this.#repository, chosen)),
+      ...(await optionsToRestore(repository, chosen)),
       tool: this.#servers.tool,
       ifExists: ifExistsOf(request) ?? "fail",
       as: request.as ?? undefined,

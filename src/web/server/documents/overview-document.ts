@@ -30,6 +30,7 @@ const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly no
   "stream-not-backed-up": { state: "wrong", note: "not backed up in time" },
   "failed-drill": { state: "wrong", note: "did not come back in the last drill" },
   "no-locks": { state: "wrong", note: "" },
+  "not-followed": { state: "late", note: "following is stuck" },
   "not-covered": { state: "late", note: "" },
   differed: { state: "late", note: "older backups differ from the server" },
   "slow-restore": { state: "late", note: "takes too long to restore" },

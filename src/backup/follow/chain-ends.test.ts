@@ -1,0 +1,101 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { eventually } from "../../../test/support/eventually.ts";
+import { Following, momentOf } from "../../../test/support/following.ts";
+import { publishOne } from "../../../test/support/publish.ts";
+import { readStream } from "../../../test/support/read-stream.ts";
+import { RepositoryStory } from "../../../test/support/repository-story.ts";
+import { createStream, purgeStream } from "../../../test/support/stream-setup.ts";
+import { watchedStore } from "../../../test/support/watched-store.ts";
+import { verifyRepository } from "../../repository/verify/verify-repository.ts";
+import { Accidents } from "../../restore/undo/find-accidents.ts";
+
+/** With a limit for each subject, it has a consumer from the start. */
+const config = { name: "S", subjects: ["S.>"], max_msgs_per_subject: 1_000 };
+
+describe("the messages that were read just before an accident", { concurrency: true }, () => {
+  for (const [kind, key] of [
+    ["purged", "full"],
+    ["purged", "write-only"],
+    ["created-anew", "full"],
+    ["deleted", "write-only"],
+  ] as const) {
+    it(`FO-19: come back after the stream was ${kind}, under a ${key} key`, async () => {
+      await using story = await RepositoryStory.start("2.15");
+      const { nc, session } = story.server;
+      await createStream(nc, config);
+      await story.publish("S", 10);
+      const repository = key === "full" ? story.repository : await story.openWriteOnly();
+      await using following = await Following.prepare(repository, session);
+      // The follower holds at least the payloads.
+      const hasRead = (count: number): Promise<void> =>
+        eventually(() => assert.ok(following.follower.heldBytes >= count * 10_000));
+      const publish = async (count: number): Promise<void> => {
+        for (let left = count; left > 0; left--) await publishOne(nc, { subject: "S.a", payload: "x".repeat(10_000) });
+      };
+      await publish(20);
+      await hasRead(20);
+      const { messages } = await readStream(nc, "S");
+      if (kind === "purged") await purgeStream(nc, "S", {});
+      else await session.api.deleteStream("S");
+      if (kind === "created-anew") await createStream(nc, config);
+      if (kind !== "deleted") await publish(3);
+      if (kind === "purged") await hasRead(23);
+      following.run();
+      await following.interrupted("S");
+      assert.equal((await following.snapshot()).losses.length, 1);
+
+      const [accident] = await (await Accidents.open(story.repository, session)).all();
+      assert.deepEqual([accident?.kind, accident?.messages], [kind, 30]);
+      const at = new Date(accident?.backup ?? "");
+      assert.deepEqual((await momentOf(story.repository, "S", at)).warnings, []);
+      await following.stop();
+      await story.restore({ at, streams: ["S"] }, { ifExists: "merge" });
+      const undone = [...(await readStream(nc, "S")).messages];
+      assert.deepEqual([undone.slice(0, 30), undone.length], [[...messages], kind === "deleted" ? 30 : 33]);
+      assert.deepEqual((await verifyRepository(story.repository, { share: 1 })).damages, []);
+    });
+  }
+});
+
+describe("a backup beside a follower", { concurrency: true }, () => {
+  it("FO-20: does not cut it off by a loss that the follower has gone on after", async () => {
+    await using story = await RepositoryStory.start("2.15");
+    const { repository, server } = story;
+    await createStream(server.nc, config);
+    await story.publish("S", 100);
+    await using following = await Following.start(repository, server.session, { expectPurges: ["S"] });
+    await story.publish("S", 10);
+    await following.caughtUp("S");
+    await purgeStream(server.nc, "S", {});
+    await following.caughtUp("S");
+    assert.equal((await story.backUp()).losses.length, 1);
+    await story.publish("S", 5);
+    await following.caughtUp("S");
+    const { messages, warnings } = await momentOf(repository, "S");
+    assert.deepEqual([messages.length, warnings], [5, []]);
+    assert.deepEqual((await verifyRepository(repository, { share: 1 })).damages, []);
+  });
+
+  it("FO-20: does not cut it off if it has a later time than the follower's start, and fewer messages", async () => {
+    await using story = await RepositoryStory.start("2.15");
+    const { repository, server, store } = story;
+    await createStream(server.nc, config);
+    await story.publish("S", 10);
+    const [hasRead, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const slow = watchedStore(store, async ({ kind, name }, work) => {
+      if (kind === "put" && name.startsWith("packs/")) await Promise.all([hasRead.resolve(), mayEnd.promise]);
+      return await work();
+    });
+    // The two read the store's clock at different times, and it tells whole seconds.
+    const plain = story.backUp(await story.open({ ...slow, now: async () => new Date(Date.now() + 4_000) }));
+    await hasRead.promise;
+    await story.publish("S", 10);
+    await using following = await Following.start(repository, server.session);
+    mayEnd.resolve();
+    await plain;
+    await story.publish("S", 5);
+    await following.caughtUp("S");
+    assert.deepEqual((await verifyRepository(repository, { share: 1 })).damages, []);
+  });
+});

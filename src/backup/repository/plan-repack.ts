@@ -1,0 +1,159 @@
+import { packPrefix } from "../../repository/packs/pack-writer.ts";
+import type { Repository } from "../../repository/repository.ts";
+import type { Run } from "../../repository/runs/run.ts";
+import { keyOf, latestEntries, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
+import { countIn } from "../../repository/snapshots/segment-sieve.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { StoredObject } from "../../repository/store/store.ts";
+import type { Context } from "../../system/context.ts";
+import { inParallel } from "../../system/in-parallel.ts";
+import { hasTurn, isOldEnough, type RepackTurn, repackBudget } from "./repack-turn.ts";
+
+/** The packs that a snapshot must no longer need, and the streams that have to move out of them. */
+export interface RepackPlan {
+  readonly packs: ReadonlySet<string>;
+  readonly moves: readonly StreamMove[];
+  /** Streams whose records cannot be read. Nobody knows what their packs hold. */
+  readonly unread: readonly StreamEntry[];
+  /** Streams in packs that are overdue, and that the run has no time for. */
+  readonly late: readonly StreamEntry[];
+  /** If every pack is due: the streams that have vanished, or keep a backup from before a loss or a restore. */
+  readonly kept: readonly StreamEntry[];
+}
+
+export interface StreamMove {
+  readonly entry: StreamEntry;
+  /** The stored size of its segments in those packs. */
+  readonly bytes: number;
+}
+
+export interface RepackContext extends Context {
+  readonly repository: Repository;
+  readonly run: Run;
+}
+
+interface PackUse {
+  readonly object: StoredObject;
+  /** The size of the segments that have only live messages. */
+  liveBytes: number;
+  /** The size of all segments of each stream. */
+  readonly streams: Map<StreamEntry, number>;
+}
+
+const atOnce = 8;
+/** To look up more packs than this costs as much as to list them all. */
+const mostLookedUp = 500;
+
+/**
+ * Finds the packs that are due and may hold deleted messages. `entries`: those of the new snapshot. A pack does not say
+ * what is in it, so every byte counts that is not part of a segment with only live messages. Throws the store's errors.
+ */
+export async function planRepack(
+  context: RepackContext,
+  entries: readonly StreamEntry[],
+  turn: RepackTurn,
+): Promise<RepackPlan> {
+  const { repository, run } = context;
+  const due = await duePacks(context, entries, turn);
+  const kept = turn.withinMs === 0 ? entries.filter((entry) => !exists(entry)) : [];
+  if (due.size === 0) return { packs: new Set(), moves: [], unread: [], late: [], kept };
+  await run.flush();
+  const headBytes = await repository.packHeadBytes();
+  const mayHoldDeleted = ({ object, liveBytes, streams }: PackUse): boolean =>
+    streams.size > 0 && headBytes + liveBytes < object.bytes;
+  const unread: StreamEntry[] = [];
+  await eachUser(context, entries, due, (entry, record) => {
+    if (record === undefined) return void unread.push(entry);
+    if (turn.withinMs === 0 && record.before.length > 0) kept.push(entry);
+    addUses(due, record, entry);
+  });
+  if ([...due.values()].some(mayHoldDeleted)) {
+    // After the number of shards was changed, packs also have the streams of other shards.
+    const own = new Set([...entries.map(keyOf), ...(run.shard ? run.known.keys() : [])]);
+    const others = [...(await latestEntries(repository)).values()].filter((one) => !own.has(keyOf(one)));
+    await eachUser(context, others, due, (_entry, record) => record && addUses(due, record));
+  }
+  const found = [...due].filter(([, use]) => mayHoldDeleted(use));
+  found.sort(([, a], [, b]) => a.object.modified.getTime() - b.object.modified.getTime());
+  const packs = new Set<string>();
+  const moves = new Map<StreamEntry, number>();
+  const late = new Set<StreamEntry>();
+  let budget = repackBudget(turn);
+  for (const [pack, { object, streams }] of found) {
+    if (budget > 0) {
+      packs.add(pack);
+      for (const [entry, bytes] of streams) {
+        moves.set(entry, (moves.get(entry) ?? 0) + bytes);
+        budget -= bytes;
+      }
+    } else if (turn.now - object.modified.getTime() > turn.withinMs) for (const one of streams.keys()) late.add(one);
+  }
+  return { packs, moves: [...moves].map(([entry, bytes]) => ({ entry, bytes })), unread, late: [...late], kept };
+}
+
+async function duePacks(
+  context: RepackContext,
+  entries: readonly StreamEntry[],
+  turn: RepackTurn,
+): Promise<ReadonlyMap<string, PackUse>> {
+  // Even a new pack can have deleted messages: those of the last followed state before a purge.
+  if (turn.withinMs === 0) await context.run.flush();
+  const named = [...new Set(entries.filter(exists).flatMap(({ packs }) => packs))];
+  const objects = await objectsOf(
+    context,
+    named.filter((pack) => turn.asked?.has(pack) || hasTurn(pack, turn)),
+  );
+  const uses = objects.map((object): [string, PackUse] => {
+    return [object.name.slice(packPrefix.length), { object, liveBytes: 0, streams: new Map() }];
+  });
+  return new Map(uses.filter(([pack, { object }]) => turn.asked?.has(pack) || isOldEnough(object, turn)));
+}
+
+/** The last backup of a vanished stream stays as it is, because `forget` keeps the snapshot that first had it. */
+const exists = ({ vanishedAt }: StreamEntry): boolean => vanishedAt === null;
+
+/** Those that are in the store. */
+async function objectsOf(
+  { repository, run }: RepackContext,
+  packs: readonly string[],
+): Promise<readonly StoredObject[]> {
+  const { store } = repository;
+  const found = packs.flatMap((pack) => run.packs.get(pack) ?? []);
+  const open = new Set(packs.flatMap((pack) => (run.packs.get(pack) ? [] : packPrefix + pack)).sort());
+  while (open.size > 0) {
+    if (store.lookUp === undefined || open.size > mostLookedUp)
+      return [...found, ...(await repository.packs()).filter(({ name }) => open.has(name))];
+    for (const [name, object] of await store.lookUp([...open])) if (open.delete(name) && object) found.push(object);
+  }
+  return found;
+}
+
+/** Reads the records of the streams that name one of the packs. A record that cannot be read is undefined. */
+async function eachUser(
+  { repository, signal }: RepackContext,
+  entries: readonly StreamEntry[],
+  packs: ReadonlyMap<string, PackUse>,
+  take: (entry: StreamEntry, record: StreamRecord | undefined) => void,
+): Promise<void> {
+  const users = entries.filter((entry) => exists(entry) && entry.packs.some((pack) => packs.has(pack)));
+  await inParallel(users, atOnce, async (entry) => {
+    signal?.throwIfAborted();
+    take(entry, await repository.readRecord(entry.record).catch(unlessUnreadable));
+  });
+}
+
+/** `entry`: set if the run can move the stream. */
+function addUses(packs: ReadonlyMap<string, PackUse>, { segments, live }: StreamRecord, entry?: StreamEntry): void {
+  for (const segment of segments) {
+    const use = packs.get(segment.pack);
+    if (use === undefined) continue;
+    if (countIn(segment, live) >= segment.messages) use.liveBytes += segment.length;
+    if (entry) use.streams.set(entry, (use.streams.get(entry) ?? 0) + segment.length);
+  }
+}
+
+/** A stream that moves this much gets packs of its own, so that no other stream's deletions make it move again. */
+const ownPackBytes = 256 * 1024;
+
+export const needsOwnPacks = ({ bytes }: Pick<StreamMove, "bytes">): boolean => bytes >= ownPackBytes;

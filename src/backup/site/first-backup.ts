@@ -1,0 +1,75 @@
+import { RelightError } from "../../errors.ts";
+import { type Hint, hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
+import { serversText } from "../../jetstream/seen-server.ts";
+import type { KnownSite } from "../../repository/known-site.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { sitesWithBackups } from "../../repository/sites/pick-sites.ts";
+import { hasBackups } from "../../repository/sites/site-list.ts";
+import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
+import { countText, shortNameList } from "../../text/text.ts";
+import type { FoundSite } from "./identify-site.ts";
+import type { Parted } from "./part-sites.ts";
+
+/** A site without backups, in a repository that has those of others. */
+export interface NewSite {
+  readonly name: string;
+  /** "cluster east at 10.0.0.1:4222". */
+  readonly servers: string;
+  readonly others: readonly string[];
+  /** The site that may have moved to these servers. */
+  readonly formerSite: string | undefined;
+}
+
+/** Undefined unless the next backup is the first of a further site. Throws the store's errors. */
+export async function newSiteOf(repository: Repository, found: FoundSite): Promise<NewSite | undefined> {
+  const { site, sites, servers } = found;
+  const rest = sites.filter(({ number }) => number !== site.number);
+  if (rest.length === 0 || (await hasBackups(repository, site))) return undefined;
+  const others = (await sitesWithBackups(repository, rest)).filter(({ ended, stays }) => !ended && stays.length > 0);
+  if (others.length === 0) return undefined;
+  const mayBe = await Array.fromAsync(others, (other) => mayHaveMoved(repository, other, found));
+  const possible = others.filter((_, at) => mayBe[at]);
+  const restored = possible.filter(({ number }) => site.restoredFrom?.includes(number));
+  // Whoever names a new site knows that it is one.
+  const [former, second] = site.isNamed ? [] : restored.length > 0 ? restored : possible;
+  return {
+    name: site.name,
+    servers: serversText(servers),
+    others: others.map(({ name }) => name),
+    formerSite: second ? undefined : former?.name,
+  };
+}
+
+/** False if the servers had other streams than a site, or if that was backed up while they were known as another. */
+export async function mayHaveMoved(
+  repository: Repository,
+  other: KnownSite,
+  { site, refuted }: Pick<FoundSite, "site" | "refuted">,
+): Promise<boolean> {
+  if (refuted.some(({ number }) => number === other.number)) return false;
+  const entries = await latestEntries(repository.ofSite(other));
+  const since = site.stays[0]?.since ?? "";
+  return !since || [...entries.values()].every(({ takenAt }) => takenAt <= since);
+}
+
+export const newSiteText = ({ name, servers, others }: NewSite): string =>
+  `This is the first backup of a new site, ${name}.\nIt is ${servers}.\nIts backups are kept apart from those of ${shortNameList(others)}`;
+
+export const newSiteHint = ({ formerSite }: NewSite): Hint | undefined =>
+  formerSite === undefined
+    ? undefined
+    : hintWith`Only if these servers have replaced ${formerSite}: ${suggested`relight site move ${formerSite}`}`;
+
+export const partedText = ({ kept, other, snapshots }: Parted): string =>
+  `Two sites have taken turns under the name ${kept.name}.\nThe other one is now site ${other.name}, with ${countText(snapshots, "snapshot")}. ${kept.name} has lost nothing to it`;
+
+/** For a command that needs backups of the servers. */
+export const noBackupsOf = (news: NewSite): RelightError =>
+  new RelightError(
+    "SITE_MISMATCH",
+    `the repository has backups of ${shortNameList(news.others)}, and none of ${news.servers}`,
+    {
+      hint: hintWith`Check the address and the repository.${news.formerSite ? " " : ""}${newSiteHint(news) ?? ""}`,
+    },
+  );

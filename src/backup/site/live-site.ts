@@ -1,0 +1,96 @@
+import type { NatsConnection } from "@nats-io/nats-core";
+import { asRelightError, type RelightError } from "../../errors.ts";
+import { accountName } from "../../jetstream/accounts/account-name.ts";
+import { streamsOfSite } from "../../jetstream/accounts/site.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { isTemporary } from "../../jetstream/restore-leftovers.ts";
+import { type SeenServer, seenServer } from "../../jetstream/seen-server.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { Context } from "../../system/context.ts";
+import type { AccountSource } from "../repository/accounts-of-run.ts";
+
+/** The way to some servers. A bare connection tells only what they are called. */
+export type SiteServers = AccountSource | { readonly connection: NatsConnection };
+
+export interface LiveAccount {
+  readonly account: string;
+  readonly session: Session;
+  readonly streams: readonly StreamInfo[];
+  /** Also those that do not answer. */
+  readonly names: ReadonlySet<string>;
+}
+
+/** A few accounts tell as much as hundreds. */
+const mostAccounts = 3;
+
+/** The servers that a command is connected to. It asks them nothing until their streams are needed, and then once. */
+export class LiveSite implements AsyncDisposable {
+  readonly servers: readonly SeenServer[];
+  readonly #context: Context;
+  readonly #source: SiteServers;
+  readonly #opened = new AsyncDisposableStack();
+  readonly #listed = new Map<string, Promise<LiveAccount>>();
+  #ways: Promise<ReadonlyMap<string, () => Promise<Session>>> | undefined;
+
+  constructor(context: Context, source: SiteServers) {
+    this.#context = context;
+    this.#source = source;
+    const seen = connectionsOf(source).flatMap((connection) => seenServer(connection) ?? []);
+    this.servers = [...new Map(seen.map((server) => [server.id, server])).values()];
+  }
+
+  /** Some accounts with their streams, those in `preferred` first. Throws if no account can be listed. */
+  async accounts(preferred: ReadonlySet<string>): Promise<readonly LiveAccount[]> {
+    this.#ways ??= this.#findWays();
+    const ways = await this.#ways;
+    const ordered = [...ways].sort(([a], [b]) => Number(preferred.has(b)) - Number(preferred.has(a)));
+    const found: LiveAccount[] = [];
+    let failure: RelightError | undefined;
+    for (const [account, open] of ordered.slice(0, 2 * mostAccounts)) {
+      if (!this.#listed.has(account)) this.#listed.set(account, list(account, open));
+      try {
+        if (found.push(await (this.#listed.get(account) as Promise<LiveAccount>)) === mostAccounts) break;
+      } catch (error) {
+        this.#context.signal?.throwIfAborted();
+        failure ??= asRelightError(error);
+      }
+    }
+    if (failure && found.length === 0) throw failure;
+    return found;
+  }
+
+  async #findWays(): Promise<ReadonlyMap<string, () => Promise<Session>>> {
+    const source = this.#source;
+    const { signal } = this.#context;
+    if ("connection" in source) return new Map();
+    if ("survey" in source) {
+      const open = async (account: string): Promise<Session> =>
+        this.#opened.use(await source.open(account, { purpose: "backup", signal }));
+      return new Map([...streamsOfSite(await source.survey(signal)).keys()].map((one) => [one, () => open(one)]));
+    }
+    const named = [source]
+      .flat()
+      .map(async (session) => [await accountName(session.api), async () => session] as const);
+    return new Map(await Promise.all(named));
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#opened.disposeAsync();
+  }
+}
+
+function connectionsOf(source: SiteServers): readonly NatsConnection[] {
+  if ("connection" in source) return [source.connection];
+  return "survey" in source ? [source.system] : [source].flat().map(({ api }) => api.connection);
+}
+
+async function list(account: string, open: () => Promise<Session>): Promise<LiveAccount> {
+  const session = await open();
+  const { streams, missing } = await session.api.streams();
+  return {
+    account,
+    session,
+    streams: streams.filter(({ config }) => !isTemporary({ stream: config.name })),
+    names: new Set([...streams.map(({ config }) => config.name), ...missing]),
+  };
+}

@@ -1,0 +1,182 @@
+import type { Command } from "commander";
+import { ExitCode, RelightError } from "../../errors.ts";
+import { serversText } from "../../jetstream/seen-server.ts";
+import type { Removal } from "../../maintenance/sites/change-site.ts";
+import type { SiteRow } from "../../maintenance/sites/list-sites.ts";
+import { countText, formatBytes, groupDigits, nameList } from "../../text/text.ts";
+import { confirm } from "../confirm.ts";
+import { addConnectionOptions, systemFlags } from "../options/connection-options.ts";
+import { addRepositoryOptions, examples, openWhole, type RepositoryFlags } from "../options/repository-options.ts";
+import { dryRunOption, jsonOption, yesOption } from "../options/shared-options.ts";
+import { parseSiteName } from "../options/site-choice.ts";
+import { addSiteOptions, checkSiteFlags, usesSite } from "../options/site-options.ts";
+import { printSummary, printText } from "../output/print-text.ts";
+import { renderTable } from "../output/table.ts";
+import { type CommandContext, performCommand } from "../perform-command.ts";
+import type { DryRunFlags } from "../run-command.ts";
+
+interface Flags extends RepositoryFlags, DryRunFlags {
+  readonly yes?: boolean;
+}
+
+export function registerSite(parent: Command): void {
+  const site = parent.command("site").description("list the sites of a repository, and say that one has moved");
+  registerList(site);
+  registerMove(site);
+  registerRename(site);
+  registerRemove(site);
+}
+
+function registerList(parent: Command): void {
+  const command = addRepositoryOptions(
+    parent.command("ls").alias("list").description("list the sites and their servers"),
+  )
+    .addOption(jsonOption())
+    .addHelpText("after", examples("site ls -r /backups/nats"));
+  command.action((flags: Flags) =>
+    performCommand(command, {
+      endsWithReader: true,
+      call: async () => (await import("../../maintenance/sites/list-sites.ts")).listSites(await openWhole(flags)),
+      renderer: {
+        text: (sites) => {
+          const columns = ["Site", "Last backup (UTC)", "Streams", { title: "Snapshots", dropOrder: 1 }, "Servers"];
+          printText(renderTable(columns, sites.map(rowOf)));
+        },
+        json: (sites, exitCode) =>
+          printSummary("site ls", exitCode, {
+            sites: sites.map(({ lastBackup, servers, ...site }) => ({
+              ...site,
+              last_backup: lastBackup,
+              servers: servers.map(({ name, cluster, addresses }) => ({ name, cluster, addresses })),
+            })),
+          }),
+      },
+    }),
+  );
+}
+
+const rowOf = ({ name, lastBackup, streams, snapshots, servers }: SiteRow): readonly string[] => [
+  name,
+  lastBackup?.slice(0, 19) ?? "never",
+  groupDigits(streams),
+  groupDigits(snapshots),
+  serversText(servers),
+];
+
+function registerMove(parent: Command): void {
+  const command = addRepositoryOptions(
+    parent
+      .command("move")
+      .argument("<site>", "", parseSiteName)
+      .summary("say that a site now lives on these servers")
+      .description(
+        "Says that the servers which it connects to are this site from now on. Their backups then continue the site's, and\n" +
+          "what they lack is reported as lost. It changes no backup and no stream.",
+      ),
+  )
+    .addOption(yesOption())
+    .addOption(dryRunOption("say what would happen; change nothing"))
+    .addOption(jsonOption())
+    .addHelpText("after", examples("site move prod -s nats://new-host:4222 -r /backups/nats"));
+  addSiteOptions(addConnectionOptions(command)).action((site: string, { dryRun = false, ...flags }: Flags) =>
+    performCommand(command, {
+      validate: () => checkSiteFlags(command),
+      call: (context) => move(context, site, { ...flags, dryRun }),
+      renderer: {
+        text: ({ servers, replaced }) => {
+          printText(`Site ${site} ${dryRun ? "would be" : "is now"} ${servers}.\n`);
+          if (replaced.length > 0) printText(`The snapshots of ${nameList(replaced)} stay in the repository.\n`);
+        },
+        json: (moved, exitCode) => printSummary("site move", exitCode, { dry_run: dryRun, site, ...moved }),
+      },
+    }),
+  );
+}
+
+async function move(context: CommandContext, name: string, flags: Flags) {
+  const { command, signal, use } = context;
+  const { moveSite } = await import("../../maintenance/sites/move-site.ts");
+  const repository = await openWhole(flags);
+  // The system account is enough: the other accounts may not be back yet.
+  if (Object.values(systemFlags(command)).some(Boolean)) command.setOptionValue("allAccounts", true);
+  const servers = usesSite(command)
+    ? use(await (await import("../open-site.ts")).openSite(command, signal))
+    : use(await (await import("../open-session.ts")).openAccountSessions(command, signal)).sessions;
+  const agree = (doubt: string): Promise<void> => ask([doubt], flags, signal);
+  return await moveSite(context, repository, servers, { name, dryRun: flags.dryRun ?? false, agree });
+}
+
+function registerRename(parent: Command): void {
+  const command = addRepositoryOptions(
+    parent
+      .command("rename")
+      .argument("<site>", "", parseSiteName)
+      .argument("<new-name>", "", parseSiteName)
+      .description("give a site another name"),
+  )
+    .addOption(dryRunOption("check the names; change nothing"))
+    .addOption(jsonOption())
+    .addHelpText("after", examples("site rename nats-0 prod -r /backups/nats"));
+  command.action((name: string, newName: string, { dryRun = false, ...flags }: Flags) =>
+    performCommand(command, {
+      call: async () => {
+        const { renameSite } = await import("../../maintenance/sites/change-site.ts");
+        await renameSite(await openWhole(flags), { name, newName, dryRun });
+      },
+      renderer: {
+        text: () => printText(`Site ${name} ${dryRun ? "would be" : "is now"} called ${newName}.\n`),
+        json: (_, exitCode) => printSummary("site rename", exitCode, { dry_run: dryRun, site: newName }),
+      },
+    }),
+  );
+}
+
+function registerRemove(parent: Command): void {
+  const command = addRepositoryOptions(
+    parent
+      .command("remove")
+      .alias("rm")
+      .argument("<site>", "", parseSiteName)
+      .summary("delete all backups of a site")
+      .description(
+        "Deletes all backups of one site, such as a backup of staging that was made by mistake. It asks first.",
+      ),
+  )
+    .addOption(yesOption())
+    .addOption(dryRunOption("say what would be deleted; change nothing"))
+    .addOption(jsonOption())
+    .addHelpText("after", examples("site remove staging -r /backups/nats"));
+  command.action((name: string, { dryRun = false, ...flags }: Flags) => {
+    const sizeOf = ({ snapshots, bytes }: Removal): string =>
+      `${countText(snapshots, "snapshot")}, ${formatBytes(bytes)}`;
+    return performCommand(command, {
+      call: async (context) => {
+        const { removeSite } = await import("../../maintenance/sites/change-site.ts");
+        const agree = (removal: Removal): Promise<void> =>
+          ask([`This deletes all backups of site ${name} for good: ${sizeOf(removal)}.`], flags, context.signal);
+        return await removeSite(context, await openWhole(flags), { name, dryRun, agree });
+      },
+      exitCode: ({ kept }) => (kept > 0 ? ExitCode.incomplete : ExitCode.ok),
+      renderer: {
+        text: (removal) =>
+          printText(
+            removal.kept > 0
+              ? `The store has kept ${countText(removal.kept, "object")} of site ${name}. They are locked, or you lack the permission.\n`
+              : `${dryRun ? "Would remove" : "Removed"} site ${name}: ${sizeOf(removal)}\n`,
+          ),
+        json: (removal, exitCode) => printSummary("site remove", exitCode, { dry_run: dryRun, site: name, ...removal }),
+      },
+    });
+  });
+}
+
+/** Throws USAGE without a terminal, and CANCELLED. */
+async function ask(lines: readonly string[], { yes }: Flags, signal: AbortSignal): Promise<void> {
+  if (yes) return;
+  if (!process.stdin.isTTY) {
+    throw new RelightError("USAGE", `${lines.join(" ")} There is no terminal to ask, so nothing was changed`, {
+      hint: "If you are sure, run it again with --yes.",
+    });
+  }
+  if (!(await confirm(lines, signal))) throw new RelightError("CANCELLED", "nothing was changed");
+}

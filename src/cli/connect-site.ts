@@ -1,0 +1,43 @@
+import type { AccountSource } from "../backup/repository/accounts-of-run.ts";
+import { type NewSite, newSiteOf } from "../backup/site/first-backup.ts";
+import { identifySite } from "../backup/site/identify-site.ts";
+import type { OfSite, Repository } from "../repository/repository.ts";
+import { sitesWithBackups } from "../repository/sites/pick-sites.ts";
+import type { ChosenSites } from "../restore/choose/choose-sites.ts";
+import type { Context } from "../system/context.ts";
+import { enterSite } from "./options/open-sites.ts";
+import { type SiteChoiceFlags, siteNameOf } from "./options/site-choice.ts";
+import { printParted, printRoute } from "./output/site-notices.ts";
+
+type Flags = SiteChoiceFlags & { readonly dryRun?: boolean | undefined; readonly json?: boolean | undefined };
+
+/** The site of the servers, for a backup or a comparison. Throws what `identifySite` throws. */
+export async function siteOfServers(
+  context: Context,
+  whole: Repository,
+  servers: AccountSource,
+  flags: Flags,
+): Promise<{ readonly repository: OfSite; readonly news: NewSite | undefined }> {
+  const found = await identifySite(context, whole, servers, { name: siteNameOf(flags), dryRun: flags.dryRun });
+  printParted(flags.dryRun ? undefined : found.parted);
+  const news = await newSiteOf(whole, found);
+  const areMany = news !== undefined || (await sitesWithBackups(whole, found.sites)).length > 1;
+  return { repository: await enterSite(whole.ofSite(found.site), areMany), news };
+}
+
+/** The sites of a restore or an undo. It says which they are. Throws what `chooseSites` throws. */
+export async function sitesOfRestore(
+  context: Context,
+  whole: Repository,
+  servers: AccountSource,
+  flags: Flags,
+): Promise<ChosenSites> {
+  const { chooseSites } = await import("../restore/choose/choose-sites.ts");
+  const { toSite, dryRun, siteSigns } = flags;
+  const request = { site: siteNameOf(flags), snapshot: siteSigns?.snapshot, toSite, dryRun };
+  const chosen = await chooseSites(context, whole, servers, request);
+  printParted(dryRun ? undefined : chosen.parted);
+  if (chosen.route && !flags.json) printRoute(chosen.route);
+  await enterSite(chosen.repository, false);
+  return chosen;
+}

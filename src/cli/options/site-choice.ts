@@ -1,0 +1,64 @@
+import { type Command, InvalidArgumentError, Option } from "commander";
+import type { Connections } from "../../agent/configuration/site.ts";
+import { RelightError } from "../../errors.ts";
+import { isSiteName } from "../../repository/known-site.ts";
+import { hasOption } from "./configured-options.ts";
+import { connectionFlags } from "./connection-options.ts";
+
+export interface SiteChoiceFlags {
+  /** `show` also takes the flag without a name. */
+  readonly site?: string | boolean | undefined;
+  readonly toSite?: string | undefined;
+  readonly siteSigns?: SiteSigns | undefined;
+}
+
+/** What else on a command line tells which site is meant. */
+export interface SiteSigns {
+  /** The name in the agent's file. */
+  readonly name?: string | undefined;
+  /** The servers in that file. */
+  readonly connections?: Connections | undefined;
+  /** The snapshot that the command names. */
+  readonly snapshot?: string | undefined;
+  /** The servers that flags or variables name. */
+  readonly server?: string | undefined;
+  readonly context?: string | undefined;
+}
+
+const nameRule = `A site's name has letters, digits, ".", "_" and "-", such as prod-eu.`;
+
+export function parseSiteName(name: string): string {
+  if (isSiteName(name)) return name;
+  throw new InvalidArgumentError(nameRule);
+}
+
+export const siteOption = (): Option =>
+  new Option("--site <name>", "which site of the repository is meant (default: $RELIGHT_SITE)").argParser(
+    parseSiteName,
+  );
+
+export const toSiteOption = (): Option =>
+  new Option(
+    "--to-site <name>",
+    "the site of the servers, to change its streams with another site's backups",
+  ).argParser(parseSiteName);
+
+/** The name that a flag, the environment or the agent's file gives. Throws USAGE. */
+export function siteNameOf({ site, siteSigns }: SiteChoiceFlags): string | undefined {
+  const name = typeof site === "string" ? site : process.env.RELIGHT_SITE || siteSigns?.name;
+  if (name === undefined || isSiteName(name)) return name;
+  throw new RelightError("USAGE", `RELIGHT_SITE is no name for a site: "${name}"`, { hint: nameRule });
+}
+
+export function addSiteSigns(command: Command, signs: SiteSigns): void {
+  command.setOptionValueWithSource("siteSigns", { ...command.getOptionValue("siteSigns"), ...signs }, "implied");
+}
+
+/** Call it before the agent's file fills the flags. */
+export function noteTypedSigns(command: Command): void {
+  if (!hasOption(command, "repository")) return;
+  const at = command.registeredArguments.findIndex((argument) => /^(?:snapshot|a$)/.test(argument.name()));
+  const [snapshot = command.getOptionValue("snapshot")] = [command.processedArgs[at] ?? []].flat();
+  const { server = process.env.NATS_URL, context = process.env.NATS_CONTEXT } = connectionFlags(command);
+  addSiteSigns(command, { snapshot, server: server || undefined, context: context || undefined });
+}

@@ -1,0 +1,41 @@
+import { identifySite } from "../../backup/site/identify-site.ts";
+import { RelightError } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
+import { serversText } from "../../jetstream/seen-server.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { siteNamed, sitesWithBackups } from "../../repository/sites/pick-sites.ts";
+import { readSites } from "../../repository/sites/site-list.ts";
+import type { Context } from "../../system/context.ts";
+import { nameList } from "../../text/text.ts";
+import type { ClusterSession } from "./cluster-session.ts";
+
+/**
+ * The repository as the cluster's site sees it. A cluster in trouble cannot list its streams, so only names count.
+ * `name`: what a person calls it. Throws SITE_MISMATCH if the repository has only other sites, and what `identifySite`
+ * throws.
+ */
+export async function siteOfCluster(
+  context: Context,
+  repository: Repository,
+  { system, account }: ClusterSession,
+  name: string | undefined,
+): Promise<Repository> {
+  const connection = account?.connection ?? system;
+  if (connection === undefined) return repository;
+  if (name !== undefined) siteNamed(await readSites(repository), name);
+  const request = { name, preferred: repository.site?.number, dryRun: true };
+  const { site, sites, servers } = await identifySite(context, repository, { connection }, request);
+  const known = (await sitesWithBackups(repository, sites)).filter(({ stays }) => stays.length > 0);
+  const stored = sites.find(({ number }) => number === site.number);
+  const [first] = known;
+  if (first === undefined || stored) return repository.ofSite(site);
+  const names = nameList(known.map((one) => one.name));
+  throw new RelightError(
+    "SITE_MISMATCH",
+    `the repository has backups of ${names}, and none of ${serversText(servers)}`,
+    {
+      hint: hintWith`Check the address and the repository. If ${first.name} has moved there, say so: ${suggested`relight site move ${first.name}`}`,
+    },
+  );
+}

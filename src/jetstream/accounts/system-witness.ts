@@ -1,0 +1,27 @@
+import { ignoring } from "../../errors.ts";
+import { type Asked, mayHaveCallout } from "../landing.ts";
+import { accountOfUser, calloutOf, claimsOf } from "./account-jwt.ts";
+import { askOne, type SystemLink } from "./system-requests.ts";
+
+/** The account in which the system account sees a connection. Undefined if it may not ask, or gets no answer. */
+export async function accountSeenBySystem(link: SystemLink, { info }: Asked): Promise<string | undefined> {
+  const { server_id: server, client_id: cid } = info ?? {};
+  if (server === undefined || cid === undefined) return undefined;
+  type Listed = { readonly connections?: readonly { readonly cid: number; readonly account?: string }[] | null };
+  const listed = await askOne<Listed>(link, server, "CONNZ", { cid, auth: true }).catch(ignoring());
+  const found = listed?.connections?.find((one) => one.cid === cid);
+  // A server does not name its default account.
+  return found && (found.account ?? "$G");
+}
+
+/**
+ * The account in a user's JWT, if no auth callout can have chosen another one. `accountJwt`: that of this account. A
+ * server that asks for no credentials ignores the JWT.
+ */
+export function accountByJwt(connection: Asked, userJwt: string | undefined, accountJwt?: string): string | undefined {
+  if (userJwt === undefined || !connection.info?.auth_required) return undefined;
+  if (!mayHaveCallout(connection)) return accountOfUser(userJwt);
+  if (accountJwt === undefined) return undefined;
+  const callout = calloutOf(accountJwt);
+  return !callout || callout.auth_users?.includes(claimsOf(userJwt).sub ?? "") ? accountOfUser(userJwt) : undefined;
+}

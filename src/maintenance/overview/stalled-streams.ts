@@ -1,0 +1,88 @@
+import { type FollowerNote, renewMs } from "../../repository/log/confirmations.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { timeText } from "../../text/text.ts";
+import { newestTime } from "../../time/newest-time.ts";
+import { type Alarm, causedBy, type Failure } from "./alarm.ts";
+import type { RepositoryFacts } from "./facts.ts";
+import type { RepositoryOverview } from "./overview.ts";
+
+/** A follower that has something to say renews its note within this time. */
+const silentMs = renewMs + 60_000;
+
+interface StalledStream extends Failure {
+  readonly account: string;
+  readonly stream: string;
+  readonly since: string;
+}
+
+/** A follower that has backed up would have renewed its note. So a much later backup is that of its successor. */
+function currentNotes({ followers = [], streams }: RepositoryFacts): readonly FollowerNote[] {
+  if (followers.length === 0) return [];
+  const backedUp = Date.parse(newestTime(streams.map(({ takenAt }) => takenAt))) || 0;
+  return followers.filter(({ at }) => backedUp < Date.parse(at) + silentMs);
+}
+
+/** The streams that a follower cannot get on with, by "ACCOUNT/STREAM", unless they were stored since it said so. Pure. */
+export function stalledStreams(
+  facts: RepositoryFacts,
+  overview: RepositoryOverview,
+): ReadonlyMap<string, StalledStream> {
+  const notes = currentNotes(facts).filter(({ stalls }) => stalls.length > 0);
+  if (notes.length === 0) return new Map();
+  const safeUntil = new Map(overview.streams.map((one) => [keyOf(one), one.vanishedAt ?? one.safeUntil]));
+  const stalled = notes.flatMap(({ at, stalls }) =>
+    stalls.flatMap(({ streams, ...why }) =>
+      streams.filter((one) => (safeUntil.get(keyOf(one)) ?? "") <= at).map((one) => ({ ...one, ...why })),
+    ),
+  );
+  return new Map(stalled.map((one) => [keyOf(one), one]));
+}
+
+/** Why a stream is late, if its follower knows. Pure. */
+export type CauseOf = (stream: { readonly account: string; readonly stream: string }) => Failure | undefined;
+
+export const causesOf =
+  ({ unmoved }: RepositoryFacts, stalled: ReadonlyMap<string, Failure>): CauseOf =>
+  (stream) =>
+    unmoved?.get(keyOf(stream)) ?? stalled.get(keyOf(stream));
+
+/**
+ * Alarms for stalled streams, and for followers that have fallen silent. `others`: the other alarms. Under an agent, a
+ * stalled stream is only due until its `lose at most` raises one of those. Pure.
+ */
+export function followingAlarms(
+  facts: RepositoryFacts,
+  overview: RepositoryOverview,
+  stalled: ReadonlyMap<string, StalledStream>,
+  others: readonly Alarm[],
+): readonly Alarm[] {
+  const late = others.filter(({ kind }) => ["no-backup", "stream-not-backed-up", "no-shard"].includes(kind));
+  const told = new Set(late.map(({ account, stream, cause }) => `${account ?? "*"}/${stream ?? "*"} ${cause}`));
+  const kind = facts.withoutAgent ? "stream-not-backed-up" : "not-followed";
+  const ofStreams = [...stalled].flatMap(([key, { account, stream, since, ...failure }]): readonly Alarm[] => {
+    if ([key, `${account}/*`, "*/*"].some((about) => told.has(`${about} ${failure.text}`))) return [];
+    const wrong = `the follower has stored nothing of ${key} since ${timeText(since)}`;
+    const about = { account: account === "*" ? null : account, stream: stream === "*" ? null : stream };
+    return [{ id: `not-followed ${key}`, kind, ...about, since, until: null, ...causedBy(wrong, failure) }];
+  });
+  const now = Date.parse(overview.at);
+  const silent = currentNotes(facts).filter(({ at, isRenewed }) => isRenewed && now > Date.parse(at) + silentMs);
+  return [
+    ...ofStreams,
+    ...silent.map(({ id, host, at }): Alarm => {
+      const words = causedBy(`the follower on ${host} was last heard of at ${timeText(at)}`, {
+        text: "it was killed, or it cannot write to the repository",
+        hint: "Read its log. If it has ended, start it again.",
+      });
+      return {
+        id: `no-follower ${id}`,
+        kind: "no-backup",
+        account: null,
+        stream: null,
+        since: at,
+        until: null,
+        ...words,
+      };
+    }),
+  ];
+}

@@ -1,0 +1,85 @@
+import { ignoring, isRelightError } from "../../errors.ts";
+import { isOfAllSites, siteFolder, withinSite } from "./site-folder.ts";
+import { type ByteRange, type Pace, putBrief, type Store, type StoredObject } from "./store.ts";
+
+/** Where a site's objects are. */
+export interface SitePlace {
+  /** Counts from 1. */
+  readonly number: number;
+  /** Objects that another site has left in this one's folder, and that the store has not deleted yet. */
+  readonly aside?: SetAside | undefined;
+  /** The sites whose backups were restored into this one. The note of a killed merge names packs of those. */
+  readonly restoredFrom?: readonly number[] | undefined;
+}
+
+export interface SetAside {
+  readonly names: readonly string[];
+  /** The followers whose logs are meant. */
+  readonly writers: readonly string[];
+}
+
+/** Pure. */
+export function isSetAside({ names, writers }: SetAside): (name: string) => boolean {
+  const named = new Set(names);
+  return (name) => named.has(name) || (name.startsWith("logs/") && writers.includes(name.split("-")[1] ?? ""));
+}
+
+/**
+ * The store as one site sees it: a repository of its own, which shares only the configuration, the keys and the list
+ * of sites. So no command can mix two sites, and no release deletes what it does not know.
+ */
+export function siteStore(store: Store, { number, aside, restoredFrom = [] }: SitePlace): Store {
+  const { listEnds, lookUp, renewLocks, history, archive } = store;
+  const folder = siteFolder(number);
+  const isHidden = aside ? isSetAside(aside) : () => false;
+  const stored = (name: string): string => (isOfAllSites(name) ? name : folder + name);
+  const outer = <One extends StoredObject>(object: One): One => ({ ...object, name: stored(object.name) });
+  const inner = <One extends StoredObject>(object: One): One =>
+    folder === "" ? object : { ...object, name: withinSite(object.name) };
+  const isOwn = ({ name }: StoredObject): boolean => stored(withinSite(name)) === name && !isHidden(withinSite(name));
+  const own = <One extends StoredObject>(objects: readonly One[]): readonly One[] => objects.filter(isOwn).map(inner);
+  const listed = (prefix: string): string => (prefix === "" ? "" : stored(prefix));
+  const getElsewhere = async (name: string, range?: ByteRange, pace?: Pace): Promise<Uint8Array | undefined> => {
+    for (const other of name.startsWith("packs/") ? restoredFrom : []) {
+      const bytes = await store.get(siteFolder(other) + name, range, pace).catch(ignoring("OBJECT_MISSING"));
+      if (bytes) return bytes;
+    }
+    return undefined;
+  };
+  return {
+    address: store.address,
+    asOf: store.asOf,
+    now: () => store.now(),
+    list: async (prefix, after) => own(await store.list(listed(prefix), after && stored(after))),
+    // A short listing that lacks some names would pass for a whole one.
+    ...(listEnds &&
+      !aside && { listEnds: async (prefix, count) => own(await listEnds.call(store, stored(prefix), count)) }),
+    ...(lookUp && {
+      lookUp: async (names) => {
+        const found = await lookUp.call(store, names.map(stored));
+        return new Map([...found].map(([name, object]) => [withinSite(name), object && inner(object)]));
+      },
+    }),
+    get: (name, range, pace) =>
+      store.get(stored(name), range, pace).catch(async (error: unknown) => {
+        const bytes = isRelightError(error, "OBJECT_MISSING") && (await getElsewhere(name, range, pace));
+        if (!bytes) throw error;
+        return bytes;
+      }),
+    put: (name, bytes, pace) => store.put(stored(name), bytes, pace),
+    putBrief: (name, bytes) => putBrief(store, stored(name), bytes),
+    delete: (name) => store.delete(stored(name)),
+    ...(renewLocks && {
+      renewLocks: (isNeeded, now) => renewLocks.call(store, (object) => isOwn(object) && isNeeded(inner(object)), now),
+    }),
+    history: history && {
+      list: (prefix, pick = (all) => all) =>
+        history.list(listed(prefix), (versions) => (versions.some(isOwn) ? pick(own(versions)) : [])),
+      get: (object, range, pace) => history.get(outer(object), range, pace),
+    },
+    archive: archive && {
+      stateOf: (object) => archive.stateOf(outer(object)),
+      thaw: (object, days) => archive.thaw(outer(object), days),
+    },
+  };
+}

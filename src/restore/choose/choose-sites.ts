@@ -1,0 +1,131 @@
+import type { AccountSource } from "../../backup/repository/accounts-of-run.ts";
+import { mayHaveMoved } from "../../backup/site/first-backup.ts";
+import { type FoundSite, identifySite, type SiteRequest } from "../../backup/site/identify-site.ts";
+import { ignoring, RelightError } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
+import { serversText } from "../../jetstream/seen-server.ts";
+import type { KnownSite } from "../../repository/known-site.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { pickSites, type SiteChoice, unclearSite } from "../../repository/sites/pick-sites.ts";
+import { readSites } from "../../repository/sites/site-list.ts";
+import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
+import type { Context } from "../../system/context.ts";
+import { nameList, shortNameList } from "../../text/text.ts";
+import type { IfExists } from "../plan/restore-plan.ts";
+
+export interface SitesRequest extends Omit<SiteChoice, "addresses"> {
+  /** Set if the backups' site is settled. */
+  readonly from?: Pick<KnownSite, "number"> | undefined;
+  /** What a person calls the servers. */
+  readonly toSite?: string | undefined;
+  readonly dryRun?: boolean | undefined;
+}
+
+/** Where the data of a restore is from, and where it goes. */
+export interface Route {
+  readonly from: string;
+  readonly to: string;
+  /** "cluster east at 10.0.0.1:4222". */
+  readonly servers: string;
+  readonly isAcross: boolean;
+  /** The sites that were passed over only because the servers have backups of their own. */
+  readonly others: readonly string[];
+  /** Nothing speaks against the servers' having replaced the backups' site. */
+  readonly mayBeMove: boolean;
+  /** A person has named both, so the restore may change streams of the other site. */
+  readonly areNamed: boolean;
+}
+
+export interface ChosenSites {
+  /** It shows the backups' site. Its `target` shows that of the servers. */
+  readonly repository: Repository;
+  /** Undefined if the repository is empty. */
+  readonly route: Route | undefined;
+  /** Set if one site has just turned out to be two. */
+  readonly parted?: FoundSite["parted"];
+}
+
+/**
+ * Chooses whose backups a restore takes: the named site's, the only one's, or those of the servers' own site. It notes
+ * the servers, so that their first backup is not taken for one of that site. Throws SITE_UNCLEAR, SITE_NOT_FOUND, and
+ * what `identifySite` throws.
+ */
+export async function chooseSites(
+  context: Context,
+  repository: Repository,
+  servers: AccountSource,
+  { toSite: name, dryRun, from: settled, ...choice }: SitesRequest,
+): Promise<ChosenSites> {
+  const known = await readSites(repository);
+  const same = known.find(({ number }) => number === settled?.number);
+  const open = same ? [same] : await pickSites(repository, choice, known);
+  const going = await withStreams(
+    repository,
+    open.filter(({ ended }) => !ended),
+  );
+  let [from] = (going.length > 0 ? going : open) as [KnownSite];
+  if (from.version === 0 && from.stays.length === 0) return { repository: repository.ofSite(from), route: undefined };
+  const identify = (request: SiteRequest): Promise<FoundSite> =>
+    identifySite(context, repository, servers, { ...request, name });
+  if (going.length > 1) {
+    const found = await identify({ dryRun: true });
+    const own = going.find(({ number }) => number === found.site.number);
+    if (!own) {
+      const names = nameList(going.map((site) => site.name));
+      throw unclearSite(
+        `the repository has the sites ${names}, and ${serversText(found.servers)} is none of them`,
+        going,
+      );
+    }
+    from = own;
+  }
+  const request = { preferred: from.number, restoredFrom: from.number, dryRun: dryRun || !!repository.store.asOf };
+  // A restore needs no more than to read the repository.
+  const found =
+    (await identify(request).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"))) ??
+    (await identify({ ...request, dryRun: true }));
+  const { site: to, parted } = found;
+  from = [to, parted?.kept].find((site) => site?.number === from.number) ?? from;
+  const isAcross = to.number !== from.number;
+  const others = going.filter(({ number }) => number !== from.number).map((site) => site.name);
+  const mayBeMove = isAcross && !to.isNamed && (await mayHaveMoved(repository, from, found));
+  const areNamed = name !== undefined && choice.site !== undefined;
+  return {
+    repository: repository.ofSite(from, to),
+    route: { from: from.name, to: to.name, servers: serversText(found.servers), isAcross, others, mayBeMove, areNamed },
+    parted,
+  };
+}
+
+/** An agent may have backed up new servers while they were still empty. Those have nothing to restore. */
+async function withStreams(repository: Repository, sites: readonly KnownSite[]): Promise<readonly KnownSite[]> {
+  if (sites.length < 2) return sites;
+  const entries = await Array.fromAsync(sites, (site) => latestEntries(repository.ofSite(site)));
+  return sites.filter((_, at) => entries[at]?.size);
+}
+
+/** Whether a restore must leave the streams alone that the servers have. Pure. */
+export const isGuarded = (route: Route | undefined): route is Route => route?.isAcross === true && !route.areNamed;
+
+/** Throws SITE_MISMATCH if a restore would change live streams with another site's backups, and nobody has said so. */
+export async function refuseAcrossSites(
+  route: Route | undefined,
+  ifExists: IfExists,
+  existing: () => Promise<readonly string[]>,
+): Promise<void> {
+  if (!isGuarded(route) || (ifExists !== "merge" && ifExists !== "replace")) return;
+  const names = await existing();
+  if (names.length > 0)
+    throw acrossSites(route, `${ifExists === "merge" ? "a merge into" : "a replacement of"} ${shortNameList(names)}`);
+}
+
+/** `what`: "an undo", "a merge into ORDERS". */
+export function acrossSites({ from, to, servers, mayBeMove }: Route, what: string): RelightError {
+  const move = hintWith` Only if these servers have replaced ${from}, first run: ${suggested`relight site move ${from}`}`;
+  const message = `${what} is refused: the backups are of site ${from}, and ${servers} is another site`;
+  return new RelightError("SITE_MISMATCH", message, {
+    context: { site: from, found: to },
+    hint: hintWith`Check the address. To bring messages of ${from} there all the same, add --site ${from} --to-site ${to}.${mayBeMove ? move : ""}`,
+  });
+}

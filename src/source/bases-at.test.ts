@@ -1,0 +1,98 @@
+import assert from "node:assert/strict";
+import { cp, rm } from "node:fs/promises";
+import { describe, it } from "node:test";
+import { RawBucket } from "../../test/support/bucket-clients.ts";
+import { eventually } from "../../test/support/eventually.ts";
+import { Following, momentOf, valuesIn } from "../../test/support/following.ts";
+import { RepositoryStory } from "../../test/support/repository-story.ts";
+import { createStream, deleteMessage } from "../../test/support/stream-setup.ts";
+import { watchedStore } from "../../test/support/watched-store.ts";
+import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
+import type { Repository } from "../repository/repository.ts";
+
+const withClock = (story: RepositoryStory, aheadMs: number): Promise<Repository> =>
+  story.open({ ...watchedStore(story.store, (_, work) => work()), now: async () => new Date(Date.now() + aheadMs) });
+
+describe("the base of a moment", { concurrency: true }, () => {
+  for (const aheadMs of [-120_000, 120_000]) {
+    for (const isFollowed of [false, true]) {
+      it(`FO-21: goes by the server's clock if the store's is off by ${aheadMs} ms, followed: ${isFollowed}`, async () => {
+        await using story = await RepositoryStory.start("2.15");
+        const bucket = await RawBucket.create(story.server.nc, "B");
+        const repository = await withClock(story, aheadMs);
+        await using following = await Following.prepare(repository, story.server.session);
+        if (isFollowed) following.run();
+        const moments = new Map<string, Date>();
+        for (const value of ["one", "two", "three"]) {
+          await bucket.put("k", value);
+          await (isFollowed ? following.caughtUp("KV_B") : story.backUp(repository));
+          moments.set(value, new Date(await story.moment()));
+          await story.backUp(repository);
+        }
+        for (const [value, at] of moments) {
+          const moment = await momentOf(repository, "KV_B", at);
+          assert.deepEqual(valuesIn(moment), { k: value });
+          const how = aheadMs > 0 ? "behind" : "ahead of";
+          if (value !== "three") assert.match(moment.warnings[0] ?? "", new RegExp(`clock was .* ${how} the store's`));
+        }
+      });
+    }
+  }
+
+  it("FO-21: is not a later run that has found the stream unchanged after a rollback", async () => {
+    await using story = await RepositoryStory.start("2.15");
+    const { server, session, nc } = story.server;
+    await createStream(nc, { name: "S", subjects: ["S"] });
+    for (let count = 0; count < 100; count++) await nc.request("S", "m");
+    const older = story.server.path("older");
+    await server.terminate("SIGTERM");
+    await cp(server.storeDirectory, older, { recursive: true });
+    await server.launch();
+    await eventually(() => session.api.streamInfo("S"));
+    const repository = await withClock(story, -120_000);
+    await using following = await Following.start(repository, session);
+    await deleteMessage(nc, "S", 2, false);
+    await following.caughtUp("S");
+    const at = new Date(await story.moment());
+    await following.stop();
+
+    await server.kill();
+    await rm(server.storeDirectory, { recursive: true });
+    await cp(older, server.storeDirectory, { recursive: true });
+    await server.launch();
+    await eventually(() => session.api.streamInfo("S"));
+    await story.backUp(repository);
+    assert.deepEqual((await momentOf(repository, "S", at)).messages.slice(0, 2), ["1 S m", "3 S m"]);
+  });
+
+  for (const isFirst of [false, true]) {
+    it(`FO-21: is not a backup that has read on after it: ${isFirst ? "the first" : "a later"} one`, async () => {
+      await using story = await RepositoryStory.start("2.15");
+      const { server, repository } = story;
+      const bucket = await RawBucket.create(server.nc, "B");
+      await bucket.put("cold", "c");
+      await bucket.put("k", "0");
+      await using following = isFirst ? undefined : await Following.start(repository, server.session);
+      // Over this link, the key is overwritten between any state that the backup sees and its reading.
+      const far = await server.through({ delayMs: 15 }, "30s");
+      const moments: (readonly [value: string, at: Date])[] = [];
+      let isDone = false;
+      const backup = backupToRepository(repository, far.session, { tool: "test" }).finally(() => {
+        isDone = true;
+      });
+      for (let value = 1; !isDone; value++) {
+        await bucket.put("k", String(value));
+        moments.push([String(value), new Date(await story.moment())]);
+      }
+      const [{ takenAt } = assert.fail()] = (await backup).snapshot.streams;
+      await bucket.put("k", "last");
+      await following?.caughtUp("KV_B");
+      const during = moments.filter(([, at]) => at.toISOString() > takenAt);
+      for (const [value, at] of during.filter((_, index) => index % Math.ceil(during.length / 10) === 0)) {
+        const moment = await momentOf(repository, "KV_B", at);
+        if (moment.warnings.length === 0) assert.deepEqual(valuesIn(moment), { cold: "c", k: value });
+        else if (!isFirst) assert.ok(valuesIn(moment).k, moment.warnings.join());
+      }
+    });
+  }
+});

@@ -1,0 +1,152 @@
+import { parseRfc3339 } from "../formats/rfc3339.ts";
+import type { Repository } from "../repository/repository.ts";
+import { isOutOfReach, isUnreadable, keyOf } from "../repository/snapshots/latest-entries.ts";
+import { SegmentReader } from "../repository/snapshots/segment-reader.ts";
+import type { StreamRecord } from "../repository/snapshots/stream-record.ts";
+import { inParallel } from "../system/in-parallel.ts";
+import { timeText } from "../text/text.ts";
+import { spanText } from "../time/duration.ts";
+import type { StreamState } from "./stream-state.ts";
+
+type States = ReadonlyMap<string, StreamState>;
+type BackupsAt = (at: Date) => Promise<States>;
+
+export interface Bases {
+  /** By the store's clock alone. */
+  readonly proposed: States;
+  readonly states: States;
+  /** By how much the store's clock was ahead of a server's at these backups, or 0. */
+  readonly storeAheadMs: number;
+}
+
+const atOnce = 16;
+/** Whole seconds and slow links explain a smaller difference between the clocks. */
+const noticedMs = 5_000;
+let scanner: SegmentReader | undefined;
+
+/**
+ * The backups around a moment. The moment is a time of the server, like those of the messages, and snapshots have the
+ * store's time. So `backupsAt` only proposes them, and what they have seen on the server decides. Throws the
+ * repository's read errors.
+ */
+export async function basesAt(repository: Repository, at: Date, backupsAt: BackupsAt): Promise<Bases> {
+  const asked = new Map<number, Promise<States>>();
+  const around: Search["around"] = async (ms, key) => {
+    const states = asked.get(ms) ?? backupsAt(new Date(ms));
+    asked.set(ms, states);
+    const state = (await states).get(key);
+    // The time of a backup gives that backup alone.
+    return state && (state.until ? { ...state, until: at } : await around(ms + 1, key));
+  };
+  const search = { repository, at, around };
+  const byStore = await backupsAt(at);
+  const states = new Map(byStore);
+  let storeAheadMs = 0;
+  await inParallel([...states], atOnce, async ([key, proposed]) => {
+    // The time of a backup means that backup.
+    if (proposed.until === undefined) return;
+    try {
+      const state = await withOlderBase(search, await withLaterNext(search, proposed));
+      const last = state.next ?? state.entry;
+      const record = await repository.readRecord(last.record);
+      storeAheadMs = Math.max(storeAheadMs, aheadMsOf(record));
+      // The record of a quiet stream may be from before a clock was mended.
+      const matters = record.takenAt === last.takenAt || state.entry.takenAt !== proposed.entry.takenAt;
+      const differ = matters && Math.abs(aheadMsOf(record)) > noticedMs;
+      states.set(key, differ ? { ...state, warnings: [clockWarning(record)] } : state);
+    } catch (error) {
+      // Whoever reads the stream reports that.
+      if (!isUnreadable(error) && !isOutOfReach(error)) throw error;
+    }
+  });
+  return { proposed: byStore, states, storeAheadMs };
+}
+
+interface Search {
+  readonly repository: Repository;
+  readonly at: Date;
+  /** The backups of a stream before and after a time of the store, in ms. */
+  readonly around: (ms: number, key: string) => Promise<StreamState | undefined>;
+}
+
+/** By how much the store's clock was ahead of the server's at a backup; 0 if that is not known. */
+const aheadMsOf = ({ takenAt, serverTime = takenAt }: StreamRecord): number =>
+  Date.parse(takenAt) - Date.parse(serverTime);
+
+/** Streams share a search if its time has whole seconds. */
+const inSeconds = (ms: number): number => 1_000 * Math.ceil(ms / 1_000);
+
+/** A backup that is proposed as the one after the moment may be from before it. */
+async function withLaterNext({ repository, at, around }: Search, proposed: StreamState): Promise<StreamState> {
+  for (let [state, ms] = [proposed, at.getTime()]; ; ) {
+    const next = Date.parse(state.entry.takenAt) > ms ? state.entry : state.next;
+    if (next === undefined) return state;
+    const aheadMs = aheadMsOf(await repository.readRecord(next.record));
+    // A stream that was found unchanged has the record of an earlier run, and the time of this one.
+    if (Date.parse(next.takenAt) - aheadMs >= at.getTime()) return state;
+    ms = at.getTime() + inSeconds(aheadMs);
+    const later = await around(ms, keyOf(next));
+    if (later === undefined || later.entry.takenAt < next.takenAt || Date.parse(later.entry.takenAt) > ms) return state;
+    state = later;
+  }
+}
+
+/** A base that has seen anything after the moment lacks what that has replaced, so the backup before it is taken. */
+async function withOlderBase({ repository, at, around }: Search, proposed: StreamState): Promise<StreamState> {
+  for (let state = proposed; ; ) {
+    const record = await repository.readRecord(state.entry.record);
+    const seenMs = await seenUntil(repository, record);
+    if (seenMs <= at.getTime()) return await withRunBefore({ repository, at, around }, state, record);
+    const takenMs = Date.parse(record.takenAt);
+    // With a store's clock that is far behind, many backups are too new.
+    const aheadMs = record.serverTime ? aheadMsOf(record) : takenMs - Date.parse(record.state.last_ts) || 0;
+    const older = await around(Math.min(takenMs - 1, at.getTime() + inSeconds(aheadMs)), keyOf(record));
+    const [{ restoredAt = "" } = {}] = record.before;
+    // After a restore the stream no longer had what the backup before it shows.
+    const isRestored = older && older.entry.takenAt < restoredAt && Date.parse(restoredAt) - aheadMsOf(record) <= +at;
+    if (!older || older.entry.takenAt >= record.takenAt || isRestored)
+      return { ...state, seenUntil: new Date(seenMs).toISOString() };
+    state = { ...older, next: older.next ?? state.entry };
+  }
+}
+
+/**
+ * A run after the moment may have found the stream as it was before. A rollback can have made it so, and only a run
+ * before the moment leads to what was followed in between.
+ */
+async function withRunBefore(
+  { at, around }: Search,
+  proposed: StreamState,
+  record: StreamRecord,
+): Promise<StreamState> {
+  const aheadMs = aheadMsOf(record);
+  for (let state = proposed; ; ) {
+    const takenMs = Date.parse(state.entry.takenAt);
+    if (takenMs - aheadMs < at.getTime()) return state;
+    const older = await around(Math.min(takenMs - 1, at.getTime() + inSeconds(aheadMs)), keyOf(record));
+    const isSame = older && older.entry.takenAt >= record.takenAt && older.entry.takenAt < state.entry.takenAt;
+    if (!isSame) return { ...state, next: state.next ?? state.entry };
+    state = { ...older, next: older.next ?? state.entry };
+  }
+}
+
+/** The server's time of the newest thing that a backup has seen, in ms. */
+async function seenUntil(repository: Repository, record: StreamRecord): Promise<number> {
+  const { state, takenAt, serverTime = takenAt, segments } = record;
+  let newest = parseRfc3339(state.last_ts) ?? 0n;
+  const last = segments.at(-1);
+  // It has read on after the state that it saw, which can take as long as the link is slow.
+  if (last && last.last > state.last_seq && repository.readsMessages) {
+    scanner ??= new SegmentReader();
+    scanner.read(await repository.readPiece(last), ({ rows, count }) => {
+      newest = rows.timestamp[count - 1] as bigint;
+    });
+  }
+  return Math.max(Math.ceil(Number(newest / 1_000n) / 1_000), Date.parse(serverTime));
+}
+
+function clockWarning(record: StreamRecord): string {
+  const ms = aheadMsOf(record);
+  const how = `${spanText(Math.abs(ms))} ${ms > 0 ? "behind" : "ahead of"}`;
+  return `the server's clock was ${how} the store's at the backup of ${timeText(record.takenAt)}; the time is taken as the server's`;
+}

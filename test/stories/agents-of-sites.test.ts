@@ -1,0 +1,127 @@
+import assert from "node:assert/strict";
+import { cp, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { AgentProcess } from "../support/agent-process.ts";
+import { eventually } from "../support/eventually.ts";
+import { type RelightRun, runRelight, startRelight, summaryOf } from "../support/relight-process.ts";
+import { numbered, type Place, SharedRepository, write } from "../support/sites.ts";
+
+const settingsOf = (
+  shared: SharedRepository,
+  { url }: Pick<Place, "url">,
+  ...more: readonly string[]
+): readonly string[] => [
+  `server: ${url}`,
+  `repository: ${shared.address}`,
+  "lose at most: 10s",
+  "drill: false",
+  "listen: 127.0.0.1:0",
+  ...more,
+];
+
+const fileOf = (shared: SharedRepository, name: string): string => join(shared.directory, `${name}.yaml`);
+
+const status = (shared: SharedRepository, name: string): Promise<RelightRun> =>
+  runRelight(shared.directory, ["status", "--json", "--agent-config", fileOf(shared, name)]);
+
+const streamsIn = (run: RelightRun): readonly string[] =>
+  (summaryOf(run).streams as readonly { stream: string }[]).map(({ stream }) => stream);
+
+describe("agents of two sites in one repository", () => {
+  it("ST-30: each has its own lease, backups and status", async () => {
+    await using shared = await SharedRepository.start();
+    const [eu, us] = [await shared.place("eu"), await shared.place("us")];
+    await write(eu.url, ["order"]);
+    await write(us.url, ["payment"], "PAYMENTS");
+    await using first = new AgentProcess(shared.directory, fileOf(shared, "eu"), settingsOf(shared, eu));
+    await first.says("backup");
+
+    await writeFile(fileOf(shared, "us"), settingsOf(shared, us).join("\n"));
+    const before = await status(shared, "us");
+    assert.equal(before.code, 1);
+    assert.match(before.stderr, /has backups of eu, and none of server us/);
+    const check = (name: string): Promise<RelightRun> =>
+      runRelight(shared.directory, ["agent", "--check", "--config", fileOf(shared, name)]);
+    assert.match((await check("us")).stdout, /us would be a new site beside eu/);
+    await writeFile(fileOf(shared, "wrong"), settingsOf(shared, us, "site: eu").join("\n"));
+    assert.match((await check("wrong")).stdout, /FAILED +site: server us at .* is not site eu/);
+
+    await using second = new AgentProcess(
+      shared.directory,
+      fileOf(shared, "us"),
+      settingsOf(shared, us, "site: america"),
+    );
+    await second.says("warning", /first backup of a new site, america/);
+    await second.says("backup");
+    assert.deepEqual(streamsIn(await status(shared, "eu")), ["ORDERS"]);
+    assert.deepEqual(streamsIn(await status(shared, "us")), ["PAYMENTS"]);
+
+    await us.api("STREAM.DELETE.PAYMENTS");
+    assert.match((await second.says("alarm", /PAYMENTS/)).hint ?? "", /relight undo \S+ --site america /);
+    const all = await shared.json<"status">(undefined, "status");
+    assert.equal(all.site, "america");
+    assert.deepEqual(
+      all.sites?.map(({ site }) => site),
+      ["eu", "america"],
+    );
+    assert.deepEqual(
+      first.lines.filter(({ type, text }) => type === "alarm" && text.includes("PAYMENTS")),
+      [],
+    );
+  });
+
+  it("ST-31: one whose servers are down at its start does not take the other site for its own", async () => {
+    await using shared = await SharedRepository.start();
+    const [eu, us] = [await shared.place("eu"), await shared.place("us")];
+    await write(eu.url, ["order"]);
+    await write(us.url, ["payment"], "PAYMENTS");
+    await shared.backUp(eu);
+    await using agents = new AsyncDisposableStack();
+    let agent: AgentProcess | undefined;
+    await us.restart({}, async () => {
+      agent = agents.use(new AgentProcess(shared.directory, fileOf(shared, "us"), settingsOf(shared, us)));
+      await agent.says("backup-failed");
+      assert.notEqual((await status(shared, "us")).code, 0);
+      assert.match(await shared.ends(0, undefined, "ls latest"), /ORDERS/);
+    });
+    await agent?.says("backup", /1 stream/);
+    assert.deepEqual(await shared.stored("us", "latest", "PAYMENTS"), ["payment"]);
+    assert.deepEqual((await shared.json<"snapshots">(undefined, "snapshots --site eu")).snapshots.length, 1);
+  });
+
+  it("ST-32: an agent and a follower begin anew if their address leads to another site", async () => {
+    await using shared = await SharedRepository.start();
+    const [prod, staging] = [await shared.place("prod"), await shared.place("staging")];
+    await write(prod.url, numbered("real", 20));
+    await write(staging.url, ["TEST"]);
+    await using agent = new AgentProcess(shared.directory, fileOf(shared, "prod"), settingsOf(shared, prod));
+    await agent.says("backup");
+    const follower = startRelight(shared.directory, [
+      "backup",
+      "--follow",
+      "--snapshot-every",
+      "1s",
+      "-r",
+      shared.address,
+      "-s",
+      prod.url,
+    ]);
+    let printed = "";
+    for (const output of [follower.child.stdout, follower.child.stderr])
+      output?.on("data", (text) => (printed += text));
+    try {
+      await eventually(() => assert.match(printed, /Snapshot /));
+      await staging[Symbol.asyncDispose]();
+      await prod.restart({ name: "staging", emptyDisk: true }, () => cp(staging.disk, prod.disk, { recursive: true }));
+      await agent.says("warning", /is site staging, and not prod, so the agent begins anew/);
+      await eventually(() => assert.match(printed, /is site staging, and not prod, so following begins anew/));
+      await eventually(async () => assert.deepEqual(await shared.stored("staging"), ["TEST"]), 500);
+    } finally {
+      follower.child.kill("SIGKILL");
+      await follower.ended;
+    }
+    assert.deepEqual(await shared.stored("prod"), numbered("real", 20));
+    assert.deepEqual((await shared.json<"snapshots">(undefined, "snapshots")).unreleased_losses, []);
+  });
+});

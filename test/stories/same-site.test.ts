@@ -1,0 +1,223 @@
+import assert from "node:assert/strict";
+import { cp, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { backupToRepository } from "../../src/backup/repository/backup-to-repository.ts";
+import { identifySite } from "../../src/backup/site/identify-site.ts";
+import { LocalCluster } from "../../src/drill/servers/local-cluster.ts";
+import { readOnlyStore } from "../../src/repository/store/guarded-store.ts";
+import { eventually } from "../support/eventually.ts";
+import { openTestSession } from "../support/open-test-session.ts";
+import { summaryOf } from "../support/relight-process.ts";
+import { addStream } from "../support/site/fill-site.ts";
+import { commandsIn } from "../support/site/site-commands.ts";
+import { TestSite } from "../support/site/test-site.ts";
+import { type Change, numbered, read, SharedRepository, write } from "../support/sites.ts";
+import { testedVersions, widens } from "../support/tested-versions.ts";
+
+const real = numbered("real", 20);
+
+describe("a site stays the same", () => {
+  for (const version of testedVersions(["2.15"], "2.9", "2.10", "2.12")) {
+    for (const name of ["prod", undefined]) {
+      const site = name ?? "site-1";
+      it(`ST-10: ${version}, ${name ? "with" : "without"} a name: through restarts and new addresses, also with a loss`, async () => {
+        await using shared = await SharedRepository.start();
+        const place = await shared.place(name, version);
+        await write(place.url, real);
+        await write(place.url, ["other"], "OTHER");
+        assert.equal(await shared.backUp(place), site);
+        for (const change of [{}, { newAddress: true }]) {
+          await place.restart(change);
+          await write(place.url, ["more"]);
+          assert.equal(await shared.backUp(place), site);
+        }
+        await place.api("STREAM.DELETE.ORDERS");
+        await place.restart({ newAddress: true });
+        assert.equal(await shared.backUp(place), `${site}: vanished`);
+      });
+    }
+  }
+
+  const totalLosses: readonly (readonly [string, string | undefined, Change])[] = [
+    ["under the old name", "prod", { newAddress: true }],
+    ["at the old address under another name", "prod", { name: "rebuilt" }],
+    ["at the old address without a name", undefined, {}],
+  ];
+  for (const [title, name, change] of totalLosses) {
+    it(`ST-11: through a total loss ${title}`, async () => {
+      await using shared = await SharedRepository.start();
+      const place = await shared.place(name);
+      await write(place.url, real);
+      const site = await shared.backUp(place);
+      await place.restart({ ...change, emptyDisk: true });
+      await write(place.url, ["after the loss"]);
+      assert.equal(await shared.backUp(place), `${site}: created-anew`);
+      await shared.ends(0, place, "undo ORDERS --yes");
+      assert.deepEqual(await read(place.url), [...real, "after the loss"]);
+      await place.restart();
+      assert.equal(await shared.backUp(place), site);
+    });
+  }
+
+  it("ST-10: if its disk moves to a server with another name and address", async () => {
+    await using shared = await SharedRepository.start();
+    const place = await shared.place("old");
+    await write(place.url, real);
+    await shared.backUp(place);
+    await place.restart({ name: "new", newAddress: true });
+    assert.equal(await shared.backUp(place), "old");
+    await place.restart({ emptyDisk: true, newAddress: true });
+    assert.equal(await shared.backUp(place), "old: vanished");
+  });
+
+  it("ST-11: if an old disk comes back, and if the right one comes back after an empty one", widens, async () => {
+    await using shared = await SharedRepository.start();
+    const place = await shared.place("prod");
+    const saved = join(shared.directory, "saved");
+    await write(place.url, real);
+    await shared.backUp(place);
+    await place.restart({}, () => cp(place.disk, saved, { recursive: true }));
+    await write(place.url, numbered("real", 25, 21));
+    await shared.backUp(place);
+    const putBack = (): Promise<void> =>
+      place.restart({ emptyDisk: true }, () => cp(saved, place.disk, { recursive: true }));
+    await putBack();
+    assert.equal(await shared.backUp(place), "prod: went-back");
+    await place.restart({ emptyDisk: true });
+    await write(place.url, numbered("meanwhile", 30));
+    assert.equal(await shared.backUp(place), "prod: created-anew");
+    await putBack();
+    assert.match(await shared.backUp(place), /^prod: (?:created-anew|went-back)$/);
+  });
+
+  it("ST-11: if the backups left out the only stream that is left", widens, async () => {
+    await using shared = await SharedRepository.start();
+    const place = await shared.place("prod");
+    await write(place.url, real);
+    await write(place.url, ["scratch"], "TMP");
+    await shared.backUp(place, "--exclude TMP");
+    await place.api("STREAM.DELETE.ORDERS");
+    await place.restart();
+    assert.equal(await shared.backUp(place, "--exclude TMP"), "prod: vanished");
+  });
+
+  it("ST-12: on new servers, once somebody says that it has moved", async () => {
+    await using shared = await SharedRepository.start();
+    const [old, fresh] = [await shared.place("prod"), await shared.place("rescue")];
+    await write(old.url, real.slice(0, 10));
+    await shared.backUp(old);
+    const [early] = (await shared.json<"snapshots">(undefined, "snapshots")).snapshots;
+    await write(old.url, real.slice(10));
+    await write(old.url, ["forgotten"], "OTHER");
+    await shared.backUp(old);
+    await shared.ends(0, fresh, `restore ${early?.id}`);
+    assert.match(await shared.ends(0, fresh, "backup"), /new site, rescue.*relight site move prod -r /s);
+    assert.match(await shared.ends(0, fresh, "site move prod"), /Site prod is now server rescue at /);
+    // The restore of an earlier state is no loss, but the stream that it left out is one.
+    assert.equal(await shared.backUp(fresh), "prod: vanished");
+    await shared.ends(0, fresh, "undo OTHER --yes");
+    assert.match(await shared.ends(0, undefined, "ls latest"), /ORDERS +10 /);
+    assert.match(await shared.backUp(old), /^new /);
+    assert.equal(await shared.backUp(fresh), "prod");
+  });
+
+  it("ST-12: after the restore of all accounts under other names, with the system account alone", widens, async () => {
+    await using site = await TestSite.start({ accounts: ["SHOP"] });
+    const relight = await commandsIn(site);
+    await addStream(site, "SHOP/ORDERS", 20);
+    await relight(0, "backup", site.flags);
+    await site.wipe({ server: () => ({ name: "rescue" }) });
+    const merge = ["restore", "latest", "--yes", "--if-exists", "merge", site.flags];
+    assert.match((await relight(0, ...merge)).stderr, /From site n1 to site rescue/);
+    assert.match((await relight(1, ...merge)).stderr, /a merge into ORDERS is refused.*relight site move n1 /s);
+    await relight(0, "site", "move", "n1", "-s", site.url, "--system-creds", site.systemCreds);
+    await relight(0, ...merge);
+    assert.equal(summaryOf(await relight(0, "backup", "--json", site.flags)).site, "n1");
+  });
+
+  it("ST-12: on any servers that somebody gives its name, unless they had other streams at the time", async () => {
+    await using shared = await SharedRepository.start();
+    const [place, other] = [await shared.place("n1"), await shared.place("n2")];
+    await write(place.url, real);
+    await write(other.url, ["TEST"]);
+    assert.equal(await shared.backUp(place), "n1");
+    assert.equal(await shared.backUp(place, "--site prod"), "prod");
+    assert.match(
+      await shared.ends(1, other, "backup --site prod"),
+      /is not site prod: its streams have another history/,
+    );
+    assert.match(await shared.ends(2, other, "site move prod"), /had other streams while prod was backed up/);
+    await using session = await openTestSession(other.url);
+    const readOnly = await shared.open().then((whole) => whole.through(readOnlyStore(whole.store)));
+    await assert.rejects(identifySite({}, readOnly, session, { name: "prod", isMove: true }), { code: "STORE_DENIED" });
+    await place.restart({ name: "n3", newAddress: true, emptyDisk: true });
+    assert.equal(await shared.backUp(place, "--site prod"), "prod: vanished");
+  });
+
+  it("ST-13: snapshots without a site belong to the first one that continues them", async () => {
+    await using shared = await SharedRepository.start();
+    const [prod, staging] = [await shared.place(), await shared.place()];
+    await write(prod.url, real);
+    await write(staging.url, ["TEST"]);
+    await using session = await openTestSession(prod.url);
+    await backupToRepository(await shared.open(), session, { tool: "an earlier release" });
+    await prod.restart({ newAddress: true });
+    assert.equal(await shared.backUp(staging, "--site staging"), "new staging");
+    assert.equal(await shared.backUp(prod, "--site prod"), "prod");
+    assert.deepEqual(await shared.sitesOfSnapshots(), ["prod", "staging", "prod"]);
+  });
+
+  it("ST-13: an earlier release's last snapshot of other servers is no loss", async () => {
+    await using shared = await SharedRepository.start();
+    const [prod, staging] = [await shared.place("prod"), await shared.place("staging")];
+    await write(prod.url, real);
+    await write(staging.url, ["TEST"]);
+    for (const { url } of [prod, staging]) {
+      await using session = await openTestSession(url);
+      await backupToRepository(await shared.open(), session, { tool: "an earlier release" });
+    }
+    assert.equal(await shared.backUp(prod), "prod");
+    assert.match(await shared.ends(0, prod, "undo"), /No stream has lost anything/);
+    assert.equal(await shared.backUp(staging), "staging");
+    assert.deepEqual(await shared.sitesOfSnapshots(), ["prod", "staging", "prod", "staging"]);
+  });
+
+  it("ST-14: if its notes are damaged or lost", async () => {
+    await using shared = await SharedRepository.start();
+    const [prod, staging] = [await shared.place("prod"), await shared.place("staging")];
+    await write(prod.url, real);
+    await write(staging.url, ["TEST"]);
+    for (const place of [prod, staging]) await shared.backUp(place);
+    await writeFile(join(shared.address, "site-list/000002-00000001"), "damaged");
+    assert.match(await shared.ends(13, undefined, "verify"), /DAMAGED {2}site-list\/000002-00000001/);
+    assert.equal(await shared.backUp(staging), "staging");
+    await rm(join(shared.address, "site-list"), { recursive: true });
+    assert.equal(await shared.backUp(staging), "staging");
+    assert.equal(await shared.backUp(prod), "prod");
+    assert.deepEqual(await shared.sitesOfSnapshots(), ["prod", "staging", "staging", "staging", "prod"]);
+  });
+
+  it("ST-10: through each server of a cluster and a replaced one, beside a cluster with the same names", async () => {
+    await using shared = await SharedRepository.start();
+    await using started = new AsyncDisposableStack();
+    const start = async (): Promise<LocalCluster> => started.use(await LocalCluster.start({ version: "2.15" }));
+    const [cluster, twin] = await Promise.all([start(), start()]);
+    await Promise.all([cluster.ready(), twin.ready()]);
+    await write(cluster.url, real, "ORDERS", 3);
+    const site = await shared.backUp(cluster.servers[0]);
+    await shared.ends(0, twin.servers[1], "restore latest");
+    await write(twin.url, ["TEST"]);
+    await shared.backUp(twin.servers[1]);
+    await write(cluster.url, ["real 21"]);
+    for (const server of cluster.servers) assert.equal(await shared.backUp(server), site);
+    assert.equal(await shared.backUp(twin.servers[2]), `${site}-2`);
+    const added = await cluster.add();
+    await cluster.ready();
+    await cluster.servers[0]?.kill();
+    await eventually(async () => assert.deepEqual(await read(added.url), [...real, "real 21"]));
+    assert.match(await shared.backUp(added), new RegExp(`^${site}(?:: failed)?$`));
+    assert.deepEqual(await shared.stored(site), [...real, "real 21"]);
+    assert.deepEqual(await shared.stored(`${site}-2`), [...real, "TEST"]);
+  });
+});
