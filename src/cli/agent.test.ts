@@ -81,6 +81,8 @@ describe("relight agent", () => {
     agent.signal("SIGHUP");
     await agent.says("reloaded", undefined, seen);
     await agent.says("working", undefined, seen);
+    // Otherwise the end needs a snapshot, for which a slow machine may lack the time.
+    await agent.says("following", /ORDERS is /, seen);
     const schemas = new ShippedSchemas();
     for (const line of agent.lines) schemas.check("agent-events", line);
 

@@ -1,3 +1,4 @@
+import { SharedWork } from "../../system/shared-work.ts";
 import type { Connected } from "./follow-streams.ts";
 
 type OpenAccounts = Connected & AsyncDisposable;
@@ -6,17 +7,14 @@ type OpenAccounts = Connected & AsyncDisposable;
 export class ReconnectingAccounts implements AsyncDisposable {
   readonly #openAll: (signal: AbortSignal) => Promise<OpenAccounts>;
   #open: OpenAccounts | undefined;
-  #connecting: Promise<Connected> | undefined;
+  readonly #connecting = new SharedWork<Connected>();
 
   constructor(openAll: (signal: AbortSignal) => Promise<OpenAccounts>) {
     this.#openAll = openAll;
   }
 
   connect(signal: AbortSignal): Promise<Connected> {
-    this.#connecting ??= this.#connect(signal).finally(() => {
-      this.#connecting = undefined;
-    });
-    return this.#connecting;
+    return this.#connecting.run("all", signal, () => this.#connect(signal));
   }
 
   async #connect(signal: AbortSignal): Promise<Connected> {

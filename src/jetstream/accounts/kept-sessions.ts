@@ -1,3 +1,4 @@
+import { SharedWork } from "../../system/shared-work.ts";
 import type { Session } from "../session.ts";
 import type { AccountAccess, OpenOptions } from "./account-access.ts";
 import { isWholeSurvey, type SiteSurvey, splitIdentity } from "./site.ts";
@@ -8,7 +9,7 @@ export class KeptSessions<Access extends Pick<AccountAccess, "system" | "open"> 
   implements AsyncDisposable
 {
   readonly #access: Access;
-  readonly #opening = new Map<string, Promise<Session>>();
+  readonly #opening = new SharedWork<Session>();
   readonly #open = new Map<string, Session>();
 
   constructor(access: Access) {
@@ -39,7 +40,9 @@ export class KeptSessions<Access extends Pick<AccountAccess, "system" | "open"> 
    * `AccountAccess.open` throws.
    */
   async open(account: string, options: OpenOptions): Promise<Session> {
-    return this.current(account) ?? (await (this.#opening.get(account) ?? this.#connect(account, options)));
+    return (
+      this.current(account) ?? (await this.#opening.run(account, options.signal, () => this.#connect(account, options)))
+    );
   }
 
   /** Opens the sessions again that their clients have given up. Those that cannot be opened stay closed. */
@@ -48,15 +51,10 @@ export class KeptSessions<Access extends Pick<AccountAccess, "system" | "open"> 
     await Promise.allSettled(closed.map((account) => this.open(account, { purpose: "backup", signal })));
   }
 
-  #connect(account: string, options: OpenOptions): Promise<Session> {
-    const connecting = async (): Promise<Session> => {
-      const session = { ...(await this.#access.open(account, options)), [Symbol.asyncDispose]: async () => {} };
-      this.#open.set(account, session);
-      return session;
-    };
-    const opening = connecting().finally(() => this.#opening.delete(account));
-    this.#opening.set(account, opening);
-    return opening;
+  async #connect(account: string, options: OpenOptions): Promise<Session> {
+    const session = { ...(await this.#access.open(account, options)), [Symbol.asyncDispose]: async () => {} };
+    this.#open.set(account, session);
+    return session;
   }
 
   /** Closes the sessions of all other accounts. Those of a deleted account would keep trying to reconnect. */
@@ -75,7 +73,7 @@ export class KeptSessions<Access extends Pick<AccountAccess, "system" | "open"> 
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.allSettled(this.#opening.values());
+    await this.#opening.settled();
     await this.keepOnly(() => false);
   }
 }
