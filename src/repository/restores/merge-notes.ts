@@ -29,6 +29,8 @@ export interface MergeNote {
   readonly since: string;
   /** The configuration that the stream gets in the end. */
   readonly config: StreamConfig;
+  /** The names of the consumers that it gets. The notes of earlier releases lack them. */
+  readonly consumers?: readonly string[] | undefined;
   /** What it takes messages from, oldest first. */
   readonly backups: readonly NotedState[];
   /** The live streams that it has saved before it deleted them, oldest first. */

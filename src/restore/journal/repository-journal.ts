@@ -168,7 +168,7 @@ export class RepositoryJournal implements SwapJournal {
   }
 
   /** `since` is empty if the note needs a new one. */
-  #noteOf({ config, backups }: BegunSwap): MergeNote {
+  #noteOf({ config, consumers, backups }: BegunSwap): MergeNote {
     const before = this.#notes.get(config.name);
     const isAfterRestore = (before?.since ?? "") > (this.#restores.get(config.name)?.at ?? "");
     return {
@@ -176,6 +176,7 @@ export class RepositoryJournal implements SwapJournal {
       stream: config.name,
       since: before && isAfterRestore ? before.since : "",
       config,
+      consumers: consumers ?? before?.consumers,
       backups: backups.flatMap((one) => (one instanceof RepositorySource ? [noteOfState(one.state)] : [])),
       saved: before?.saved ?? [],
       complete: before?.complete,

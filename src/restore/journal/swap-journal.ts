@@ -8,6 +8,8 @@ import type { SavedStream } from "../safety/saved-stream.ts";
 export interface BegunSwap {
   /** The configuration that the stream gets in the end. */
   readonly config: StreamConfig;
+  /** The consumers that a merged stream gets. A restore that is cut off can leave a stream without them. */
+  readonly consumers?: readonly string[] | undefined;
   readonly backups: readonly BackupSource[];
   /** Set for a replacement: what the stream gets instead of its messages. */
   readonly instead?: RestoredInstead | undefined;

@@ -24,6 +24,8 @@ export interface MergeStepsOptions {
   readonly relatives: Relatives;
   /** The moment that is restored; nanoseconds since 1970. Undefined: all that was lost comes back. */
   readonly until: bigint | undefined;
+  /** The consumers that an unfinished merge has planned. */
+  readonly consumers?: ReadonlySet<string> | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -79,7 +81,7 @@ export class MergeSteps {
   }
 
   async find(given: History, newer: History, step: Step, options: MergeOptions = {}): Promise<Merge> {
-    const { config, live, relatives, until, signal } = this.#options;
+    const { config, live, relatives, until, consumers, signal } = this.#options;
     const twins = twinsOf(this.#session, { config, older: given, newer }, relatives, signal);
     const { history: older, taken } = await extendByTwins(given, newer, this.#hasMoved ? [] : twins, {
       ...options,
@@ -87,7 +89,7 @@ export class MergeSteps {
       staysWithin: step !== "last",
     });
     this.taken.push(...taken);
-    const merging = { ...options, signal, after: await this.#after(older, newer, step, options) };
+    const merging = { ...options, consumers, signal, after: await this.#after(older, newer, step, options) };
     const merge = await this.#withoutDoubles(await findMerge(older, newer, merging), newer, merging);
     const [olderShift, shift] = [merge.alignment.older.last, merge.alignment.newer.last];
     // Backups of a mirror may move to where the live one has their messages, but nowhere else.

@@ -11,7 +11,7 @@ import { timings } from "../../jetstream/timings.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { type History, openHistory } from "../../source/merge/history.ts";
-import { applyMerge, type Merge, mergeHistories } from "../../source/merge/merge-histories.ts";
+import { applyMerge, type Merge } from "../../source/merge/merge-histories.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { retry } from "../../system/until.ts";
@@ -32,6 +32,7 @@ import type { PlannedMerge } from "./planned-merge.ts";
 import type { Relatives } from "./relatives.ts";
 import { blockRefusals, withSuccessorHint } from "./swap-checks.ts";
 import { unseenAfter, wereConsumed } from "./were-consumed.ts";
+import { withSaved } from "./with-saved.ts";
 
 export interface PlanMergeOptions extends RestoreOptions, Context {
   readonly journal: SwapJournal;
@@ -91,21 +92,26 @@ async function planOnce(
   const last = backups.at(-1);
   const moment = last instanceof RepositorySource ? last.state.until : undefined;
   const until = moment && BigInt(moment.getTime()) * 1_000_000n;
-  const steps = new MergeSteps(session, { config: known, live, relatives, until, signal });
+  const taken = await Array.fromAsync(unfinished?.saved ?? [], (source) => openHistory(source, signal));
+  // What a cut-off restore has left may be among the backups and the saved streams. It shows no deleted consumer.
+  const consumers = new Set([...(unfinished?.consumers ?? []), ...taken.flatMap(consumerNames)]);
+  const steps = new MergeSteps(session, { config: known, live, relatives, until, consumers, signal });
   const backedUp = (await steps.mergeAll(backups)) as History;
-  const kept = await allOf(unfinished?.saved ?? [], signal);
-  const saved = kept && (await steps.following(kept));
+  const saved = taken.at(-1);
   const mayHaveNewTimes =
     (live ?? saved ?? backedUp).description.config.storage === "memory" &&
     !versionRules(target.version).memorySnapshots;
-  const whole = saved
-    ? applyMerge(await steps.find(backedUp, saved, "saved", { select: options.cut?.select, mayHaveNewTimes }), saved)
-    : backedUp;
+  const whole = await withSaved(steps, backedUp, taken, {
+    select: options.cut?.select,
+    mayHaveNewTimes,
+    consumers,
+    signal,
+  });
   // A server that lost its client during a restore may not have made the consumers, and the stream may lack its replicas.
   // That stays so when a later run blocks it.
   const isAside = live !== undefined && asideStage(live.info.config) !== undefined;
   const mayBeCutOff = isClosed || (isAside && saved !== undefined);
-  const older = mayBeCutOff ? { ...whole, comingBack: new Set(whole.consumers.map(({ name }) => name)) } : whole;
+  const older = mayBeCutOff ? { ...whole, comingBack: new Set(consumerNames(whole)) } : whole;
   const select = saved ? undefined : options.cut?.select;
 
   const { num_replicas } = older.description.config;
@@ -188,6 +194,7 @@ async function planOnce(
     hasReceipts: appends?.receipts !== undefined,
     prepared: { ...prepared, plan: decided },
     config: plan.config,
+    consumers: plan.expected.consumers,
     backups,
     work,
     live,
@@ -215,10 +222,7 @@ function countTaken(taken: MergeSteps["taken"], returning: SequenceRanges): Merg
 const followsText = ({ mirror }: StreamConfig): string =>
   `its newer messages ${mirror ? "get" : "name"} the sequences that they get in its origin; it is away while that is swapped`;
 
-async function allOf(sources: readonly BackupSource[], signal: AbortSignal | undefined): Promise<History | undefined> {
-  const [first, ...later] = await Array.fromAsync(sources, (source) => openHistory(source, signal));
-  return first && (await mergeHistories([first, ...later], { signal }));
-}
+const consumerNames = ({ consumers }: History): string[] => consumers.map(({ name }) => name);
 
 async function onlyConsumed(
   session: Session,

@@ -22,8 +22,10 @@ export interface PendingRestore {
   readonly before: OriginalStream | null;
   /** The backup that is being restored. */
   readonly after: RestoredInstead;
-  /** Set by a merge: the configuration that the stream gets, and the directory in which it saved a live stream. */
-  readonly merge?: { readonly config: StreamConfig; readonly saved: string } | undefined;
+  /** Set by a merge: what the stream gets in the end, and the directory in which it saved a live stream. */
+  readonly merge?:
+    | { readonly config: StreamConfig; readonly consumers?: readonly string[] | undefined; readonly saved: string }
+    | undefined;
   /** Shell command that brings back the original stream, or repeats the restore if there was none. */
   readonly command: string;
   /** The process that restores. `host` identifies its machine. */

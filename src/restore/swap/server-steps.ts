@@ -223,7 +223,10 @@ export class ServerSteps implements SwapSteps, Disposable {
     const found = this.info;
     if (found) await this.#workers.release();
     await this.#keeper.release();
-    if (found && asideStage(found.config) === "blocked") await openStream(session, withoutAside(found.config));
+    // What a killed restore has left may lack messages or consumers, so it stays closed.
+    const closed = planOf(this.facts).wasClosed ? this.order.live?.config : undefined;
+    if (found && asideStage(found.config) === "blocked")
+      await openStream(session, closed ?? withoutAside(found.config));
     else if (found && !this.order.live && isUnopened(found.config)) await session.api.deleteStream(this.#stream);
   }
 

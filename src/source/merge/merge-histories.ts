@@ -43,6 +43,8 @@ export interface LeftOut {
 export interface MergeOptions extends AlignOptions {
   /** Only these messages come back. */
   readonly select?: MessageSelection | undefined;
+  /** These consumers come back even if the newer history goes on without them. */
+  readonly consumers?: ReadonlySet<string> | undefined;
   readonly leaveOut?: (older: History, lacking: SequenceRanges, alignment: Alignment) => Promise<readonly LeftOut[]>;
   /** Messages come back only as far as these limits leave room, at this time in ms since 1970. */
   readonly limits?: { readonly config: StreamConfig; readonly now: number } | undefined;
@@ -79,10 +81,9 @@ export async function findMerge(older: History, newer: History, options: MergeOp
     : { ...all, removed: [] };
   // A consumer that is gone from a stream that still runs was deleted on purpose.
   const live = new Set(newer.consumers.map(({ name }) => name));
-  const gone = older.consumers.filter(
-    ({ name, config }) =>
-      (relation !== "continued" || older.comingBack?.has(name)) && config.durable_name && !live.has(name),
-  );
+  const isWanted = (name: string): boolean =>
+    relation !== "continued" || [older.comingBack, options.consumers].some((names) => names?.has(name));
+  const gone = older.consumers.filter(({ name, config }) => isWanted(name) && config.durable_name && !live.has(name));
   const open = await unacknowledged([...newer.consumers, ...gone], {
     older,
     signal,
