@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { cp, rm } from "node:fs/promises";
 import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { RawBucket } from "../../test/support/bucket-clients.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { Following, momentOf, valuesIn } from "../../test/support/following.ts";
@@ -37,6 +38,25 @@ describe("the base of a moment", { concurrency: true }, () => {
         }
       });
     }
+  }
+
+  for (const firstAheadMs of [-120_000, -200_000]) {
+    it(`FO-21: is found although the backups disagree about the store's clock; the first: ${firstAheadMs} ms`, async () => {
+      await using story = await RepositoryStory.start("2.15");
+      const bucket = await RawBucket.create(story.server.nc, "B");
+      const backUp = async (value: string, aheadMs: number): Promise<void> => {
+        await bucket.put("k", value);
+        await story.backUp(await withClock(story, aheadMs));
+      };
+      await backUp("one", firstAheadMs);
+      await backUp("two", -120_000);
+      await backUp("three", -120_000);
+      const at = new Date(await story.moment());
+      // An answer that takes seconds, as during an election, has the same effect.
+      await sleep(4_000);
+      await backUp("four", -124_000);
+      assert.deepEqual(valuesIn(await momentOf(story.repository, "KV_B", at)), { k: "three" });
+    });
   }
 
   it("FO-21: is not a later run that has found the stream unchanged after a rollback", async () => {

@@ -46,7 +46,7 @@ export async function basesAt(repository: Repository, at: Date, backupsAt: Backu
     // The time of a backup means that backup.
     if (proposed.until === undefined) return;
     try {
-      const state = await withOlderBase(search, await withLaterNext(search, proposed));
+      const state = await withLastBase(search, await withOlderBase(search, await withLaterNext(search, proposed)));
       const last = state.next ?? state.entry;
       const record = await repository.readRecord(last.record);
       storeAheadMs = Math.max(storeAheadMs, aheadMsOf(record));
@@ -92,21 +92,49 @@ async function withLaterNext({ repository, at, around }: Search, proposed: Strea
 }
 
 /** A base that has seen anything after the moment lacks what that has replaced, so the backup before it is taken. */
-async function withOlderBase({ repository, at, around }: Search, proposed: StreamState): Promise<StreamState> {
+async function withOlderBase(search: Search, proposed: StreamState): Promise<StreamState> {
+  const { repository, at } = search;
   for (let state = proposed; ; ) {
     const record = await repository.readRecord(state.entry.record);
     const seenMs = await seenUntil(repository, record);
-    if (seenMs <= at.getTime()) return await withRunBefore({ repository, at, around }, state, record);
-    const takenMs = Date.parse(record.takenAt);
-    // With a store's clock that is far behind, many backups are too new.
-    const aheadMs = record.serverTime ? aheadMsOf(record) : takenMs - Date.parse(record.state.last_ts) || 0;
-    const older = await around(Math.min(takenMs - 1, at.getTime() + inSeconds(aheadMs)), keyOf(record));
-    const [{ restoredAt = "" } = {}] = record.before;
-    // After a restore the stream no longer had what the backup before it shows.
-    const isRestored = older && older.entry.takenAt < restoredAt && Date.parse(restoredAt) - aheadMsOf(record) <= +at;
-    if (!older || older.entry.takenAt >= record.takenAt || isRestored)
-      return { ...state, seenUntil: new Date(seenMs).toISOString() };
+    if (seenMs <= at.getTime()) return await withRunBefore(search, state, record);
+    const older = await backupBefore(search, record);
+    if (!older) return { ...state, seenUntil: new Date(seenMs).toISOString() };
     state = { ...older, next: older.next ?? state.entry };
+  }
+}
+
+/** A backup before this one, and near the moment. Undefined if none can be its base. */
+async function backupBefore({ at, around }: Search, record: StreamRecord): Promise<StreamState | undefined> {
+  const takenMs = Date.parse(record.takenAt);
+  const aheadMs = record.serverTime ? aheadMsOf(record) : takenMs - Date.parse(record.state.last_ts) || 0;
+  const [{ restoredAt = "" } = {}] = record.before;
+  // After a restore the stream no longer had what the backups before it show.
+  const earliest = Date.parse(restoredAt) - aheadMsOf(record) <= at.getTime() ? restoredAt : "";
+  // With a store's clock that is far behind, many backups are too new. The leap over them may go too far.
+  for (const ms of [Math.min(takenMs - 1, at.getTime() + inSeconds(aheadMs)), takenMs - 1]) {
+    const older = await around(ms, keyOf(record));
+    if (older && older.entry.takenAt >= earliest && older.entry.takenAt < record.takenAt) return older;
+  }
+  return undefined;
+}
+
+/**
+ * Goes on to the last backup before the moment, one by one. A leap by the difference of the clocks can miss it, because
+ * a slow answer makes that difference seem larger.
+ */
+async function withLastBase({ repository, at, around }: Search, found: StreamState): Promise<StreamState> {
+  for (let state = found; ; ) {
+    const { entry, next } = state;
+    if (next === undefined || next.takenAt <= entry.takenAt) return state;
+    const record = await repository.readRecord(next.record);
+    const takenMs = Date.parse(next.takenAt);
+    const isOlder = takenMs - aheadMsOf(record) < at.getTime() && (await seenUntil(repository, record)) <= at.getTime();
+    const later = isOlder ? await around(takenMs, keyOf(next)) : undefined;
+    // A safety snapshot is no base, so after it only `next` has moved on.
+    const hasMoved = later && (later.next === undefined || later.next.takenAt > next.takenAt);
+    if (!hasMoved || later.entry.takenAt > next.takenAt) return state;
+    state = later;
   }
 }
 
