@@ -5,7 +5,7 @@ import { Following, momentOf } from "../../../test/support/following.ts";
 import { publishOne } from "../../../test/support/publish.ts";
 import { readStream } from "../../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
-import { createStream, purgeStream } from "../../../test/support/stream-setup.ts";
+import { createStream, deleteMessage, purgeStream } from "../../../test/support/stream-setup.ts";
 import { watchedStore } from "../../../test/support/watched-store.ts";
 import { verifyRepository } from "../../repository/verify/verify-repository.ts";
 import { Accidents } from "../../restore/undo/find-accidents.ts";
@@ -54,6 +54,35 @@ describe("the messages that were read just before an accident", { concurrency: t
       const undone = [...(await readStream(nc, "S")).messages];
       assert.deepEqual([undone.slice(0, 30), undone.length], [[...messages], kind === "deleted" ? 30 : 33]);
       assert.deepEqual((await verifyRepository(story.repository, { share: 1 })).damages, []);
+    });
+  }
+});
+
+describe("a stream that is restored and filled again between two polls", { concurrency: true }, () => {
+  for (const [how, written, deleted] of [
+    ["up to the same sequence", 20, 0],
+    ["beyond it, without the marked messages", 25, 15],
+  ] as const) {
+    it(`FO-4: ends its chain if it is filled ${how}`, async () => {
+      await using story = await RepositoryStory.start("2.12");
+      const { nc, session } = story.server;
+      await createStream(nc, { name: "S", subjects: ["S.>"] });
+      await story.publish("S", 10);
+      const { snapshot } = await story.backUp();
+      await story.publish("S", 20);
+      await using following = await Following.prepare(story.repository, session);
+      const { created } = await session.api.streamInfo("S");
+      await session.api.deleteStream("S");
+      await story.restore({ snapshot: snapshot.id });
+      assert.equal((await session.api.streamInfo("S")).created, created);
+      await story.publish("S", written);
+      for (let seq = 30; seq > 30 - deleted; seq--) await deleteMessage(nc, "S", seq, false);
+      following.run();
+      assert.equal(await following.interrupted("S"), `it has another message ${30 - deleted} now`);
+      assert.equal((await following.snapshot()).losses.length, 1);
+      await following.stop();
+      const { messages } = await readStream(nc, "S");
+      assert.deepEqual([...(await story.restored({})).messages], [...messages]);
     });
   }
 });

@@ -1,8 +1,9 @@
 import { randomBytes } from "node:crypto";
-import { asRelightError, isRelightError, type RelightError } from "../../errors.ts";
+import { asRelightError, ignoring, isRelightError, type RelightError } from "../../errors.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
+import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { ChainEnd, Change } from "../../repository/log/change.ts";
@@ -64,6 +65,8 @@ export class FollowedStream {
   #confirmedAt = "";
   /** How far the server's clock was ahead of this host's at its last answer. */
   #serverAheadMs: number;
+  /** The messages of the last state were there before this time, in ms by the server's clock. */
+  #writtenBefore: number;
   /** The server and the leader that answered last. */
   #answerer: string | undefined;
   #group: unknown;
@@ -85,6 +88,7 @@ export class FollowedStream {
     this.#account = entry.account;
     this.#at = entry.takenAt;
     this.#serverAheadMs = Date.parse(record.serverTime ?? record.takenAt) - Date.parse(record.takenAt);
+    this.#writtenBefore = Date.parse(record.serverTime ?? record.takenAt) + 1;
     this.info = { config, state, created };
     this.#config = JSON.stringify(config);
     this.pinnedAt = record.before[0]?.takenAt;
@@ -187,6 +191,7 @@ export class FollowedStream {
     this.#check(session, info, read);
     const hasSameEnd = this.#buffer.last === this.#live.through && hasSame(info, this.info, ["last_seq", "last_ts"]);
     if (hasSameEnd) this.feed.needsProof = false;
+    else await this.#checkUnmarked(session, look, to);
     this.#buffer.hasBatches ||= info.config.allow_atomic === true;
     await this.feed.reach(session, info, look.live?.last ?? info.state.last_seq);
     if (this.end) return;
@@ -220,6 +225,7 @@ export class FollowedStream {
     this.info = { config: info.config, state: stateOf(info), created: info.created };
     if (config !== this.#config) this.#listedConfig = undefined;
     this.#config = config;
+    this.#writtenBefore = Math.max(this.#writtenBefore, to);
     if (through === info.state.last_seq) [this.#sameUntil, this.#confirmedAt] = [from, takenAt];
   }
 
@@ -268,6 +274,23 @@ export class FollowedStream {
       throw ended(`it went back from sequence ${read} to ${info.state.last_seq}`, { wentBack });
     if (asideStage(info.config)) throw ended("a restore is changing it");
     this.#noteAnswerer(session, info);
+  }
+
+  /**
+   * A restore keeps a stream's creation time, and the stream may have grown to its old end between two looks. Where no
+   * marked message will show that, the time of the last old one does. Throws HISTORY_DIVERGED, and what the API throws.
+   */
+  async #checkUnmarked({ api }: Session, { info, live }: Look, nowMs: number): Promise<void> {
+    const { last, marks } = this.#buffer;
+    if (!live || (this.feed.tail && last > this.#live.through)) return;
+    if (live.last > last && marks.some(({ sequence }) => live.has(sequence))) return;
+    const seq = live.upTo(Math.min(this.#live.through, this.info.state.last_seq)).last;
+    if (seq === 0) return;
+    const found = await findMessage(api, info, { seq }).catch(ignoring("PERMISSION_DENIED", "SNAPSHOT_UNSUPPORTED"));
+    const knownMs = Math.max(this.#writtenBefore, Date.parse(this.info.state.last_ts) || 0);
+    // A message from a clock that was ahead shows nothing.
+    if (found && found.timeMs > knownMs && found.timeMs <= nowMs)
+      throw ended(`it has another message ${seq} now`, { wentBack: true });
   }
 
   /** A server has a new id after each start. One that is in no cluster names a leader only in some answers. */
