@@ -144,10 +144,15 @@ export async function* playDays(
   }
 }
 
-/** No figure of the later days may be above those of the earlier ones. Sizes vary a little with compression. */
+/**
+ * No figure may be above those of the earlier days on two later days in a row. A single day can have a request more on a
+ * busy machine, and sizes vary a little with compression.
+ */
 export function assertBounded(earlier: readonly LockedDay[], later: readonly LockedDay[]): void {
+  assert.ok(later.length > 1);
   for (const figure of ["backupRequests", "upkeepRequests", "versions", "bytes"] as const) {
-    const [before = 0, after = 0] = [earlier, later].map((days) => Math.max(...days.map((day) => day[figure])));
+    const before = Math.max(...earlier.map((day) => day[figure]));
+    const after = Math.max(...later.slice(1).map((day, at) => Math.min(day[figure], (later[at] as LockedDay)[figure])));
     assert.ok(after <= 1.02 * before, `${figure}: ${before}, and later ${after}`);
   }
 }

@@ -79,6 +79,7 @@ describe("a recovery with a repository that is killed (SIGKILL) and continued on
           assert.deepEqual(
             stream?.consumers.map(({ name }) => name),
             ["work"],
+            `the consumers of ${stream?.name}`,
           );
       };
       await eventually(assertWhole);
