@@ -120,10 +120,12 @@ function spanWarnings(at: Date, { seen, end }: SeenChange): readonly string[] | 
 /** The state at a moment that no chain reaches: the last followed state before it, and the next backup. Pure. */
 function afterChain(moment: FollowedMoment, state: StreamState, chains: readonly Continued[]): StreamState {
   const { log, begins, at, then } = moment;
-  const lasts = chains.flatMap(({ base, states }) => states.slice(-1).map((last) => ({ base, last })));
+  const lasts = chains.flatMap((chain) => chain.states.slice(-1).map((last) => ({ ...chain, last })));
   const older = lasts.filter(({ last }) => last.seen.to <= at.getTime());
   const newest = older.sort((a, b) => a.last.seen.to - b.last.seen.to).at(-1);
   const entry = newest ? followedEntry(newest.base, newest.last) : state.entry;
+  // The next backup has other messages under these sequences, and may have begun too early to know that.
+  if (newest?.changes.at(-1)?.end?.wentBack) return { entry, until: at, warnings: damageWarnings(log) };
   // Chain and backup may have looked at nearly the same time.
   const isLater = state.next && (state.next.takenAt > entry.takenAt || state.next.lastSequence > entry.lastSequence);
   const next = isLater ? state.next : state.next && entry;

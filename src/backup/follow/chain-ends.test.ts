@@ -87,6 +87,25 @@ describe("a stream that is restored and filled again between two polls", { concu
   }
 });
 
+it("FO-4: a backup that has listed a stream after a rollback reports it, although it is filled again", async (t) => {
+  await using story = await RepositoryStory.start("2.12");
+  const { nc, session } = story.server;
+  await createStream(nc, { name: "S", subjects: ["S.>"], max_msgs: 30 });
+  await story.publish("S", 10);
+  const { snapshot } = await story.backUp();
+  await using following = await Following.start(story.repository, session);
+  await story.publish("S", 20);
+  await following.caughtUp("S");
+  await following.stop();
+  await session.api.deleteStream("S");
+  await story.restore({ snapshot: snapshot.id });
+  const listed = await session.api.streams();
+  // The limit takes all messages that could show the rollback.
+  await story.publish("S", 50);
+  t.mock.method(session.api, "streams", async () => listed);
+  assert.equal((await story.backUp()).losses.length, 1);
+});
+
 describe("a backup beside a follower", { concurrency: true }, () => {
   it("FO-20: does not cut it off by a loss that the follower has gone on after", async () => {
     await using story = await RepositoryStory.start("2.15");

@@ -8,7 +8,7 @@ import type { Shard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { EarlierStream, Segment } from "../../repository/snapshots/stream-record.ts";
 import { StreamReader } from "../../source/stream-reader.ts";
-import { compareEnd } from "./continue-stream.ts";
+import { compareEnd, otherStream } from "./continue-stream.ts";
 import { findLoss, type Loss } from "./find-loss.ts";
 import { exactState, seeStream } from "./live-messages.ts";
 import { SegmentStore } from "./segment-store.ts";
@@ -50,8 +50,11 @@ export class FollowedLosses {
     return new FollowedLosses(await latestStates(repository, known, { shard }));
   }
 
-  /** Throws what reading the stream and writing to the repository throw. */
-  async lastBackup(context: StoreContext, listed: StreamInfo, last: StreamEntry): Promise<JudgedBy> {
+  /**
+   * `listed`: the stream as it was listed after `read`, if it was. Throws what reading the stream and writing to the
+   * repository throw.
+   */
+  async lastBackup(context: StoreContext, listed: StreamInfo | undefined, last: StreamEntry): Promise<JudgedBy> {
     const state = this.#states.get(keyOf(last));
     if (!state?.entry.record.followed || context.restores.isBusy(last)) return { entry: last };
     const loss = await lossOf(context, listed, state).catch(unlessUnreadable);
@@ -71,18 +74,20 @@ const newestOrLast = async (context: Storing, last: StreamEntry): Promise<Stream
 /** Undefined if the server still has that state, as far as its limits let it. */
 async function lossOf(
   context: StoreContext,
-  { config }: StreamInfo,
+  listed: StreamInfo | undefined,
   { entry, end }: LatestState,
 ): Promise<FollowedLoss | undefined> {
   const { repository, session, now } = context;
   const { chain, number } = entry.record.followed as NonNullable<StreamEntry["record"]["followed"]>;
   const followed = { chain, number };
   const known = await repository.readRecord(entry.record);
-  const seen = await seeStream(session, config.name, now, context);
+  const seen = await seeStream(session, entry.stream, now, context);
   const compared = await unlessTooLarge(compareEnd(context, known, seen.info));
   // The messages that proved a rollback to the follower may be overwritten by now.
   const isHidden = end?.wentBack && !compared?.live.has(known.marks.at(-1)?.sequence ?? 0);
-  const diverged = compared?.other ?? (isHidden ? end.reason : undefined);
+  // The run may store what it has listed, and the stream may have grown again since. A new leader may just be behind.
+  const wasBehind = listed?.config.num_replicas === 1 ? otherStream(known, listed) : undefined;
+  const diverged = compared?.other ?? wasBehind ?? (isHidden ? end.reason : undefined);
   if (diverged !== undefined) return { followed, diverged };
   const exact = await exactState(session, seen, { known, now });
   const lost = exact && findLoss(known, exact, context);

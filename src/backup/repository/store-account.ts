@@ -68,7 +68,7 @@ export async function storeAccount(
     const stream = info.config.name;
     try {
       const entry = known.get(keyOf({ account, stream }));
-      const last = entry && (await options.followed.lastBackup(context, info, entry));
+      const last = entry && (await options.followed.lastBackup(context, options.listed ? undefined : info, entry));
       const stored = await storeStream(context, info, last);
       if (stored) settle({ account, stream, status: "stored", ...stored });
       // The notice of a killed restore postpones its stream for a while.
