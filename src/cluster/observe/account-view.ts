@@ -1,5 +1,6 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { isRelightError } from "../../errors.ts";
+import { landingOf } from "../../jetstream/account-guard.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
@@ -72,7 +73,9 @@ export async function askStreams(
 
 /** The account of a connection, as the user may ask for it, else as the system account knows it. */
 async function accountName(api: JetStreamApi, system: NatsConnection | undefined): Promise<Known<string>> {
-  if (api.account !== undefined) return api.account;
+  // While its server dies, a connection gets no answer. Its streams would be remembered as those of a second account.
+  const known = api.account ?? landingOf(api.connection)?.told?.account;
+  if (known) return known;
   try {
     const reply = await api.connection.request("$SYS.REQ.USER.INFO", "", { timeout: api.timeoutMs });
     const account = reply.json<{ data?: { account?: string } }>().data?.account;
