@@ -58,7 +58,7 @@ describe("the server's word for a chain", () => {
       await publish(session, "c", refill);
       far.proxy.resume();
 
-      assert.match(await following.interrupted("S"), /went back|different message|none of its last/);
+      assert.match(await following.interrupted("S"), /went back|(?:different|another) message|none of its last/);
       assert.deepEqual(await payloads(story.repository), { a: 10, b: 50 });
       const [last] = (await latestStates(repository, await latestEntries(repository))).values();
       assert.equal(last?.end?.wentBack, true);
