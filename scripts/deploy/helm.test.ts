@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { cpSync, readFileSync } from "node:fs";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { devNull } from "node:os";
 import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
 import { parse, parseAllDocuments } from "yaml";
 import { readSettings } from "../../src/agent/configuration/settings.ts";
+import { valuesText } from "../../src/cli/setup/service-files.ts";
 import { ExitCode } from "../../src/errors.ts";
 import { pathWithKubernetes } from "../../test/support/kubernetes/find-programs.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
@@ -67,7 +68,7 @@ describe("the Helm chart", { skip }, () => {
   });
 
   it("runs an agent, with a configuration that the agent accepts", () => {
-    assert.deepEqual(kindsOf({}), ["ConfigMap", "Service", "Service", "StatefulSet"]);
+    assert.deepEqual(kindsOf({}), ["ConfigMap", "PodDisruptionBudget", "Service", "Service", "StatefulSet"]);
     assert.deepEqual(readSettings(fileOf({}), "relight.yaml").listen, { host: "0.0.0.0", port: 8420 });
     assert.equal(argumentsOf({}), "agent");
   });
@@ -193,7 +194,9 @@ describe("the Helm chart", { skip }, () => {
     const resources = render({ ...values, configuration: inBucket + page, commonLabels: { team: 7 } });
     assert.deepEqual(
       [...new Set(resources.map(({ kind }) => kind))].sort(),
-      "ConfigMap Ingress NetworkPolicy PrometheusRule Service ServiceMonitor StatefulSet".split(" "),
+      "ConfigMap Ingress NetworkPolicy PodDisruptionBudget PrometheusRule Service ServiceMonitor StatefulSet".split(
+        " ",
+      ),
     );
     for (const { metadata } of resources) assert.equal(metadata.labels.team, "7");
     assert.deepEqual(resources.find(({ kind }) => kind === "PrometheusRule")?.spec, parse(rulesIn("prometheus")));
@@ -207,6 +210,52 @@ describe("the Helm chart", { skip }, () => {
       for (const mode of ["agent", "job", "restore", "drill"])
         assert.deepEqual(render({ mode }, copy), render({ mode }));
     }));
+
+  it("has the standard labels, and takes other names, a digest and further objects", () => {
+    const digest = `sha256:${"a".repeat(64)}`;
+    const extraResources = [{ apiVersion: "v1", kind: "Secret", metadata: { name: "{{ .Release.Name }}-extra" } }];
+    const all = render({ nameOverride: "dr", fullnameOverride: "backups", image: { digest }, extraResources });
+    const { metadata } = all.find(({ kind }) => kind === "StatefulSet") ?? assert.fail();
+    assert.deepEqual([metadata.name, metadata.labels["app.kubernetes.io/name"]], ["backups", "dr"]);
+    for (const label of ["helm.sh/chart", "app.kubernetes.io/version", "app.kubernetes.io/managed-by"])
+      assert.ok(metadata.labels[label], label);
+    assert.ok(JSON.stringify(all).includes(`"relight@${digest}"`));
+    assert.equal(all.find(({ kind }) => kind === "Secret")?.metadata.name, "night-extra");
+    assert.match(helm(["template", chart, "--kube-version", "1.28.0"]).stderr, /kubeVersion/);
+  });
+
+  it("works as a subchart, with the global values of the nats chart", () =>
+    inTemporaryDirectory(async (parent) => {
+      cpSync(chart, join(parent, "charts", "relight"), { recursive: true });
+      const dependencies = [{ name: "relight", version: "*", condition: "relight.enabled" }];
+      writeFileSync(
+        join(parent, "Chart.yaml"),
+        JSON.stringify({ apiVersion: "v2", name: "site", version: "1.0.0", dependencies }),
+      );
+      const global = { labels: { team: "a" }, image: { registry: "r.example.com", pullSecretNames: ["pull"] } };
+      const text = JSON.stringify(render({ global, relight: { enabled: true, configuration: inBucket } }, parent));
+      for (const part of ['"team":"a"', '"r.example.com/relight:', '[{"name":"pull"}]'])
+        assert.ok(text.includes(part), part);
+      assert.deepEqual(render({ relight: { enabled: false } }, parent), []);
+    }));
+
+  it("leads the page's Service to one pod of several replicas", () => {
+    const { spec } =
+      render({ replicas: 2 }).find((one) => one.kind === "Service" && one.metadata.name === "night-relight") ?? {};
+    assert.match(JSON.stringify(spec), /"app.kubernetes.io\/component":"agent"/);
+  });
+
+  it("keeps Argo CD from making a repository at a sync", () => {
+    assert.match(textOf("Job", { init: true, secrets: { environment: "e" } }), /"argocd.argoproj.io\/hook":"Skip"/);
+  });
+
+  it("takes the values that relight setup writes, which hold no secret", () => {
+    const values = valuesText(
+      `${inBucket}token: hush\npassword file: /home/a/password\nalarms: { slack: "https://h/hush" }\n`,
+    );
+    assert.doesNotMatch(values, /hush/);
+    assert.match(fileOf(parse(values)), /token: \$SECRET_TOKEN\npassword file: password-file\n/);
+  });
 
   it("refuses values that it does not know", () => assertRefused({ replica: 2 }, /replica/));
 });

@@ -2,5 +2,7 @@ apiVersion: v2
 name: relight
 description: Keeps NATS JetStream backed up, verified and drilled
 type: application
-version: 0.2.0
+kubeVersion: ">=1.29.0-0"
+keywords: [nats, jetstream, backup]
+version: 0.3.0
 appVersion: 0.1.0

@@ -7,14 +7,23 @@ mode: agent
 shards: 1
 
 # `helm install` makes the repository first, unless it is there. An upgrade or a new pod never does, because that would
-# hide a lost repository.
+# hide a lost repository. Argo CD skips this step, because it cannot tell an install from a sync.
 init: false
 
+# In place of "relight" in names and labels, of the whole name of the objects, and of the namespace of the release.
+nameOverride: ""
+fullnameOverride: ""
+namespaceOverride: ""
+
 image:
+  # Stands before `repository`. Default: global.image.registry.
+  registry: ""
   # Made with deploy/docker/Dockerfile.
   repository: relight
   # Default: the chart's appVersion.
   tag: ""
+  # sha256:..., in place of the tag.
+  digest: ""
   pullPolicy: IfNotPresent
   # [{ name: registry }]
   pullSecrets: []
@@ -27,6 +36,11 @@ configuration: |
 
 # Agents for each shard. With two, one works, and the other takes over within 30 s of its death.
 replicas: 1
+
+# A drain of nodes stops so many agents at a time.
+podDisruptionBudget:
+  enabled: true
+  maxUnavailable: 1
 
 job:
   schedule: "*/15 * * * *"
@@ -163,3 +177,6 @@ serviceMonitor:
 prometheusRule:
   enabled: false
   labels: {}
+
+# Further objects of the release, each as a map or a text. They are templates, so {{ .Release.Name }} works.
+extraResources: []

@@ -3,14 +3,29 @@
 value that chart 0.1.0 lacked may be missing.
 */}}
 
+{{- define "relight.shortName" -}}
+{{- .Values.nameOverride | default .Chart.Name | trunc 63 | trimSuffix "-" -}}
+{{- end }}
+
 {{- define "relight.name" -}}
-{{- $name := ternary .Release.Name (printf "%s-relight" .Release.Name) (contains "relight" .Release.Name) -}}
+{{- $short := include "relight.shortName" . -}}
+{{- $name := .Values.fullnameOverride | default (ternary .Release.Name (printf "%s-%s" .Release.Name $short) (contains $short .Release.Name)) -}}
 {{- $name | trunc 52 | trimSuffix "-" -}}
 {{- end }}
 
 {{- define "relight.selector" -}}
-app.kubernetes.io/name: relight
+app.kubernetes.io/name: {{ include "relight.shortName" . | quote }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "relight.namespace" -}}
+{{- .Values.namespaceOverride | default .Release.Namespace -}}
+{{- end }}
+
+{{- define "relight.image" -}}
+{{- $image := .Values.image -}}
+{{- with $image.registry | default ((.Values.global).image).registry }}{{ . }}/{{ end -}}
+{{- $image.repository }}{{ if $image.digest }}@{{ $image.digest }}{{ else }}:{{ $image.tag | default .Chart.AppVersion }}{{ end -}}
 {{- end }}
 
 {{- /* Joins a list of maps into one whose values are strings. The last map wins. */}}
@@ -23,10 +38,13 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- /* The metadata of an object. Takes `root`, and optionally `name`, `labels` and `annotations`. */}}
 {{- define "relight.metadata" -}}
 {{- $selector := include "relight.selector" .root | fromYaml -}}
-{{- with .name }}
-name: {{ . }}
+{{- $chart := printf "%s-%s" .root.Chart.Name .root.Chart.Version | replace "+" "_" | trunc 63 | trimSuffix "-" -}}
+{{- $standard := dict "helm.sh/chart" $chart "app.kubernetes.io/version" .root.Chart.AppVersion "app.kubernetes.io/managed-by" .root.Release.Service -}}
+{{- if .name }}
+name: {{ .name }}
+namespace: {{ include "relight.namespace" .root | quote }}
 {{- end }}
-labels: {{- include "relight.strings" (list .root.Values.commonLabels .labels $selector) | nindent 2 }}
+labels: {{- include "relight.strings" (list $standard (.root.Values.global).labels .root.Values.commonLabels .labels $selector) | nindent 2 }}
 {{- if or .root.Values.commonAnnotations .annotations }}
 annotations: {{- include "relight.strings" (list .root.Values.commonAnnotations .annotations) | nindent 2 }}
 {{- end }}

@@ -20,7 +20,9 @@ spec:
   {{- with include "relight.serviceAccount" .root }}
   serviceAccountName: {{ . }}
   {{- end }}
-  {{- with $values.image.pullSecrets }}
+  {{- $pullSecrets := $values.image.pullSecrets | default list }}
+  {{- range (($values.global).image).pullSecretNames }}{{ $pullSecrets = append $pullSecrets (dict "name" .) }}{{ end }}
+  {{- with $pullSecrets }}
   imagePullSecrets: {{- toYaml . | nindent 4 }}
   {{- end }}
   {{- range $key, $value := pick $values "nodeSelector" "tolerations" "affinity" "topologySpreadConstraints" "priorityClassName" }}
@@ -44,7 +46,7 @@ spec:
     {{- end }}
   containers:
     - name: relight
-      image: "{{ $values.image.repository }}:{{ $values.image.tag | default .root.Chart.AppVersion }}"
+      image: {{ include "relight.image" .root | quote }}
       imagePullPolicy: {{ $values.image.pullPolicy }}
       args: {{- .arguments | default (include "relight.arguments" .root | fromYaml).words | toYaml | nindent 8 }}
       # `kubectl describe` then shows why it ended.

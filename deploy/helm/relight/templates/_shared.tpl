@@ -49,7 +49,7 @@ spec:
 {{- if .Values.serviceAccountAnnotations -}}
   {{- $found := dict -}}
   {{- if and .Values.serviceAccountName (has .Values.mode (list "restore" "drill")) -}}
-    {{- $found = lookup "v1" "ServiceAccount" .Release.Namespace .Values.serviceAccountName -}}
+    {{- $found = lookup "v1" "ServiceAccount" (include "relight.namespace" .) .Values.serviceAccountName -}}
   {{- end -}}
   {{- if or (not $found) (eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $found) .Release.Name) }}true{{ end -}}
 {{- end -}}

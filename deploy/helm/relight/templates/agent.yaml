@@ -26,8 +26,9 @@ metadata: {{- include "relight.metadata" (dict "root" . "name" $name "annotation
 spec:
   type: {{ (.Values.service).type | default "ClusterIP" }}
   selector: {{- include "relight.selector" . | nindent 4 }}
+    # Each pod's page shows all streams, but only one pod knows who has signed in, and what they have planned.
+    app.kubernetes.io/component: agent
     {{- if gt $shards 1 }}
-    # Each shard's page shows all streams, but only one pod knows who has signed in.
     apps.kubernetes.io/pod-index: "0"
     {{- end }}
   ports:

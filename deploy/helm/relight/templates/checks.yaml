@@ -13,7 +13,7 @@
 {{- end }}
 
 {{- $claims := list $values.claims.backups $values.claims.state }}
-{{- if and $repository (not (regexMatch "://|^\\$" $repository)) }}
+{{- if and $repository (not (regexMatch "://|^\\$|^(s3|gs|azure):" $repository)) }}
   {{- $lasting := dict "/backups" $values.claims.backups "/var/lib/relight" $values.claims.state }}
   {{- range $mount := $values.extraVolumeMounts }}
     {{- range $volume := $values.extraVolumes }}
@@ -35,7 +35,7 @@
 {{- if ne (include "relight.shards" .) "1" }}
   {{- range $claim := compact $claims }}
     {{- /* Empty for `helm template`, which asks no cluster. */}}
-    {{- $modes := dig "spec" "accessModes" list (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim) }}
+    {{- $modes := dig "spec" "accessModes" list (lookup "v1" "PersistentVolumeClaim" (include "relight.namespace" $) $claim) }}
     {{- if and $modes (not (has "ReadWriteMany" $modes)) }}
       {{- fail (printf "\n\nAll shards mount the claim %s, but it is %s, so pods on other nodes would never start. Use a bucket or a ReadWriteMany claim, or --set shards=1." $claim (first $modes)) }}
     {{- end }}

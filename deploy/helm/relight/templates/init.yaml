@@ -3,6 +3,8 @@
 {{- $name := printf "%s-init" (include "relight.name" .) }}
 {{- /* A hook runs before the release has any object, so it brings its own. */}}
 {{- $hook := dict "helm.sh/hook" "pre-install" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- /* Argo CD would run the hook at every sync, and so make a lost repository anew. */}}
+{{- $_ := set $hook "argocd.argoproj.io/hook" "Skip" }}
 {{- $arguments := list "init" "--if-missing" }}
 {{- if and (eq .Values.mode "job") (include "relight.jobRepository" .) }}
 {{- $arguments = concat $arguments (list "-r" (include "relight.jobRepository" .)) }}
