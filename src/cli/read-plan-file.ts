@@ -1,5 +1,5 @@
 import { RelightError } from "../errors.ts";
-import { deepestNesting, isNestedTooDeeply } from "../formats/json/parse-json.ts";
+import { excessOf } from "../formats/json/parse-json.ts";
 import { savedText } from "../formats/json/read-edited-json.ts";
 import { jsonIn } from "../formats/json/server-json.ts";
 import { hintWith } from "../hints/hint.ts";
@@ -12,11 +12,8 @@ export async function readPlanFile(path: string): Promise<ClusterPlanJson> {
   const bytes = await readLimited(path, { kind: "a plan", code: "USAGE" });
   const text = savedText(bytes, { name: path, code: "USAGE" });
   const hint = hintWith`Make one: ${suggested`relight cluster plan --json`} > plan.json`;
-  if (isNestedTooDeeply(text)) {
-    throw new RelightError("USAGE", `${path} is not a plan: it is nested more than ${deepestNesting} levels deep`, {
-      hint,
-    });
-  }
+  const excess = excessOf(text, 2_000_000);
+  if (excess) throw new RelightError("USAGE", `${path} is not a plan: ${excess}`, { hint });
   const plan = jsonIn<Partial<ClusterPlanJson> | null>(text);
   const isPlan =
     plan?.format === "relight-cluster-plan" &&

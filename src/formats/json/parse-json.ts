@@ -14,21 +14,26 @@ export interface ParsedJson {
   readonly lines: ReadonlyMap<string, number>;
 }
 
-const white = /(?:[\s\ufeff]|\/\/[^\n]*|\/\*[\s\S]*?\*\/)*/y;
+const white = /[\s\ufeff]*(?:(?:\/\/[^\n]*|\/\*[\s\S]*?\*\/)[\s\ufeff]*)*/y;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: a text in JSON holds none
-const string = /"(?:[^"\\\u0000-\u001f]|\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4}))*"/y;
+const string = /"[^"\\\u0000-\u001f]*(?:\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})[^"\\\u0000-\u001f]*)*"/y;
 const number = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 const word = /true|false|null/y;
 /** Deeper than any configuration, and safe for the stack. */
 export const deepestNesting = 200;
+/** No message names a field with a longer path. */
+const longestPath = 200;
+/** A number in a list takes about this share of the memory of another value. A state can list millions of sequences. */
+const listedNumber = 1 / 32;
 
 /**
  * Parses JSON that was edited by hand. Comments and a comma after the last entry are accepted, as their meaning is
  * clear. Duplicate fields are not. Throws JsonFault with the line, but without the text, which may contain passwords.
+ * `mostValues` bounds the memory, which the size of the text does not.
  */
-export function parseJson(text: string): ParsedJson {
+export function parseJson(text: string, mostValues = Number.POSITIVE_INFINITY): ParsedJson {
   const lines = new Map<string, number>();
-  let at = 0;
+  let [at, count] = [0, 0];
   let [line, counted] = [1, 0];
   // Offsets never go back, so each character is counted once.
   const lineAt = (offset: number): number => {
@@ -40,18 +45,25 @@ export function parseJson(text: string): ParsedJson {
   };
   const take = (pattern: RegExp): string | undefined => {
     pattern.lastIndex = at;
-    const [found] = pattern.exec(text) ?? [];
-    if (found !== undefined) at += found.length;
-    return found;
+    try {
+      const [found] = pattern.exec(text) ?? [];
+      if (found !== undefined) at += found.length;
+      return found;
+    } catch {
+      // Millions of escapes or comments in a row overflow the stack of the pattern.
+      return fail("a string or a comment is too long");
+    }
   };
   const next = (): string => {
     take(white);
     return text[at] ?? "";
   };
 
-  const value = (path: string, depth: number): unknown => {
+  const value = (path: string, depth: number, isListed = false): unknown => {
     if (depth > deepestNesting) fail(`it is nested too deeply: more than ${deepestNesting} levels`);
     const first = next();
+    count += isListed && first >= "0" && first <= "9" ? listedNumber : 1;
+    if (count > mostValues) fail("it has too many values");
     if (first === "{") return object(path, depth);
     if (first === "[") return array(path, depth);
     if (first === '"')
@@ -71,7 +83,7 @@ export function parseJson(text: string): ParsedJson {
       if (names.has(name)) fail(`the field "${name}" is there twice`, start);
       names.add(name);
       const inner = path === "" ? name : `${path}.${name}`;
-      lines.set(inner, lineAt(start));
+      if (inner.length <= longestPath) lines.set(inner, lineAt(start));
       if (next() !== ":") fail(`a colon is missing after the name of a field`);
       at++;
       fields.push([name, value(inner, depth + 1)]);
@@ -85,7 +97,7 @@ export function parseJson(text: string): ParsedJson {
     const values: unknown[] = [];
     at++;
     while (next() !== "]") {
-      values.push(value(`${path}.${values.length}`, depth + 1));
+      values.push(value(`${path}.${values.length}`, depth + 1, true));
       if (next() === ",") at++;
       else if (next() !== "]") fail(unexpected(next(), "a comma is missing"));
     }
@@ -98,17 +110,21 @@ export function parseJson(text: string): ParsedJson {
   return { value: whole, lines };
 }
 
-/** Whether a text goes beyond the limit. It is for large texts, which `JSON.parse` reads without any limit. */
-export function isNestedTooDeeply(text: string): boolean {
-  let [depth, isQuoted] = [0, false];
-  for (let at = 0; at < text.length && depth <= deepestNesting; at++) {
+/** Says which limit a text goes beyond, if any. It is for large texts, which `JSON.parse` reads without any limit. */
+export function excessOf(text: string, mostValues: number): string | undefined {
+  let [depth, values, isQuoted] = [0, 0, false];
+  for (let at = 0; at < text.length; at++) {
     const character = text[at];
     if (character === "\\") at++;
     else if (character === '"') isQuoted = !isQuoted;
-    else if (!isQuoted && (character === "[" || character === "{")) depth++;
-    else if (!isQuoted && (character === "]" || character === "}")) depth--;
+    else if (isQuoted) continue;
+    else if (character === "[" || character === "{") [depth, values] = [depth + 1, values + 1];
+    else if (character === "]" || character === "}") depth--;
+    else if (character === ",") values++;
+    if (depth > deepestNesting) return `it is nested more than ${deepestNesting} levels deep`;
+    if (values > mostValues) return "it has too many values";
   }
-  return depth > deepestNesting;
+  return undefined;
 }
 
 function unexpected(character: string, otherwise = "this is not JSON"): string {

@@ -24,7 +24,8 @@ function decode(bytes: Uint8Array, encoding: string): DecodedText {
     return { kind: "text", text: new TextDecoder(encoding, { fatal: true }).decode(bytes) };
   } catch {
     const readable = new TextDecoder(encoding).decode(bytes);
-    const line = readable.slice(0, readable.indexOf("\ufffd")).split("\n").length;
+    let line = 1;
+    for (let at = readable.indexOf("\ufffd"); at >= 0; at--) if (readable[at] === "\n") line++;
     return {
       kind: "fault",
       line,
@@ -39,16 +40,18 @@ export interface EditedJsonOptions {
   readonly name: string;
   /** Code of the errors. */
   readonly code: ErrorCode;
+  /** See `parseJson`. */
+  readonly mostValues?: number;
 }
 
 /**
  * Reads a JSON file that people edit and save. Clear content is accepted. Otherwise it throws an error of the given
  * code that names the line and what to do.
  */
-export function readEditedJson(bytes: Uint8Array, { name, code }: EditedJsonOptions): ParsedJson {
+export function readEditedJson(bytes: Uint8Array, { name, code, mostValues }: EditedJsonOptions): ParsedJson {
   const text = savedText(bytes, { name, code });
   try {
-    return parseJson(text);
+    return parseJson(text, mostValues);
   } catch (error) {
     if (!(error instanceof JsonFault)) throw error;
     throw new RelightError(code, `${name} is not JSON: line ${error.line}: ${error.message}`, {

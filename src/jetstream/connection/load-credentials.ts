@@ -106,12 +106,12 @@ function ofUserInfo(userInfo: UserInfo): Authenticator {
  * Finds the JWT in a credentials file (between two lines of dashes) or on its own: three base64url parts on one line.
  */
 export function findJwt(content: string): string | undefined {
-  return /^\s*([\w-]+\.[\w-]+\.[\w-]+)\s*$/m.exec(content)?.[1];
+  return /^[^\S\n\r]*([\w-]+\.[\w-]+\.[\w-]+)[^\S\n\r]*$/m.exec(content)?.[1];
 }
 
 /** Returns the first line that is the seed of an nkey. */
 export function findSeed(content: string): string | undefined {
-  return /^\s*(S[A-Z2-7]{57,})\s*$/m.exec(content)?.[1];
+  return /^[^\S\n\r]*(S[A-Z2-7]{57,})[^\S\n\r]*$/m.exec(content)?.[1];
 }
 
 function userSeed(seed: string | undefined, what: string, from: Sourced<string>): Uint8Array {

@@ -34,7 +34,7 @@ const word = String.raw`"([^"\n]*)"|'([^'\n]*)'|([^\s"'{}[\],;]+)`;
  * may find too many directories, such as one in an unused block.
  */
 export function readConfigText(text: string): ConfigText {
-  const plain = text.replace(/^\s*(?:#|\/\/).*$/gm, "");
+  const plain = text.replace(/^[^\S\n\r]*(?:#|\/\/).*$/gm, "");
   const found = (front: string): string[] =>
     [...plain.matchAll(new RegExp(`${front}(?:${word})`, "gim"))].map(([, a, b, c]) => a ?? b ?? c ?? "");
   return {
