@@ -3,6 +3,7 @@ import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { type KeyHolder, keyKind, lockKeys, type RepositoryKeys, type Unlock, unlockKeys } from "../packs/keys.ts";
+import { spellingsOf } from "../packs/seen-password.ts";
 import { isWithdrawal, tryDelete, withdrawalOf, withoutWithdrawn } from "../store/deletions.ts";
 import { listOwn } from "../store/object-names.ts";
 import { deletionRefused, isWithheld, type ObjectVersion, type Store, type StoredObject } from "../store/store.ts";
@@ -46,7 +47,7 @@ export async function openKeyFile(
     });
   let damage: unknown;
   let withheld: unknown;
-  const kinds = new Set<string>();
+  const closed = new Map<string, Uint8Array>();
   for (const id of files.map(keyIdOf)) {
     try {
       const file = await readKeyFile(store, id);
@@ -54,7 +55,7 @@ export async function openKeyFile(
       if (isEncrypted && keyKind(file) === "nothing: not encrypted") throw damagedKey(prefix + id);
       const keys = await unlockKeys(file, unlock);
       if (keys) return { id, keys };
-      kinds.add(keyKind(file));
+      closed.set(id, file);
     } catch (error) {
       // Try the next file. A rotation can remove files at any time.
       if (isRelightError(error, "REPOSITORY_DAMAGED")) damage = error;
@@ -62,7 +63,14 @@ export async function openKeyFile(
       else if (!isRelightError(error, "OBJECT_MISSING")) throw error;
     }
   }
+  for (const password of unlock.password === undefined ? [] : spellingsOf(unlock.password).slice(1)) {
+    for (const [id, file] of closed) {
+      const keys = await unlockKeys(file, { password });
+      if (keys) return { id, keys };
+    }
+  }
   if (damage ?? withheld) throw damage ?? withheld;
+  const kinds = new Set([...closed.values()].map(keyKind));
   const given = unlock.identities ? "age key" : "password";
   const others = [...kinds].map((kind) => (kind === given ? `another ${kind}` : `its ${kind}`)).join(" or ");
   throw new RelightError("WRONG_KEY", `${store.address} does not open with this ${given}, only with ${others}`);

@@ -3,6 +3,7 @@ import { buffer } from "node:stream/consumers";
 import { promisify } from "node:util";
 import type { Decrypter, Encrypter, Identity, Recipient } from "age-encryption";
 import { RelightError } from "../../errors.ts";
+import { seenPassword } from "./seen-password.ts";
 
 /** One age key. The public half encrypts; the secret half, `identity`, also decrypts. */
 export interface KeyPair {
@@ -50,7 +51,7 @@ export async function newKeyPair(): Promise<KeyPair> {
 export async function encrypterFor(holder: KeyHolder): Promise<Encrypter> {
   const encrypter = new (await age()).Encrypter();
   if ("password" in holder) {
-    encrypter.addRecipient(passwordRecipient(holder.password));
+    encrypter.addRecipient(passwordRecipient(seenPassword(holder.password)));
     return encrypter;
   }
   for (const recipient of holder.recipients) {

@@ -5,6 +5,7 @@ import type { AzureSettings } from "./azure/azure-settings.ts";
 import { diskKind } from "./disk/disk-kind.ts";
 import { gcsKind } from "./gcs/gcs-kind.ts";
 import type { GcsSettings } from "./gcs/gcs-settings.ts";
+import { holdsRepository, respelled, seemsRemote, unclearAddress } from "./other-spellings.ts";
 import { type S3Settings, s3Kind } from "./s3/s3-kind.ts";
 import type { Store } from "./store.ts";
 import type { RetryOptions, StoreKind, StoreOption } from "./store-kind.ts";
@@ -47,7 +48,8 @@ const schemeOf = (address: string): string | undefined => /^([a-z][a-z0-9+.-]+):
 const kindOf = (address: string): StoreKind | undefined => kinds.find(({ scheme }) => scheme === schemeOf(address));
 
 /** False for a path. */
-export const isStoreUrl = (address: string): boolean => schemeOf(address) !== undefined;
+export const isStoreUrl = (address: string): boolean =>
+  schemeOf(address) !== undefined || (seemsRemote(address) && !holdsRepository(address));
 
 /** If the address holds credentials, this says what to do instead. Logs, alarms and reports show addresses. */
 export function insteadOfCredentials(address: string): string | undefined {
@@ -65,6 +67,11 @@ export async function openStore(address: string, options: StoreSettings & RetryO
     throw new RelightError("USAGE", `${shown}: the address of a repository cannot hold credentials`, {
       hint: `Leave them out, and ${instead}.`,
     });
+  }
+  if (kind === diskKind && isStoreUrl(address)) {
+    const meant = respelled(address);
+    if (meant === undefined) throw unclearAddress(address, addressForms);
+    return await openStore(meant.address, { ...options, s3Endpoint: meant.s3Endpoint ?? options.s3Endpoint });
   }
   if (kind === undefined) throw new RelightError("USAGE", `${address}: a repository must be ${addressForms}`);
   return await kind.open(address, options);
