@@ -15,6 +15,8 @@ export interface StreamState {
   readonly continuesAfter?: number | undefined;
   /** A mass deletion has followed this backup of a bucket, up to this sequence. A merge takes those deletions back. */
   readonly deletedUpTo?: number | undefined;
+  /** A reported loss has followed this state, and is open. Its merge ends that loss, also if nothing comes back. */
+  readonly isBeforeLoss?: boolean | undefined;
   /** Use this configuration instead of the backup's. */
   readonly config?: StreamConfig | undefined;
   /** What a later comparison with the server found in these backups. */

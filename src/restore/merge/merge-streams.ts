@@ -27,7 +27,7 @@ import { withAppendOffer } from "./choose-way.ts";
 import { type LiveHistory, liveHistory } from "./live-history.ts";
 import { withReadOnlyHint } from "./merge-safety.ts";
 import { mergeStream } from "./merge-stream.ts";
-import { type MergeEnd, mergedStream } from "./merged-stream.ts";
+import { endsLoss, type MergeEnd, mergedStream } from "./merged-stream.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 import { RelatedMerges } from "./related-merges.ts";
 import { shareAmongMerges } from "./share-among-merges.ts";
@@ -162,7 +162,7 @@ export class StreamMerges implements Work {
     const { options } = this.#job;
     const { journal } = this.#shared;
     const { merge, stream } = one.prepared.plan;
-    const isWhole = options.endsLoss && merge?.removedAgain.length === 0;
+    const isWhole = endsLoss(options, one.backups) && merge?.removedAgain.length === 0;
     if (one.unfinished) this.#restored.set(stream, one.merged.lastSequence);
     await this.#related.end(stream, async () => {
       const isRecorded = one.unfinished?.isFinishedElsewhere;

@@ -59,7 +59,9 @@ export function summaryOf(
     way: "swap",
     mayAppend: false,
     returning: spanOf(returning),
-    deletedSingly: spanOf(live && relation === "continued" ? deletedSingly(merge, live) : new SequenceRanges()),
+    deletedSingly: spanOf(
+      live && relation === "continued" && !isMoved ? deletedSingly(merge, live) : new SequenceRanges(),
+    ),
     leftOut: merge.leftOut.map(({ why, sequences }) => ({ why, ...spanOf(sequences) })),
     fromCopies,
     staying: live?.sequences.count ?? 0,

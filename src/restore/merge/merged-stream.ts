@@ -1,9 +1,12 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Appended } from "../../repository/restores/appended.ts";
 import { restoredState } from "../../repository/restores/restore-records.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import { RepositorySource } from "../../source/repository-source.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
 import type { LoggedStream } from "../restore-log.ts";
 import { sourceText } from "../restored-stream.ts";
+import type { RunOptions } from "../run-options.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 
 export interface MergeEnd {
@@ -11,6 +14,10 @@ export interface MergeEnd {
   readonly safetySnapshot?: string | undefined;
   readonly appended?: readonly Appended[] | undefined;
 }
+
+/** Whether a merge of these backups is recorded although it brings nothing back. Pure. */
+export const endsLoss = (options: RunOptions, backups: readonly BackupSource[]): boolean =>
+  options.endsLoss ?? backups.some((one) => one instanceof RepositorySource && one.state.isBeforeLoss);
 
 /** What a merge did, for the repository. */
 export function mergedStream(

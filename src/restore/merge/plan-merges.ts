@@ -11,6 +11,7 @@ import { findLed } from "../swap/find-led.ts";
 import type { SwapSafety } from "../swap/swap-safety.ts";
 import { mergeSafety, requireSafetyInDryRun, safetyRepository } from "./merge-safety.ts";
 import { StreamMerges } from "./merge-streams.ts";
+import { endsLoss } from "./merged-stream.ts";
 import { type LiveBucket, type PlannedBucket, planBucket } from "./plan-bucket.ts";
 import { BucketWrites, writtenBucket } from "./write-buckets.ts";
 
@@ -97,7 +98,8 @@ async function withoutWrites(
   if (!options.dryRun) {
     // A killed run may have left chunks, or have written everything and not have said so.
     const outcome = await executeKeys(api, keys, { signal: options.signal });
-    if (options.endsLoss) log.add(writtenBucket(bucket, keys.info, outcome, options));
+    const sources = bucket.backups.map(({ source }) => source);
+    if (endsLoss(options, sources)) log.add(writtenBucket(bucket, keys.info, outcome, options));
   }
   return { stream, status: "skipped", plan };
 }

@@ -145,10 +145,10 @@ export class Accidents {
     const last = state.entry;
     const earlier = (await this.#reported(last)).toReversed().flatMap(({ states }) => states);
     const states = [
-      ...earlier,
+      ...earlier.map((one) => ({ ...one, isBeforeLoss: true })),
       ...(await this.#beforeQueuePurge(last)),
       ...(await this.#lastStates(last)).slice(0, -1),
-      state,
+      last.vanishedAt === null || isUndone(this.#since(last), last) ? state : { ...state, isBeforeLoss: true },
     ];
     return states.sort((a, b) => Date.parse(a.entry.takenAt) - Date.parse(b.entry.takenAt));
   }
