@@ -15,7 +15,7 @@ const order: Readonly<Record<string, string>> = {
   agent: "notifications http configuration",
   archive: "edit read salvage check",
   backup: "follow import site repository loss account stream",
-  cli: "correction completion commands options output",
+  cli: "correction completion commands setup options output",
   cluster: "status watch change apply doctor verify plan diagnose observe ledger state",
   "cluster/apply": "steps",
   drill: "site restore cluster servers",

@@ -21,10 +21,11 @@ export function agentWhereabouts(settings: AgentSettings, facts: RepositoryFacts
   const isUnnamed = facts.newest.targets?.content.accounts.every(({ name }) => name === null) ?? false;
   const only = account !== null && isUnnamed && settings.accounts.length === 1 ? settings.accounts[0] : undefined;
   const repository = placeWords(settings);
-  const { site } = settings;
+  const { site, file } = settings;
   if (site?.allAccounts)
-    return { repository, connection: firstWords(settings), site: ["--all-accounts", ...furtherWords(settings)] };
+    return { file, repository, connection: firstWords(settings), site: ["--all-accounts", ...furtherWords(settings)] };
   return {
+    file,
     repository,
     connection: wordsFor(settings, (accountSettings(settings, facts, account) ?? only)?.connection),
   };

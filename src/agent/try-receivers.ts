@@ -12,6 +12,19 @@ export interface Tried {
   /** "account APP, 38 streams"; of a failure its message. */
   readonly text: string;
   readonly error: RelightError | undefined;
+  /** What to do about a gap in the protection that does not keep the agent from running. */
+  readonly warning?: string | undefined;
+}
+
+const addReceiver = "Add `slack`, `alertmanager`, `webhook`, `command` or `subject` below `alarms`.";
+
+/** Empty if somebody gets the alarms. Pure. */
+export function missingReceiver({ alarms }: Pick<AgentSettings, "alarms">): readonly Tried[] {
+  const { name: _name, link: _link, ...receivers } = alarms;
+  if (Object.values(receivers).flat().some(Boolean)) return [];
+  return [
+    { what: "alarms", text: "there is no receiver, so nobody is told of one", warning: addReceiver, error: undefined },
+  ];
 }
 
 /** `attempt` returns the text of a success. */
@@ -37,7 +50,9 @@ export function receiverChecks(context: Context, settings: AgentSettings, page: 
       isSubject ? "alarm subject" : `alarms ${index + 1}`,
       async () => {
         await send({ began: [], ended: [] }).catch(isSubject ? undefined : failureOf(name));
-        return isSubject ? `the agent may publish to ${alarms.subject}` : `${name} answers`;
+        return isSubject
+          ? `the agent may publish to ${alarms.subject}`
+          : `${name} ${key === "command" ? "is there" : "answers"}`;
       },
     ];
   });
@@ -69,7 +84,7 @@ export async function sendTestAlarm(
   const channels = channelsOf(settings.alarms, alarmOrigin(settings, page), publishOnce(context, settings));
   if (channels.length === 0) {
     throw new RelightError("USAGE", "the configuration names no receiver of alarms", {
-      hint: "Add `slack`, `alertmanager`, `webhook` or `subject` below `alarms`.",
+      hint: addReceiver,
     });
   }
   const now = clockOf(context).now();
@@ -82,7 +97,7 @@ export async function sendTestAlarm(
     since,
     until: new Date(now + testMs).toISOString(),
     text: "this is a test of Relight's alarms, and nothing is wrong",
-    hint: "Do nothing. Somebody has run `relight agent test-alarm`.",
+    hint: "Do nothing. Somebody has run `relight setup` or `relight agent test-alarm`.",
   };
   const deliveries = channels.map(({ name, send }): Attempt => {
     return [name, () => send({ began: [alarm], ended: [] }).then(() => "it has accepted the alarm")];

@@ -17,7 +17,8 @@ import type { AgentSettings, RepositorySettings } from "./configuration/settings
 import { openCopy } from "./copies.ts";
 import { withIdentities } from "./named-targets.ts";
 import { triedSite, triedUser } from "./tried-accounts.ts";
-import { type Attempt, receiverChecks, type Tried, tryAll } from "./try-receivers.ts";
+import { tryDrills } from "./try-drills.ts";
+import { type Attempt, missingReceiver, receiverChecks, type Tried, tryAll } from "./try-receivers.ts";
 import { leftOutText, lookAtSite, trySystem } from "./try-system.ts";
 
 /**
@@ -77,7 +78,7 @@ export async function trySettings(
   const ofAccounts = site?.allAccounts
     ? triedSite(checks, opened?.site, isCovered)
     : accounts.flatMap(({ label }) => triedUser(label, checks, isCovered));
-  const warned = warnings.map(({ text }) => ({ what: "warning", text, error: undefined }));
+  const warned = warnings.map(({ text, error }) => ({ what: "warning", text, warning: error?.hint, error: undefined }));
   // Names count as the file has them: "SHOP/ORDERS" is right if one of the domains has that stream.
   const { streams, exceptions, exclude } = settings.targets;
   const patterns = [...(streams ?? []), ...exceptions.map(({ match }) => match)];
@@ -100,7 +101,15 @@ export async function trySettings(
     ["page", async () => (await preparing).address(listen.port)],
   );
   const ofSite = checks.flatMap(({ name, text, error }) => (name === "site" ? { what: name, text, error } : []));
-  const tried = [...repositories, ...ofAccounts, ...ofSite, ...warned, ...(await tryAll(context, attempts))];
+  const tried = [
+    ...repositories,
+    ...ofAccounts,
+    ...ofSite,
+    ...warned,
+    ...(await tryAll(context, attempts)),
+    ...(await tryDrills(settings, source)),
+    ...missingReceiver(settings),
+  ];
   return tried.map((one) => ({ ...one, text: seen?.names.inText(one.text) ?? one.text }));
 }
 

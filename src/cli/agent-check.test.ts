@@ -20,6 +20,7 @@ describe("relight agent --check", () => {
     const good = await check(account, "repository: repository");
     assert.equal(good.code, 0, good.stdout + good.stderr);
     assert.match(good.stdout, /backs up 1 of 1 stream/);
+    assert.match(good.stdout, /^NOTE +alarms: /m);
     assert.match(good.stdout, /backup: every 5 minutes\n.*retention: every day; keeps all backups for 2 days/s);
     const nothing = await check(account, "repository: elsewhere", "streams: ORDRES");
     assert.equal(nothing.code, 3, nothing.stdout);

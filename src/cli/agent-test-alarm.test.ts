@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { startHooks } from "../../test/support/hook-server.ts";
-import { type RelightRun, runRelight, summaryOf } from "../../test/support/relight-process.ts";
+import { startHttpProxy } from "../../test/support/http-proxy.ts";
+import { pasteIntoShell, type RelightRun, runRelight, summaryOf } from "../../test/support/relight-process.ts";
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { freePorts } from "../drill/servers/free-ports.ts";
@@ -51,6 +52,24 @@ describe("relight agent test-alarm", () => {
     assert.deepEqual([alert.labels.installation, alert.generatorURL], ["prod-eu", link]);
     assert.ok(Date.parse(alert.endsAt) > Date.now() + 60_000);
     assert.deepEqual([plain.installation, plain.page, plain.began[0].kind], ["prod-eu", link, "test"]);
+  });
+
+  it("goes through the proxy, and gives the alarm to a command", async () => {
+    await using hooks = await startHooks();
+    await using proxy = await startHttpProxy(Number(new URL(hooks.url).port));
+    await inTemporaryDirectory(async (home) => {
+      const alarms = { webhook: hooks.url, command: 'cat > alarm; echo "$RELIGHT_ALARM" > title' };
+      const keys = { server: `nats://127.0.0.1:${closed}`, repository: "none", alarms };
+      writeFileSync(join(home, "relight.yaml"), JSON.stringify(keys));
+      const variables = { HTTP_PROXY: proxy.url, http_proxy: proxy.url, NO_PROXY: "", no_proxy: "" };
+      const run = await pasteIntoShell(home, "relight agent test-alarm", variables);
+      assert.deepEqual([run.code, proxy.passed, hooks.calls.length], [0, ["POST"], 1], run.stdout + run.stderr);
+      const { state, kind, text } = JSON.parse(readFileSync(join(home, "alarm"), "utf8"));
+      assert.deepEqual([state, kind, `${text}\n`], ["began", "test", readFileSync(join(home, "title"), "utf8")]);
+    });
+    const failed = await agent({ alarms: { command: "echo t0ken; exit 7" } }, "test-alarm");
+    assert.match(failed.stdout, /FAILED.*exit code 7/);
+    assert.doesNotMatch(failed.stdout + failed.stderr, /t0ken/);
   });
 
   it("counts only a 2xx to the POST, and keeps credentials from other servers", async () => {

@@ -38,6 +38,7 @@ import { registerThaw } from "./commands/repository-thaw.ts";
 import { registerRepositoryVerify } from "./commands/repository-verify.ts";
 import { registerSchema } from "./commands/schema.ts";
 import { registerServerRaft } from "./commands/server-raft.ts";
+import { registerSetup } from "./commands/setup.ts";
 import { registerSite } from "./commands/site.ts";
 import { registerStatus } from "./commands/status.ts";
 import { registerStreamBackup } from "./commands/stream-backup.ts";
@@ -64,13 +65,14 @@ export function buildProgram(): Command {
     .addHelpText(
       "after",
       "\nExamples:\n" +
+        "  relight setup                            protect a server, step by step\n" +
         "  relight init -r /backups/nats            make a repository\n" +
         "  relight backup -r /backups/nats          back up every stream into it\n" +
         "  relight undo ORDERS -r /backups/nats     bring back what a purge took\n" +
         "  relight stream backup ORDERS ./backup1   back up one stream, as a directory\n" +
         "  relight cluster status                   show what a cluster has lost\n" +
         "\nRelight connects as the nats CLI does: --server, --context, NATS_URL, NATS_CREDS, ~/.config/nats/context.\n" +
-        "If RELIGHT_CONFIG names the agent's file, commands take the repository, its key and the connection from there.\n",
+        "Commands take the repository, its key and the connection from the file of relight setup, or that in RELIGHT_CONFIG.\n",
     );
   addConnectionOptions(program, { hideHelp: true });
   const registerAll = (heading: string, registrations: readonly ((parent: Command) => void)[]): void => {
@@ -78,6 +80,7 @@ export function buildProgram(): Command {
     for (const register of registrations) register(program);
   };
   registerAll("Incremental backups in a repository:", [
+    registerSetup,
     registerInit,
     registerRepositoryBackup,
     registerSnapshots,

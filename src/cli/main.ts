@@ -8,19 +8,26 @@ import { buildProgram, everyCommand } from "./build-program.ts";
 import { commandPath, subcommand } from "./command-path.ts";
 import { askedHelp, correctCommand } from "./correction/correct-command.ts";
 import { forgetMoments } from "./options/moments.ts";
+import { foundConfiguration } from "./options/own-configuration.ts";
 import { noteTypedSigns } from "./options/site-choice.ts";
 import { recordTypedOptions } from "./options/typed-options.ts";
-import { printJson, printMessage, reportError, terminalText } from "./output/print-text.ts";
+import { forgetWarnings, printJson, printMessage, reportError, terminalText } from "./output/print-text.ts";
 import { showNames } from "./output/shown-names.ts";
 import { lastCommand } from "./run-command.ts";
 
 /** Runs the command line; returns the exit code. */
-export async function main(typed: readonly string[]): Promise<ExitCode> {
+export async function main(args: readonly string[]): Promise<ExitCode> {
   surviveClosedOutput();
   lastCommand.exitCode = ExitCode.ok;
   process.on("exit", reportUnfinished);
   const program = buildProgram();
-  const args = askedHelp(program, typed) ?? typed;
+  const helped = askedHelp(program, args);
+  if (helped) {
+    const { commandHelp } = await import("./output/command-help.ts");
+    const command = helped.reduce((parent, name) => subcommand(parent, name) ?? parent, program);
+    process.stdout.write(commandHelp(command, args.includes("--all"), process.stdout.columns || 80));
+    return ExitCode.ok;
+  }
   if (args[0] === "__complete") {
     const { complete } = await import("./completion/complete.ts");
     await complete(program, args.slice(1));
@@ -35,6 +42,7 @@ export async function main(typed: readonly string[]): Promise<ExitCode> {
   recordTypedOptions(everyCommand(program));
   program.hook("preAction", (_program, command) => useConfiguration(command));
   forgetMoments();
+  forgetWarnings();
   showNames(AccountNames.none);
   try {
     await program.parseAsync([...args], { from: "user" });
@@ -58,12 +66,14 @@ export async function main(typed: readonly string[]): Promise<ExitCode> {
 /** Completes the command's flags from the agent's file, and says so. */
 async function useConfiguration(command: Command): Promise<void> {
   noteTypedSigns(command);
-  const { json, agentConfig: path = process.env.RELIGHT_CONFIG } = command.optsWithGlobals<{
+  const { json, agentConfig: named = process.env.RELIGHT_CONFIG } = command.optsWithGlobals<{
     json?: boolean;
     agentConfig?: string;
   }>();
-  if (!path) return;
-  const { takeFromConfiguration } = await import("./options/take-from-configuration.ts");
+  const path = named ?? foundConfiguration();
+  if (!path || commandPath(command) === "setup") return;
+  const { meansOwnFile, takeFromConfiguration } = await import("./options/take-from-configuration.ts");
+  if (!named && !(await meansOwnFile(command, path))) return;
   try {
     const taken = await takeFromConfiguration(command, path);
     if (taken.length > 0 && !json) printMessage(`relight: from ${path}: ${taken.join(", ")}\n`);

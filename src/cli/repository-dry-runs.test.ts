@@ -45,6 +45,7 @@ describe("--dry-run", () => {
 
     const lines: Readonly<Record<string, readonly string[]>> = {
       init: ["--recipient", recipient],
+      setup: ["--yes", ...server],
       backup: server,
       restore: ["latest", "ORDERS", "--as", "COPY", ...server],
       undo: ["ORDERS", ...server],

@@ -30,7 +30,7 @@ describe("what people type", () => {
       for (const one of stdout.trim().split("\n")) JSON.parse(one);
     }
     assert.match((await relight("show", "99999d")).stderr, /a part of a snapshot's id.*\n.*no snapshot "99999d"/);
-    assert.match((await relight("snapshots")).stdout, /Z-\w+ +\d{4}-\d\d-\d\d [\d:]{8} [+-]\d\d:\d\d +\d+ \w+ ago/);
+    assert.match((await relight("snapshots")).stdout, /Z-\w+ +\d{4}-\d\d-\d\d [\d:]{8} UTC +\d+ \w+ ago/);
   });
 
   it("a mistyped stream gets a suggestion, and leaves no snapshot", async () => {

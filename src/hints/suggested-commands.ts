@@ -15,6 +15,8 @@ export interface Whereabouts {
   /** The values of `--site` and `--to-site`. */
   readonly siteName?: string | undefined;
   readonly toSiteName?: string | undefined;
+  /** The agent's file, for the commands that need it. */
+  readonly file?: string | undefined;
   /** The value of `--as-of`. */
   readonly asOf?: string | undefined;
 }
@@ -23,6 +25,7 @@ export const nowhere: Whereabouts = { repository: [], connection: [] };
 
 /** These need a repository that they can change, so they have no `--as-of`. */
 export const writingCommands: readonly string[] = [
+  "setup",
   "init",
   "backup",
   "import",
@@ -43,6 +46,7 @@ export const writingCommands: readonly string[] = [
 const passingOn = ["snapshots", "show", "release"];
 const online = ["backup", "restore", "undo", "check", "site move"];
 const offline = [
+  "status",
   "ls",
   "find",
   "diff",
@@ -72,13 +76,15 @@ export function withWhereabouts(hint: Hint | string, whereabouts: Whereabouts): 
 }
 
 function completeCommand({ words, behind }: SuggestedCommand, whereabouts: Whereabouts): SuggestedCommand {
-  const { repository, connection, cluster, asOf, siteName, toSiteName, site = [] } = whereabouts;
+  const { repository, connection, cluster, asOf, siteName, toSiteName, file, site = [] } = whereabouts;
   const [, first = "", second = ""] = words;
   const isOneOf = (names: readonly string[]): boolean => names.includes(first) || names.includes(`${first} ${second}`);
   const lacks = (...flags: readonly string[]): boolean => !flags.some((flag) => words.includes(flag));
   const lacksSite = lacks("--signing-keys") && !words.some((word) => word.startsWith("--system-"));
   const typed: string[] = [];
   if (first === "cluster" && lacks("--all-accounts")) typed.push(...(cluster?.[second] ?? []));
+  if (file && first === "agent" && second !== "example" && lacks("--config")) typed.push("--config", file);
+  if (file && first === "cluster" && words.length + typed.length === 3) typed.push("--agent-config", file);
   if (isOneOf(completed.repository)) {
     if (asOf && !isOneOf(writingCommands) && lacks("--as-of")) typed.push("--as-of", asOf);
     // For a backup the name would say what the servers are, and after a restore they may be another site.

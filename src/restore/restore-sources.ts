@@ -30,7 +30,7 @@ export type RestoreEvent =
   | RecordEvent
   | ProgressEvent
   /** `isJob`: several streams are restored, so the progress of all says more than that of each. */
-  | { readonly kind: "starting"; readonly isJob: boolean }
+  | { readonly kind: "starting"; readonly isJob: boolean; readonly streams: number }
   /** A merge is about to ask whether it may carry these out. */
   | { readonly kind: "asking"; readonly plans: readonly RestorePlan[] }
   | { readonly kind: "stream"; readonly event: StreamRestoreEvent }
@@ -61,7 +61,7 @@ export async function restoreSources(
       throw new RelightError("USAGE", `--${flag} is for one stream, and these are ${count}`);
   }
   const placeOf = withFirst(first, total === undefined ? streams : undefined);
-  onEvent({ kind: "starting", isJob: streams.length > 1 && !dryRun });
+  onEvent({ kind: "starting", isJob: streams.length > 1 && !dryRun, streams: streams.length });
   return await restoreStreams(session, {
     ...options,
     signal,

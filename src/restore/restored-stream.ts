@@ -15,6 +15,7 @@ export function restoredStream(
     stream: plan.stream,
     action: plan.action === "replace" ? "replace" : "create",
     source: sourceText(source, plan.stream),
+    copyOf: source.stream === plan.stream ? undefined : source.stream,
     returned: info.state.messages,
     after: restoredState(info),
     backups: source.whole?.stream === plan.stream && options.cut === undefined ? [source.whole.takenAt] : [],

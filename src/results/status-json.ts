@@ -13,7 +13,7 @@ export interface StatusJson {
   /** The first words of the page, a sentence each. */
   readonly headline: readonly string[];
   /** Worst first. */
-  readonly alarms: readonly (Pick<RaisedAlarm, "id" | "kind" | "account" | "stream" | "text" | "since"> & {
+  readonly alarms: readonly (Pick<RaisedAlarm, "id" | "kind" | "account" | "stream" | "text" | "since" | "incident"> & {
     readonly state: PageState;
     /** What to do. */
     readonly cure: string;
@@ -52,8 +52,8 @@ export function statusJson({ state, at, repository, headline, alarms, streams, s
     at,
     repository,
     headline,
-    alarms: alarms.map(({ id, kind, state, account, stream, text, cure, since }) => {
-      return { id, kind, state, account, stream, text, cure, since };
+    alarms: alarms.map(({ id, kind, state, account, stream, text, cure, since, incident }) => {
+      return { id, kind, state, account, stream, text, cure, since, incident };
     }),
     streams: streams.map(({ account, accountName, stream, state, note, messages, safeUntil, lossMs, provenAt }) => ({
       account,

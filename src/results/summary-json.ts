@@ -110,6 +110,8 @@ interface Summaries {
         /** Such as "2/4", if it has only the streams of that shard. */
         readonly shard?: string | undefined;
         readonly streams: number;
+        /** Only of streams that were named. */
+        readonly messages?: number | undefined;
         readonly added_bytes: number;
         readonly differing: readonly string[];
       })[];
@@ -191,7 +193,7 @@ interface Summaries {
     /** All that are held, if "latest" or a time means the snapshots of several shards. */
     readonly snapshots?: readonly string[] | undefined;
   };
-  release: DryRun & ({ readonly snapshot: string } | ReleaseJson);
+  release: DryRun & ({ readonly snapshot: string } | ReleaseJson | { readonly streams: readonly ReleaseJson[] });
   diff: {
     /** Those that differ. `added` and `removed` count the messages that only the second, or the first moment has. */
     readonly streams: readonly (Pick<StreamDifference, "stream" | "change" | "config" | "consumers"> & {
@@ -212,8 +214,19 @@ interface Summaries {
     /** With --thorough. It names no bucket, host, path or user. */
     readonly store_report?: (StoreReport & { readonly tool: string }) | undefined;
   };
+  setup: DryRun & {
+    readonly tried: TriedJson;
+    /** False if the agent's file was there, and was only checked. */
+    readonly changed: boolean;
+    readonly file: string;
+    readonly repository: string;
+    readonly password_file?: string | undefined;
+    /** The paths of a systemd unit, and of values for the Helm chart. */
+    readonly unit?: string | undefined;
+    readonly values?: string | undefined;
+  };
   agent: {
-    readonly tried: readonly (Omit<Tried, "error"> & { readonly error?: ErrorJson | undefined })[];
+    readonly tried: TriedJson;
     readonly understood?: readonly Described[];
     readonly warnings?: readonly string[];
   };
@@ -249,6 +262,7 @@ export interface RouteJson {
 }
 
 type DryRun = { readonly dry_run: boolean };
+type TriedJson = readonly (Omit<Tried, "error"> & { readonly error?: ErrorJson | undefined })[];
 type Losses = { readonly unreleased_losses: readonly UnreleasedLossJson[] };
 type Restores = {
   /** Oldest first. `snapshots` lists all of them, and `show latest` those since the last backups. */

@@ -1,4 +1,5 @@
 import type { AlarmKind } from "../maintenance/overview/alarm.ts";
+import { incidentText } from "../maintenance/overview/incident-text.ts";
 import { countText } from "../text/text.ts";
 import type { AlarmRow, ErrorDocument, PageState } from "./server/api.ts";
 
@@ -18,6 +19,8 @@ export interface Problem {
   readonly since: string | undefined;
   /** Set if all of it is about one stream. */
   readonly about: { readonly account: string; readonly stream: string } | undefined;
+  /** Set if it is about streams that were lost together. */
+  readonly incident?: { readonly id: string; readonly streams: number } | undefined;
 }
 
 export const unreadableTitle = "The repository cannot be read.";
@@ -74,9 +77,9 @@ export function titleOf(worst: Named, alarms: readonly Named[]): string {
 
 /** Groups alarms by their cause, worst first. `trouble`: why the repository cannot be read. Pure. */
 export function problemsOf(alarms: readonly AlarmRow[], trouble?: ErrorDocument | null): readonly Problem[] {
-  // Without a known cause, the same advice shows that alarms belong together. Each lost stream needs its own undo.
-  const groups = Map.groupBy(alarms, ({ kind, account, stream, cause, cure: hint }) =>
-    kind === "history" ? `${account}/${stream}` : (cause ?? hint),
+  // Without a known cause, the same advice shows that alarms belong together. A loss in no incident has its own undo.
+  const groups = Map.groupBy(alarms, ({ kind, account, stream, incident, cause, cure: hint }) =>
+    kind === "history" ? (incident ?? `${account}/${stream}`) : (cause ?? hint),
   );
   const problems = [...groups].flatMap(([id, group]) => (group[0] ? [problemOf(id, group[0], group)] : []));
   if (!trouble) return problems;
@@ -105,14 +108,17 @@ const detailOf = ({ text, cause }: AlarmRow): string =>
 function problemOf(id: string, worst: AlarmRow, group: readonly AlarmRow[]): Problem {
   const { state, kind, cause, cure: hint, account, stream } = worst;
   const isOne = group.every((one) => one.account === account && one.stream === stream);
+  const streams = new Set(group.map((one) => `${one.account}/${one.stream}`)).size;
+  const incident = worst.incident && !isOne ? { id: worst.incident, streams } : undefined;
   return {
     id,
+    incident,
     state,
     kind,
     cause,
     hint,
     title: titleOf(worst, group),
-    details: [...new Set(group.map(detailOf))],
+    details: incident ? [incidentText(group)] : [...new Set(group.map(detailOf))],
     since: group.map(({ since }) => since).sort()[0],
     about: isOne && account !== null && stream !== null ? { account, stream } : undefined,
   };

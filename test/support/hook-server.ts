@@ -18,7 +18,7 @@ export interface HookServer extends AsyncDisposable {
   status: number;
 }
 
-/** Takes whatever is sent to it over HTTP on loopback. A path such as /301?to=/new gets that status and redirect. */
+/** Takes all requests on loopback. A path such as /301?to=/new&say=moved gets that status, redirect and body. */
 export async function startHooks(): Promise<HookServer> {
   const calls: ReceivedCall[] = [];
   const server = createServer(async (request, response) => {
@@ -28,7 +28,7 @@ export async function startHooks(): Promise<HookServer> {
     const status = Number(/^\/(\d{3})\b/.exec(pathname)?.[1] ?? hooks.status);
     if (status === 200)
       calls.push({ method: request.method ?? "", path: request.url ?? "", headers: request.headers, body });
-    response.writeHead(status, { location: searchParams.get("to") ?? "/" }).end();
+    response.writeHead(status, { location: searchParams.get("to") ?? "/" }).end(searchParams.get("say") ?? "");
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   const hooks: HookServer = {

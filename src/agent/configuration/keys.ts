@@ -251,10 +251,11 @@ export const keys = {
       slack: optional(list(receiver), "$SLACK_WEBHOOK", "Incoming webhook."),
       alertmanager: optional(list(receiver), "http://127.0.0.1:9093", "Alertmanagers of Prometheus."),
       webhook: optional(list(receiver), "https://example.com/relight", "Gets each alarm and its end as JSON."),
+      command: optional(of.placedCommand, "./page-on-call", "Shell command that gets each alarm as JSON on stdin."),
       subject: optional(
         of.subject,
         "relight.alarms",
-        "The same, on this subject of the first user above, or else of the system account.",
+        "Gets what `webhook` gets, on this subject of the first user above, or else of the system account.",
       ),
     }),
     "",

@@ -12,7 +12,7 @@ export interface Receiver {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-/** `fetch` refuses other characters, with an error that shows the value. */
+/** HTTP takes no other characters. */
 const isHeaderValue = (text: string): boolean => /^[\t\x20-\x7e]+$/.test(text);
 const inHeader = (text: string): string | undefined => (isHeaderValue(text.trim()) ? text.trim() : undefined);
 const headerValue = secretText("one line of ASCII characters", inHeader);

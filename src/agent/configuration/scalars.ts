@@ -1,6 +1,7 @@
 import { Cron } from "croner";
 import { isSiteName } from "../../repository/known-site.ts";
 import { parseShard } from "../../repository/snapshots/shard.ts";
+import { holdsRepository, localAfterAll, seemsRemote } from "../../repository/store/other-spellings.ts";
 import { insteadOfCredentials } from "../../repository/store/store-kinds.ts";
 import { nearestName } from "../../text/nearest-name.ts";
 import { hasUserInfo } from "../../text/redact-url.ts";
@@ -13,6 +14,19 @@ import { type Kind, scalar, switchOf } from "./kinds.ts";
 export const text = scalar("a text", { type: "string" }, (typed) => typed);
 
 export const command = scalar("a command", { type: "string" }, (typed) => typed, { variables: "none" });
+
+/** A shell command that runs in the directory of the file. */
+export interface PlacedCommand {
+  readonly command: string;
+  readonly directory: string;
+}
+
+export const placedCommand = scalar(
+  "a command",
+  { type: "string" },
+  (typed, file): PlacedCommand => ({ command: typed, directory: file.resolvePath(".") }),
+  { variables: "none" },
+);
 
 /** A name or a pattern, with or without its account. */
 export const stream = scalar(
@@ -103,10 +117,14 @@ export const link = secretText("an address without a password, such as https://r
 );
 
 /** Of a repository. Logs, alarms and reports show it. */
-export const place = scalar("a path", { type: "string" }, (typed, file) => {
+export const place = scalar("a path", { type: "string" }, (typed, file, node) => {
   const instead = insteadOfCredentials(typed);
-  if (instead === undefined) return pathIn(typed, file);
-  throw new TypeError(`this address holds credentials; ${instead} instead`);
+  if (instead !== undefined) throw new TypeError(`this address holds credentials; ${instead} instead`);
+  const resolved = pathIn(typed, file);
+  if (!seemsRemote(typed)) return resolved;
+  if (!holdsRepository(resolved)) return typed;
+  file.doubt(node, localAfterAll(resolved));
+  return resolved;
 });
 
 export const subject = scalar(

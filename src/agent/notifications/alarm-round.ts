@@ -19,7 +19,7 @@ import type { JobContext } from "../job-context.ts";
 import { RestoreNews } from "../restore-news.ts";
 import { AlarmService, resolvedMs } from "./alarm-service.ts";
 import { channelsOf, publishOnce } from "./channels.ts";
-import { foldChanges, markTogether } from "./fold-alarms.ts";
+import { foldChanges, foldIncidents, markTogether } from "./fold-alarms.ts";
 import { publishAlarms } from "./request.ts";
 
 /** An alarm waits this long for the store to confirm it. */
@@ -81,7 +81,7 @@ export class AlarmRound {
       const { lasting = [], ended = [], unsent = {} } = content ?? {};
       this.#written = { lasting, unsent };
       this.#lasting = [...new Map([...lasting, ...(this.#lasting ?? [])].map((one) => [one.id, one])).values()];
-      const told = foldChanges({ lasting, began: [], ended });
+      const told = foldIncidents(foldChanges({ lasting, began: [], ended }));
       this.#service.takeOver(unsent, ageOf(at, view.now) < resolvedMs ? told.ended : []);
     }
     this.#restores.tell(view.facts);
@@ -114,7 +114,11 @@ export class AlarmRound {
     const state = { lasting: this.#lasting ?? [], unsent: this.#service.unsent };
     const ended = [...this.#ended];
     if (this.#written === undefined || (ended.length === 0 && isDeepStrictEqual(state, this.#written))) return;
-    await reportOf(repository, "alarms", { ...state, ended });
+    const servers = [...new Set(state.lasting.map(({ account }) => account))].map((account) => {
+      const { connection, site } = view.whereabouts(account);
+      return { account, connection, site };
+    });
+    await reportOf(repository, "alarms", { ...state, ended, servers });
     this.#written = state;
     this.#ended.splice(0, ended.length);
     view.outdate();

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { startHooks } from "../../../test/support/hook-server.ts";
+import { RelightError } from "../../errors.ts";
 import type { RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import { AlarmService } from "./alarm-service.ts";
 import { channelsOf } from "./channels.ts";
-import { alertmanagerAlerts } from "./messages.ts";
+import { markTogether } from "./fold-alarms.ts";
+import { alertmanagerAlerts, type SentNews, slackMessage } from "./messages.ts";
 
 const alarm = (id: string): RaisedAlarm => ({
   id,
@@ -41,6 +43,66 @@ describe("the delivery of alarms", () => {
     }
     assert.deepEqual([...open], ["n7"]);
   });
+
+  it("tells an incident and its end once in a chat, and each of its streams to a webhook", async () => {
+    await using hooks = await startHooks();
+    const [slack, webhook] = ["slack", "webhook"].map((path) => [{ url: `${hooks.url}/${path}`, headers: {} }]);
+    const service = new AlarmService(channelsOf({ slack, webhook }, origin, assert.fail), () => {});
+    const began = Array.from({ length: 319 }, (_, index) => {
+      return { ...alarm(`vanished S${index}`), account: "$G", stream: `S${index}`, incident: "one" };
+    });
+    const { lasting } = markTogether({ lasting: began, began, ended: [] });
+    service.announce({ lasting, began: lasting, ended: [] });
+    service.announce({ lasting: lasting.slice(1), began: [], ended: lasting.slice(0, 1) });
+    service.announce({ lasting: [], began: [], ended: lasting.slice(1) });
+    await service.settled();
+    const got = (at: string) => hooks.calls.filter(({ path }) => path === at).map(({ body }) => JSON.parse(body));
+    assert.deepEqual(
+      got("/slack").map(({ text }) => /^\S+ (.*? more)/.exec(text)?.[1]),
+      ["", "over: "].map((over) => `${over}319 streams vanished: S0, S1, S10 and 316 more`),
+    );
+    assert.deepEqual(
+      got("/webhook").map((news) => news.began.length + news.ended.length),
+      [319, 1, 318],
+    );
+  });
+
+  it("keeps a chat message under 4,000 characters", () => {
+    for (const length of [30, 300, 30_000]) {
+      const long = "&".repeat(length);
+      const began = Array.from({ length: 99 }, (_, index) => ({ ...alarm(long), hint: `${index}${long}` }));
+      const { text } = slackMessage({ began, ended: began }, { ...origin, installation: long }) as { text: string };
+      assert.ok(text.length < 4_000);
+      assert.match(text, /^:red_circle:.*\nand \d+ more\n/s);
+    }
+  });
+
+  for (const [what, status, refused, expected] of [
+    ["sends a short form of a message that is refused, and goes on", 400, /^first/, ["1 alarm", "second"]],
+    ["goes on if the short form is refused too", 400, /^first|^1 alarm/, ["second"]],
+    ["gives up nothing for a receiver that is busy", 429, /^first/, []],
+  ] as const) {
+    it(what, async () => {
+      const got: string[] = [];
+      let now = 0;
+      const send = async ({ began }: SentNews): Promise<void> => {
+        const text = began[0]?.text ?? "";
+        if (refused.test(text)) throw new RelightError("CONNECT_FAILED", "no", { context: { status } });
+        got.push(text.slice(0, 7));
+      };
+      const service = new AlarmService(
+        [{ key: "chat", name: "chat", repeats: false, send }],
+        () => {},
+        () => now,
+      );
+      for (const id of ["first", "second"]) service.announce({ lasting: [], began: [alarm(id)], ended: [] });
+      for (; now < 100_000; now += 10_000) {
+        service.repeat({ lasting: [] });
+        await service.settled();
+      }
+      assert.deepEqual([got, service.unsent.chat?.length], [expected, expected.length > 0 ? undefined : 2]);
+    });
+  }
 
   it("splits thousands of alarms into messages that NATS accepts", async () => {
     const sent: number[] = [];

@@ -9,6 +9,8 @@ import {
 import { systemClock } from "../../system/clock.ts";
 import type { Report } from "../job-context.ts";
 import { alarmsInMessage, type Channel } from "./channels.ts";
+import { foldIncidents } from "./fold-alarms.ts";
+import { shortForm } from "./messages.ts";
 
 interface Queue {
   readonly channel: Channel;
@@ -16,6 +18,8 @@ interface Queue {
   readonly waiting: AlarmNews[];
   /** Ends that have arrived and are still repeated, by the alarm's id, each with the time of its first delivery. */
   readonly resolved: Map<string, { readonly alarm: RaisedAlarm; readonly at: number }>;
+  /** How often the receiver has refused each waiting message. */
+  readonly refusals: WeakMap<AlarmNews, number>;
   /** What is being sent now. */
   sending: Promise<void> | undefined;
   sentAt: number;
@@ -29,6 +33,8 @@ export const resolvedMs = 5 * 60_000;
 const retryMs = 10_000;
 /** A receiver that has missed more messages gets a summary instead. */
 const mostWaiting = 50;
+/** A message that is refused so often is not going to be accepted. */
+const mostRefusals = 3;
 
 /** Sends alarms to all receivers in the background, and retries until they arrive. */
 export class AlarmService {
@@ -45,6 +51,7 @@ export class AlarmService {
       channel,
       waiting: [],
       resolved: new Map(),
+      refusals: new WeakMap(),
       sending: undefined,
       sentAt: Number.NEGATIVE_INFINITY,
       failure: undefined,
@@ -55,7 +62,7 @@ export class AlarmService {
   get unsent(): UnsentAlarms {
     return Object.fromEntries(
       this.#queues.flatMap(({ channel, waiting }) => {
-        const news = waiting.filter(({ began, ended }) => began.length + ended.length > 0);
+        const news = waiting.filter(hasNews);
         return news.length > 0 ? [[channel.key, news]] : [];
       }),
     );
@@ -71,17 +78,18 @@ export class AlarmService {
 
   /** Logs and sends what has changed. Without a change, it does the same as `repeat`. */
   announce(changes: AlarmChanges): void {
-    const { began, ended } = changes;
+    const { began, ended } = foldIncidents(changes);
     for (const { text, hint } of began) this.#report("alarm", text, hint);
     for (const alarm of ended) this.#report("alarm-ended", overText(alarm));
-    if (began.length + ended.length > 0) this.#tell(changes);
+    if (hasNews(changes)) this.#tell(changes);
     else this.repeat(changes);
   }
 
-  #tell({ lasting, ...news }: AlarmChanges): void {
-    this.#lasting = lasting;
-    for (const { waiting } of this.#queues) {
-      waiting.push(news);
+  #tell(changes: AlarmChanges): void {
+    this.#lasting = changes.lasting;
+    for (const { channel, waiting } of this.#queues) {
+      const { lasting: _lasting, ...news } = channel.listsStreams ? changes : foldIncidents(changes);
+      if (hasNews(news)) waiting.push(news);
       // The first message stays, because it may be on its way.
       if (waiting.length > mostWaiting) waiting.push(summaryOf(waiting.splice(1)));
     }
@@ -116,9 +124,10 @@ export class AlarmService {
   async #sendWaiting(queue: Queue): Promise<void> {
     const { channel, waiting } = queue;
     try {
-      for (let next = waiting[0]; next; next = waiting[0]) {
-        await (channel.repeats ? this.#sendAll(queue, next) : channel.send(next));
-        waiting.shift();
+      while (waiting.length > 0) {
+        const passed = waiting.splice(0, waiting.indexOf(await this.#sendFirstAccepted(queue)) + 1).slice(0, -1);
+        if (passed.some(hasNews))
+          this.#report("trouble", `${channel.name} accepts later alarms, and will not get those that it has refused`);
         queue.sentAt = this.#now();
       }
       if (queue.failure) this.#report("delivered", `${channel.name} has now got the alarms that it had missed`);
@@ -136,17 +145,54 @@ export class AlarmService {
     }
   }
 
+  /** Sends the first waiting message. Only one that is refused for good lets the next go before it. */
+  async #sendFirstAccepted(queue: Queue): Promise<AlarmNews> {
+    let failure: unknown;
+    for (const news of [...queue.waiting]) {
+      const send = (sent: AlarmNews): Promise<void> => this.#sendOrShorten(queue, news, sent);
+      try {
+        await (queue.channel.repeats ? this.#sendAll(queue, news, send) : send(news));
+        return news;
+      } catch (error) {
+        failure = error;
+        if (!isRefusal(error) || (queue.refusals.get(news) ?? 0) < mostRefusals) break;
+      }
+    }
+    throw failure;
+  }
+
+  async #sendOrShorten({ channel, refusals }: Queue, news: AlarmNews, sent: AlarmNews): Promise<void> {
+    try {
+      await channel.send(sent);
+    } catch (error) {
+      const count = isRefusal(error) ? (refusals.get(news) ?? 0) + 1 : 0;
+      refusals.set(news, count);
+      if (count < mostRefusals) throw error;
+      await channel.send(shortForm(sent));
+      this.#report("warning", `${channel.name} refuses an alarm, and has got a short form of it`);
+    }
+  }
+
   /** Sends all open alarms, and all that have ended lately. */
-  async #sendAll({ channel, resolved }: Queue, { ended }: AlarmNews): Promise<void> {
+  async #sendAll({ resolved }: Queue, { ended }: AlarmNews, send: (all: AlarmNews) => Promise<void>): Promise<void> {
     for (const { id } of ended) resolved.delete(id);
-    await channel.send({
-      began: this.#lasting,
+    await send({
+      began: foldIncidents({ lasting: this.#lasting, began: [], ended: [] }).lasting,
       ended: [...[...resolved.values()].map(({ alarm }) => alarm), ...ended],
     });
     const now = this.#now();
     for (const [id, { at }] of resolved) if (now - at >= resolvedMs) resolved.delete(id);
     for (const alarm of ended) resolved.set(alarm.id, { alarm, at: now });
   }
+}
+
+const hasNews = ({ began, ended }: AlarmNews): boolean => began.length + ended.length > 0;
+
+/** Whether the receiver has read a message and said no. One that is busy or away has not. */
+function isRefusal(error: unknown): boolean {
+  const { status, exitCode, isTooLarge } = asRelightError(error).context;
+  if (typeof status !== "number") return exitCode !== undefined || isTooLarge === true;
+  return status >= 400 && status <= 500 && status !== 408 && status !== 429;
 }
 
 /** Keeps the last news of each alarm, and only the newest of the alarms that have ended. */

@@ -6,8 +6,10 @@ import { userOf } from "../agent-logins.ts";
 import type { Receiver } from "../configuration/receiver.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
 import { resolveSite, type SiteSettings } from "../configuration/site.ts";
+import { commandSender } from "./alarm-command.ts";
+import type { Answer } from "./exchange.ts";
 import { alertmanagerAlerts, plainMessage, type SentNews, slackMessage } from "./messages.ts";
-import { knock, publishAlarms, request } from "./request.ts";
+import { knock, publishAlarms, request, wordIn } from "./request.ts";
 
 /** The way to one receiver of alarms. */
 export interface Channel {
@@ -17,6 +19,8 @@ export interface Channel {
   readonly name: string;
   /** It forgets alarms that are not repeated, so each message has all open alarms in `began`. */
   readonly repeats: boolean;
+  /** A program reads it, so it gets an alarm for each stream of an incident. */
+  readonly listsStreams?: boolean;
   /** Resolves when the receiver has accepted the news. News without alarms tests the way, and alerts nobody. */
   send(news: SentNews): Promise<void>;
 }
@@ -28,7 +32,7 @@ type Publish = (subject: string, message: string) => Promise<void>;
 
 /** A channel for each receiver in the configuration. `publish` sends to a subject of NATS. */
 export function channelsOf(
-  { slack = [], alertmanager = [], webhook = [], subject }: Omit<AgentSettings["alarms"], "name" | "link">,
+  { slack = [], alertmanager = [], webhook = [], command, subject }: Partial<AgentSettings["alarms"]>,
   origin: AlarmOrigin,
   publish: Publish,
   context: Context = {},
@@ -39,6 +43,7 @@ export function channelsOf(
         key: `${kind} ${index}`,
         name: `${kind}${all.length > 1 ? ` ${index + 1}` : ""} (${new URL(to.url).host})`,
         repeats: kind === "Alertmanager",
+        listsStreams: kind === "webhook",
         send: (news) => send(to, news),
       }),
     );
@@ -55,14 +60,16 @@ export function channelsOf(
   return [
     ...hooks("Slack", slack, (to, news) => {
       if (!isEmpty(news)) return post(to, slackMessage(news, origin));
-      // Slack posts no message without text. It answers 400 to that only at a webhook that exists.
-      return request(to, { method: "POST", content: {}, accepted: [400] });
+      return request(to, { method: "POST", content: {}, accepts: lacksOnlyText });
     }),
     ...hooks("Alertmanager", alertmanager, (to, news) =>
       post(alertsOf(to), alertmanagerAlerts(news, origin, new Date(clockOf(context).now()))),
     ),
     // Many webhooks alert somebody at any POST, whatever it says.
     ...hooks("webhook", webhook, (to, news) => (isEmpty(news) ? knock(to) : post(to, plainMessage(news, origin)))),
+    ...(command
+      ? [{ key: "command", name: "the alarm command", repeats: false, send: commandSender(command, origin) }]
+      : []),
     ...(subject === undefined
       ? []
       : [
@@ -70,6 +77,7 @@ export function channelsOf(
             key: "subject",
             name: `subject ${subject}`,
             repeats: false,
+            listsStreams: true,
             send: (news: SentNews) => publishParts(subject, news),
           },
         ]),
@@ -77,6 +85,12 @@ export function channelsOf(
 }
 
 const isEmpty = ({ began, ended }: SentNews): boolean => began.length + ended.length === 0;
+
+/** Slack and Mattermost post no message without text, and answer 400. So they do for a webhook that was revoked. */
+const lacksOnlyText = (answer: Answer): boolean =>
+  answer.status === 400 &&
+  /text|payload/.test(wordIn(answer) ?? "text") &&
+  !/invalid[_ ](?:token|webhook)|webhook\.invalid/i.test(answer.reason);
 
 function alertsOf(alertmanager: Receiver): Receiver {
   const url = new URL(alertmanager.url);

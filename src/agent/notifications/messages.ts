@@ -1,7 +1,7 @@
 import { hostname } from "node:os";
 import { withCure } from "../../hints/released-field.ts";
 import { type AlarmKind, type AlarmOrigin, overText, type RaisedAlarm } from "../../maintenance/overview/alarm.ts";
-import { timeText } from "../../text/text.ts";
+import { countText, timeText } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import { hourMs } from "../../time/duration.ts";
 import type { AgentSettings } from "../configuration/settings.ts";
@@ -41,24 +41,49 @@ export const lesser: readonly AlarmKind[] = [
 const severityOf = ({ kind }: SentAlarm): "warning" | "critical" =>
   lesser.some((one) => one === kind) ? "warning" : "critical";
 
-/** Longer messages are cut by Slack, and read by nobody. */
-const alarmsShown = 20;
+/** Longer messages are cut by Slack, and read by nobody. The sizes are characters, and leave room for the last lines. */
+const most = { alarms: 20, all: 3_000, text: 1_200, hint: 1_600, name: 200 };
+const askStatus = "See what to do on the page, or with `relight status`.";
 
-/** For an incoming webhook of Slack, and of what understands the same, such as Mattermost. */
+/** For an incoming webhook of Slack, and of what understands the same, such as Mattermost. It is under 4,000 characters. */
 export function slackMessage({ began, ended }: SentNews, { installation, host, page }: AlarmOrigin): object {
   // A phone shows only the first line.
-  const urgentFirst = began.toSorted((a, b) => severityOf(a).localeCompare(severityOf(b)));
-  const lines = [
-    ...urgentFirst.map((alarm, index) => {
-      const mark = severityOf(alarm) === "critical" ? ":red_circle:" : ":warning:";
-      const isHintNext = index + 1 < alarmsShown && urgentFirst[index + 1]?.hint === alarm.hint;
-      return `${mark} ${escaped(alarm.text)}${isHintNext ? "" : `\n      ${escaped(alarm.hint)}`}`;
-    }),
-    ...ended.map((one) => `:white_check_mark: ${escaped(overText(one))} (raised ${timeText(one.since)})`),
-  ];
-  const more = lines.length - alarmsShown;
-  const from = `From Relight (${escaped(installation)}) on ${escaped(host)}: <${escaped(page)}|open the page>`;
-  return { text: [...lines.slice(0, alarmsShown), ...(more > 0 ? [`and ${more} more`] : []), from].join("\n") };
+  const all = [...urgentFirst(began), ...ended];
+  const lineOf = (alarm: SentAlarm, index: number, shown: readonly SentAlarm[]): string => {
+    if (index >= began.length)
+      return `:white_check_mark: ${within(overText(alarm), most.text)} (raised ${timeText(alarm.since)})`;
+    const mark = severityOf(alarm) === "critical" ? ":red_circle:" : ":warning:";
+    const isHintNext = index + 1 < began.length && shown[index + 1]?.hint === alarm.hint;
+    // A command that is cut would do something else.
+    const hint = escaped(alarm.hint).length > most.hint ? askStatus : escaped(alarm.hint);
+    return `${mark} ${within(alarm.text, most.text)}${isHintNext ? "" : `\n      ${hint}`}`;
+  };
+  let lines = all.slice(0, most.alarms).map(lineOf);
+  while (lines.join("\n").length > most.all) lines = all.slice(0, lines.length - 1).map(lineOf);
+  const more = all.length - lines.length;
+  const [who, where, link] = [installation, host, page].map((text) => within(text, most.name));
+  const from = `From Relight (${who}) on ${where}: <${link}|open the page>`;
+  return { text: [...lines, ...(more > 0 ? [`and ${more} more`] : []), from].join("\n") };
+}
+
+const urgentFirst = (alarms: readonly SentAlarm[]): readonly SentAlarm[] =>
+  alarms.toSorted((a, b) => severityOf(a).localeCompare(severityOf(b)));
+
+function within(text: string, length: number): string {
+  const whole = escaped(text);
+  return whole.length > length ? `${whole.slice(0, length).toWellFormed()} ...` : whole;
+}
+
+/** Stands in for news that a receiver refuses. It has only counts, and the id of the worst alarm. Pure. */
+export function shortForm({ began, ended }: SentNews): SentNews {
+  const short = (alarms: readonly SentAlarm[]): readonly SentAlarm[] =>
+    urgentFirst(alarms)
+      .slice(0, 1)
+      .map(({ id, kind, since, until }) => {
+        const text = `${countText(alarms.length, "alarm")} (${kind}), whose full text this receiver has refused`;
+        return { id, kind, since, until, text, hint: askStatus, account: null, stream: null };
+      });
+  return { began: short(began), ended: short(ended) };
 }
 
 /** Names of streams must not become links or mentions. */
@@ -103,13 +128,18 @@ export function alertmanagerAlerts({ began, ended }: SentNews, origin: AlarmOrig
   ];
 }
 
-/** For other webhooks, and for NATS. The sentences are for people, and the other fields hold the exact names. */
-export function plainMessage({ began, ended }: SentNews, origin: AlarmOrigin): object {
-  const shown = (one: SentAlarm): object => ({
-    ...withCure({ ...one, hint: visibleText(one.hint) }),
-    severity: severityOf(one),
-    text: visibleText(one.text),
-    ...(one.cause === undefined ? {} : { cause: visibleText(one.cause) }),
-  });
-  return { type: "alarms", ...origin, began: began.map(shown), ended: ended.map(shown) };
-}
+/** An alarm for programs. The sentences are for people, and the other fields hold the exact names. */
+export const plainAlarm = ({ toldAs: _toldAs, ...one }: SentAlarm): object => ({
+  ...withCure({ ...one, hint: visibleText(one.hint) }),
+  severity: severityOf(one),
+  text: visibleText(one.text),
+  ...(one.cause === undefined ? {} : { cause: visibleText(one.cause) }),
+});
+
+/** For other webhooks, and for NATS. */
+export const plainMessage = ({ began, ended }: SentNews, origin: AlarmOrigin): object => ({
+  type: "alarms",
+  ...origin,
+  began: began.map(plainAlarm),
+  ended: ended.map(plainAlarm),
+});

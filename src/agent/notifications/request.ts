@@ -1,11 +1,12 @@
 import { setImmediate } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
-import { RelightError } from "../../errors.ts";
+import { isRelightError, RelightError } from "../../errors.ts";
 import { permissionDenied } from "../../jetstream/permission-denied.ts";
 import { onRefusedPublish } from "../../jetstream/wire/wire.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { jsonWithoutSecrets } from "../../text/without-secrets.ts";
 import type { Receiver } from "../configuration/receiver.ts";
+import { type Answer, exchange } from "./exchange.ts";
 
 const answerMs = 10_000;
 const mostRedirects = 5;
@@ -14,8 +15,8 @@ export interface Call extends Context {
   readonly method: "GET" | "POST" | "OPTIONS";
   /** Sent as JSON. */
   readonly content?: object;
-  /** Other statuses than 2xx that count as a success. */
-  readonly accepted?: readonly number[];
+  /** Other answers than 2xx that count as a success. */
+  readonly accepts?: (answer: Answer) => boolean;
   /** Whether it may follow the redirects that lose a POST. Default: only a GET may. */
   readonly followsAll?: boolean | undefined;
 }
@@ -29,32 +30,27 @@ export async function request(receiver: Receiver, call: Call): Promise<void> {
   );
 }
 
-async function follow(receiver: Receiver, call: Call): Promise<void> {
-  const { method, content, accepted = [], followsAll = method === "GET", signal = null } = call;
+async function follow(receiver: Receiver, call: Call & { readonly signal: AbortSignal }): Promise<void> {
+  const { method, content, accepts, followsAll = method === "GET", signal } = call;
+  const body = content && jsonWithoutSecrets(content);
   let url = new URL(receiver.url);
   let { headers } = receiver;
   for (let redirects = 0; ; redirects++) {
-    const response = await fetch(url, {
-      method,
-      redirect: "manual",
-      signal,
-      ...(content
-        ? { headers: { "content-type": "application/json", ...headers }, body: jsonWithoutSecrets(content) }
-        : { headers }),
-    }).catch((error: unknown) => {
-      throw new RelightError("CONNECT_FAILED", reasonOf(error), {
+    const all = content ? { "content-type": "application/json", ...headers } : headers;
+    const answer = await exchange(url, { method, headers: all, body, signal }).catch((error: unknown) => {
+      if (isRelightError(error)) throw error;
+      throw new RelightError("CONNECT_FAILED", reasonOf(signal.aborted ? signal.reason : error), {
         hint: "Check the address, and that this host can reach it.",
       });
     });
-    await response.body?.cancel().catch(() => {});
-    const { ok, status } = response;
-    if (ok || accepted.includes(status)) return;
-    const location = status >= 300 && status < 400 ? response.headers.get("location") : null;
+    const { status } = answer;
+    if ((status >= 200 && status < 300) || accepts?.(answer)) return;
+    const location = status >= 300 && status < 400 ? (answer.location ?? null) : null;
     const next = location === null ? null : URL.parse(location, url.href);
     // The other redirects turn a POST into a GET without the alarm, which a login page or a home page then accepts.
     const keepsRequest = followsAll || status === 307 || status === 308;
     if (!next || !keepsRequest || redirects === mostRedirects || next.username || next.password) {
-      throw refusal(status, next);
+      throw refusal(answer, next);
     }
     // Credentials are only for the server that the configuration names.
     if (next.origin !== url.origin) headers = {};
@@ -64,11 +60,18 @@ async function follow(receiver: Receiver, call: Call): Promise<void> {
 
 /** Tests an address without any effect there. A server that does not know OPTIONS has answered, too. */
 export const knock = (receiver: Receiver, call: Pick<Call, "followsAll" | keyof Context> = {}): Promise<void> =>
-  request(receiver, { ...call, method: "OPTIONS", accepted: [400, 405, 501] });
+  request(receiver, { ...call, method: "OPTIONS", accepts: ({ status }) => [400, 405, 501].includes(status) });
 
-function refusal(status: number, redirect: URL | null): RelightError {
+/** Slack gives its reason as one word. Any other answer may repeat a secret, and is not shown. */
+export const wordIn = ({ reason }: Answer): string | undefined => /^[a-z]+(?:_[a-z]+){1,6}$/.exec(reason)?.[0];
+
+function refusal(answer: Answer, redirect: URL | null): RelightError {
+  const [{ status }, word] = [answer, wordIn(answer)];
   const refused = (meaning: string, hint: string): RelightError =>
-    new RelightError("CONNECT_FAILED", `status ${status}${meaning}`, { hint, context: { status } });
+    new RelightError("CONNECT_FAILED", `status ${status}${word ? ` (${word})` : ""}${meaning}`, {
+      hint,
+      context: { status },
+    });
   if (redirect) {
     const hint = "Correct the address: it has moved or is wrong, or a login page is in the way.";
     return refused(`, a redirect to ${redirect.protocol}//${redirect.host}`, hint);
@@ -80,15 +83,17 @@ function refusal(status: number, redirect: URL | null): RelightError {
   return refused("", "Check the address, and read the receiver's log.");
 }
 
-/** `fetch` hides the reason in the cause. Its own message may show the whole address. */
 function reasonOf(error: unknown): string {
-  const { name, cause } = error as Error;
-  if (cause instanceof Error) return cause.message.trim() || String((cause as NodeJS.ErrnoException).code);
-  return name === "TimeoutError" ? `no answer within ${answerMs / 1_000} s` : `the request failed (${name})`;
+  const { name, message, code } = error as NodeJS.ErrnoException;
+  return name === "TimeoutError" ? `no answer within ${answerMs / 1_000} s` : message.trim() || String(code);
 }
 
 /** Resolves when the server has accepted the message. Throws PERMISSION_DENIED, and what the connection throws. */
 export async function publishAlarms(connection: NatsConnection, subject: string, message: string): Promise<void> {
+  if (Buffer.byteLength(message) > (connection.info?.max_payload ?? Number.POSITIVE_INFINITY)) {
+    const options = { hint: "Raise it in the server's configuration.", context: { isTooLarge: true } };
+    throw new RelightError("CONNECT_FAILED", "the message is larger than max_payload", options);
+  }
   const refused = new Set<string>();
   const listening = onRefusedPublish(connection, (one) => refused.add(one));
   try {

@@ -5,6 +5,7 @@ import { readSuspects } from "../../repository/reports/differences.ts";
 import { reportRepack } from "../../repository/reports/repacks.ts";
 import { ifWritable } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { writeRelease } from "../../repository/retention/releases.ts";
 import type { UnreleasedLoss } from "../../repository/retention/unreleased-losses.ts";
 import { Run } from "../../repository/runs/run.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -75,6 +76,8 @@ export interface RepositoryBackup {
   readonly blocked: readonly Pick<StreamEntry, "account" | "stream">[];
   /** Streams that a restore was changing. They keep their last backups, and have no result. */
   readonly postponed: readonly Pick<StreamEntry, "account" | "stream">[];
+  /** Copies from a restore under another name that somebody has deleted. */
+  readonly deletedCopies: readonly StreamEntry[];
   /** All streams of the accounts, selected or not. */
   readonly present: AccountStreams["present"];
   /** Accounts with backups that the system account no longer sees. */
@@ -168,7 +171,10 @@ export async function backupToRepository(
   for (const result of [...visited.failed, ...nowhere]) onResult?.(result);
   if (options.refuseUnknown && isAllSlips && nowhere[0]) throw nowhere[0].error;
   const first = [...done.flatMap((one) => one.results), ...visited.failed, ...nowhere];
-  const ofRest = { known: run.known, vanished, failedAccounts, started: shared.started };
+  const { deletedCopies } = restores;
+  for (const { account, stream, takenAt } of deletedCopies)
+    await writeRelease(repository, { account, stream, until: takenAt });
+  const ofRest = { known: run.known, vanished, deletedCopies, failedAccounts, started: shared.started };
   const { repack, packs, results, known } = await repackInRun(shared, {
     accounts: ofRun,
     present,
@@ -206,6 +212,7 @@ export async function backupToRepository(
     results,
     failedAccounts,
     postponed,
+    deletedCopies,
     names: ofRun.names,
     goneAccounts: visited.goneAccounts,
     present,
@@ -222,12 +229,14 @@ function contentOf(run: {
   readonly results: readonly StreamInRun[];
   readonly known: ReadonlyMap<string, StreamEntry>;
   readonly vanished: readonly StreamEntry[];
+  readonly deletedCopies: readonly StreamEntry[];
   readonly failedAccounts: readonly FailedAccount[];
   /** RFC 3339. */
   readonly started: string;
 }): RunContent {
   const { results, known, vanished, failedAccounts, started } = run;
   const entries = new Map(known);
+  for (const entry of run.deletedCopies) entries.delete(keyOf(entry));
   const unexpected: Unexpected[] = failedAccounts.map(({ account, error }) => {
     return { account, stream: "*", code: "failed", text: error.message };
   });

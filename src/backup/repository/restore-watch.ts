@@ -5,6 +5,7 @@ import { type RestoreRecord, readRestores, restoresSince } from "../../repositor
 import { readUnderWay } from "../../repository/restores/restores-under-way.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { areSpareCopies } from "./deleted-copies.ts";
 
 type Named = Pick<StreamEntry, "account" | "stream">;
 
@@ -40,6 +41,8 @@ export class RestoreWatch {
   since = restoresSince([]);
   /** Streams that this run leaves as they were at their last backups. */
   readonly postponed = new Map<string, Named>();
+  /** Restored copies that somebody has deleted. They are no loss, and leave the backups. */
+  readonly deletedCopies: StreamEntry[] = [];
 
   constructor(repository: Repository, options: WatchOptions) {
     this.#repository = repository;
@@ -79,9 +82,14 @@ export class RestoreWatch {
   async reallyGone(unlisted: readonly StreamEntry[]): Promise<readonly StreamEntry[]> {
     if (unlisted.length === 0) return [];
     await this.refresh();
-    return unlisted
+    const gone = unlisted
       .filter((entry) => !this.postpones(entry))
       .map((entry) => (this.since(entry).some(this.#isHere) ? { ...entry, vanishedAt: null } : entry));
+    const fresh = gone.filter(({ vanishedAt }) => vanishedAt === null);
+    // A copy that vanishes with other streams was not deleted on purpose.
+    if (fresh.length === 0 || !(await areSpareCopies(this.#repository, fresh, this.reports))) return gone;
+    this.deletedCopies.push(...fresh);
+    return gone.filter(({ vanishedAt }) => vanishedAt !== null);
   }
 
   readonly #isHere = ({ site }: Pick<RestoreRecord, "site">): boolean => !isOtherSite(site, this.#options.site);

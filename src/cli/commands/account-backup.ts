@@ -2,6 +2,7 @@ import { type Command, Option } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
+import { localDirectory } from "../options/local-directory.ts";
 import { jsonLinesOption, progressOption } from "../options/shared-options.ts";
 import { parsePositive, parseSize } from "../options/values.ts";
 import type { AccountBackupEvent, BackedUpAccount } from "../output/account-backup-report.ts";
@@ -21,7 +22,8 @@ interface Flags extends BackupFlags {
 
 export function registerAccountBackup(parent: Command): void {
   const command = parent
-    .command("backup <dir>")
+    .command("backup")
+    .argument("<dir>", "", localDirectory)
     .summary("back up every stream of the account")
     .description(
       "Backs up every stream of the account, several at a time, and proves each backup as `relight stream backup` does. A stream\n" +

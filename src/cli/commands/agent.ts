@@ -1,19 +1,20 @@
+import { existsSync } from "node:fs";
 import { type Command, Option } from "commander";
-import type { AgentHost } from "../../agent/agent-host.ts";
 import type { AgentEnd, AgentEvent } from "../../agent/job-context.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
 import { ExitCode } from "../../errors.ts";
-import { errorJson } from "../../results/error-json.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import type { Context } from "../../system/context.ts";
+import { timeText } from "../../text/text.ts";
+import { agentHost as host } from "../agent-host.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
-import { openWhole, storeOf } from "../options/repository-options.ts";
+import { foundConfiguration } from "../options/own-configuration.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { jsonOption } from "../options/shared-options.ts";
-import { printJson, printSummary, printText } from "../output/print-text.ts";
+import { printJson, printMessage, printSummary, printText } from "../output/print-text.ts";
 import type { Renderer } from "../output/renderer.ts";
+import { printTried, triedJson } from "../output/tried-lines.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
-import { tool } from "../version.ts";
 
 interface AgentFlags extends ShardFlags {
   readonly config: string;
@@ -24,10 +25,17 @@ interface AgentFlags extends ShardFlags {
 const usualFile = "relight.yaml";
 
 const configOption = (): Option =>
-  new Option("--config <file>", "the configuration")
-    .env("RELIGHT_CONFIG")
-    .default(usualFile)
-    .argParser((path) => path || usualFile);
+  new Option("--config <file>", "the configuration (default: relight.yaml, here or in ~/.config/relight)").env(
+    "RELIGHT_CONFIG",
+  );
+
+/** The flags with the file that they mean. It says so if that is the one of `relight setup`. */
+function flagsOf(command: Command): AgentFlags {
+  const flags = command.opts<AgentFlags>();
+  const found = flags.config || existsSync(usualFile) ? undefined : foundConfiguration();
+  if (found && !flags.json) printMessage(`relight: from ${found}\n`);
+  return { ...flags, config: flags.config || found || usualFile };
+}
 
 export function registerAgent(parent: Command): void {
   const command = parent
@@ -51,7 +59,8 @@ export function registerAgent(parent: Command): void {
         "\nIt runs until Ctrl-C or SIGTERM, and reads its configuration again at SIGHUP. Several agents may run on one repository: one\n" +
         "works for each shard, and the others stand by.\n",
     );
-  command.action(async (flags: AgentFlags) => {
+  command.action(async () => {
+    const flags = flagsOf(command);
     if (flags.check) return await performCommand(command, { ...ofTrials, call: (context) => check(context, flags) });
     const reload = { now: (): void => {} };
     await performCommand(command, {
@@ -74,7 +83,7 @@ export function registerAgent(parent: Command): void {
     .addHelpText("after", "\nExamples:\n  relight agent test-alarm --config relight.yaml\n")
     .action(async (_: unknown, test: Command) => {
       // `agent` has the same flags, and takes them wherever they stand.
-      const { config, json = false } = command.opts<AgentFlags>();
+      const { config, json = false } = flagsOf(command);
       await performCommand(test, { ...ofTrials, json, call: (context) => testAlarm(context, config) });
     });
   command
@@ -87,16 +96,6 @@ export function registerAgent(parent: Command): void {
       process.stdout.write(exampleFile());
     });
 }
-
-const host: AgentHost = {
-  tool,
-  openStore: storeOf,
-  openRepository: (settings, wrap) => openWhole(settings, { wrap }),
-  preparePage: async (settings) => {
-    const { prepareAgentPage } = await import("../../web/server/agent-page.ts");
-    return await prepareAgentPage(settings, tool);
-  },
-};
 
 /** Longer than work takes to clean up, and after the agent's own end. */
 const endMs = { all: 9_000, rest: 500 };
@@ -126,8 +125,8 @@ const logRenderer: Renderer<AgentEnd, AgentEvent> = {
   eventText({ kind, at, text, hint, failed }) {
     // A log can go on for days, so each line has its date. Further lines are indented, so that no
     // name can pass for an event.
-    const lines = (hint ? `${text}\n${hint}` : text).replaceAll("\n", `\n${" ".repeat(21)}`);
-    printText(`${at.slice(0, 19).replace("T", " ")}  ${marks[failed ? "trouble" : kind] ?? "ok    "}  ${lines}\n`);
+    const lines = (hint ? `${text}\n${hint}` : text).replaceAll("\n", `\n${" ".repeat(25)}`);
+    printText(`${timeText(at)}  ${marks[failed ? "trouble" : kind] ?? "ok    "}  ${lines}\n`);
   },
 };
 
@@ -175,14 +174,10 @@ const trialsRenderer: Renderer<Trials, Understanding> = {
     for (const warning of warnings) printText(`NOTE    ${warning}\n`);
   },
   text({ tried }) {
-    for (const { what, text, error } of tried) {
-      printText(`${error ? "FAILED" : "ok    "}  ${what}: ${text}\n`);
-      if (error) printText(`        ${error.hint}\n`);
-    }
+    for (const one of tried) printTried(one);
   },
   json({ tried, ...understanding }, exitCode) {
-    const results = tried.map(({ what, text, error }) => ({ what, text, error: error && errorJson(error) }));
-    printSummary("agent", exitCode, { tried: results, ...understanding });
+    printSummary("agent", exitCode, { tried: tried.map(triedJson), ...understanding });
   },
 };
 

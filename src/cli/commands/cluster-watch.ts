@@ -5,6 +5,7 @@ import type { WatchEvent, WatchSummary } from "../../cluster/watch/watch-request
 import { ExitCode, RelightError } from "../../errors.ts";
 import { watchEventJson } from "../../results/watch-event-json.ts";
 import { systemClock } from "../../system/clock.ts";
+import { timeText } from "../../text/text.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/recovery-options.ts";
 import { jsonOption, progressOption } from "../options/shared-options.ts";
@@ -173,7 +174,7 @@ async function openOutput(flags: WatchFlags): Promise<WatchOutput> {
   }
   const take = (event: WatchEvent): void => {
     // A log can go on for days, so each line has its date.
-    const at = new Date(systemClock.now()).toISOString().slice(0, 19).replace("T", " ");
+    const at = timeText(new Date(systemClock.now()).toISOString());
     for (const line of lines.take(event)) printText(`${at}  ${line}\n`);
   };
   return { take, [Symbol.dispose]: () => {} };

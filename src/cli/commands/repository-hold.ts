@@ -1,10 +1,12 @@
-import type { Command } from "commander";
+import { type Command, InvalidArgumentError } from "commander";
+import { RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { ReleasePlan } from "../../maintenance/release/release-stream.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { releaseJson } from "../../results/repository-json.ts";
-import { countText } from "../../text/text.ts";
+import { countText, shortNameList } from "../../text/text.ts";
 import { shownName } from "../../text/visible-text.ts";
 import { printMoments, snapshotName } from "../options/moments.ts";
 import { openRepository } from "../options/open-sites.ts";
@@ -57,28 +59,36 @@ export function registerRelease(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("release")
-      .argument("<snapshot|stream>", "", shownName)
+      .argument("[snapshot|stream]", "", shownName)
       .summary("give up a hold, or the last backup before a loss")
       .description(
         "For a snapshot, ends `relight hold`. For a stream (ORDERS or APP/ORDERS), gives up the backups that are kept because it was\n" +
           "deleted, was created anew, went back or lost messages. No other command gives those up.",
       ),
   )
+    .option("--lost <incident>", "release all streams of an incident that relight status names", incidentId)
     .addOption(dryRunOption("say what would be given up; change nothing"))
     .addOption(jsonOption())
     .addHelpText("after", examples("release 20261218T1736 -r /backups/nats", "release ORDERS --dry-run"));
-  passSiteOptions(command).action((wanted: string, { dryRun = false, ...flags }: Flags) =>
-    performCommand(command, {
-      call: async () => await release(await openRepository(flags), wanted, dryRun),
-      renderer: {
-        text: (released) =>
-          "ids" in released ? printReleasedHolds(released.ids, dryRun) : printReleasedStream(released, dryRun),
-        json: (released, exitCode) => {
-          const what = "ids" in released ? { snapshot: released.ids.at(-1) ?? "" } : releaseJson(released);
-          printSummary("release", exitCode, { dry_run: dryRun, ...what });
-        },
-      },
-    }),
+  passSiteOptions(command).action(
+    (wanted: string | undefined, { dryRun = false, lost, ...flags }: Flags & { readonly lost?: string }) =>
+      lost
+        ? releaseIncident(command, { lost, among: wanted ? [wanted] : [], dryRun }, flags)
+        : performCommand(command, {
+            call: async () => {
+              if (wanted === undefined)
+                throw new RelightError("USAGE", "name a snapshot, a stream, or an incident with --lost");
+              return await release(await openRepository(flags), wanted, dryRun);
+            },
+            renderer: {
+              text: (released) =>
+                "ids" in released ? printReleasedHolds(released.ids, dryRun) : printReleasedStream(released, dryRun),
+              json: (released, exitCode) => {
+                const what = "ids" in released ? { snapshot: released.ids.at(-1) ?? "" } : releaseJson(released);
+                printSummary("release", exitCode, { dry_run: dryRun, ...what });
+              },
+            },
+          }),
   );
 }
 
@@ -95,6 +105,38 @@ async function release(
   }
   const { planRelease, releaseStream } = await import("../../maintenance/release/release-stream.ts");
   return await (dryRun ? planRelease(repository, wanted) : releaseStream(repository, wanted, { tool }));
+}
+
+/** A bare --lost would take the next flag, such as --dry-run, for its value. */
+function incidentId(typed: string): string {
+  if (/^\w/.test(typed)) return typed;
+  throw new InvalidArgumentError("It needs the id of an incident, which relight status names.");
+}
+
+function releaseIncident(
+  command: Command,
+  { lost, among, dryRun }: { readonly lost: string; readonly among: readonly string[]; readonly dryRun: boolean },
+  flags: RepositoryFlags,
+): Promise<void> {
+  return performCommand(command, {
+    call: async () => {
+      const { lostStreams } = await import("../../maintenance/overview/lost-streams.ts");
+      const { planReleases, releaseStreams } = await import("../../maintenance/release/release-stream.ts");
+      const repository = await openRepository(flags);
+      const keys = await lostStreams(repository, lost, among);
+      return await (dryRun ? planReleases(repository, keys) : releaseStreams(repository, keys, { tool }));
+    },
+    renderer: {
+      text: (plans) => {
+        const messages = plans.flatMap(({ kept }) => kept).reduce((sum, one) => sum + one.messages, 0);
+        const names = shortNameList(plans.map(({ entry }) => keyOf(entry)));
+        const what = `${countText(plans.length, "stream")}, with ${countText(messages, "message")}`;
+        printText(`${dryRun ? "Would release" : "Released"} the kept backups of ${what}: ${names}\n`);
+      },
+      json: (plans, exitCode) =>
+        printSummary("release", exitCode, { dry_run: dryRun, streams: plans.map(releaseJson) }),
+    },
+  });
 }
 
 function printReleasedHolds(ids: readonly string[], dryRun: boolean): void {

@@ -151,7 +151,7 @@ export function registerKey(parent: Command): void {
       renderer: {
         text: (keys) => {
           const rows = keys.map(({ id, opens, added }) => [id, opens, added.slice(0, 19)]);
-          printText(renderTable(["Key", "Opens with", "Added"], rows));
+          printText(renderTable(["Key", "Opens with", "Added (UTC)"], rows));
           for (const { id } of keys.filter(({ withdrawn }) => withdrawn)) {
             printText(`${id} was removed, but the store keeps it. It still reads backups.\n`);
           }

@@ -1,6 +1,7 @@
 import { dirname, join, resolve } from "node:path";
 import { type Command, Option } from "commander";
 import { RelightError } from "../../errors.ts";
+import type { Repository } from "../../repository/repository.ts";
 import type { AccountEvent, RestoredAccount } from "../../restore/repository/restore-account.ts";
 import type { RestoredAccounts, SiteEvent } from "../../restore/repository/restore-all-accounts.ts";
 import { exitCodeOfRestore } from "../../results/restore-result-json.ts";
@@ -12,6 +13,7 @@ import { engineOptions } from "../engine-options.ts";
 import { collectSooner, keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { salvageHelp } from "../options/edit-options.ts";
+import { localDirectory } from "../options/local-directory.ts";
 import { parseMoment, snapshotName } from "../options/moments.ts";
 import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../options/one-stream-options.ts";
 import { openRepository } from "../options/open-sites.ts";
@@ -40,6 +42,7 @@ import { tool } from "../version.ts";
 
 interface Flags extends RestoreFlags, OneStreamFlags, RepositoryFlags, RestoreShardFlags, SiteRestoreFlags {
   readonly at?: Date;
+  readonly lost?: string | true;
   readonly force?: boolean;
   readonly salvage?: boolean;
   readonly safetySnapshot?: boolean;
@@ -74,6 +77,12 @@ export function registerRepositoryRestore(parent: Command): void {
         "safetyDir",
       ),
     )
+    .addOption(
+      new Option("--lost [incident]", "only the streams with an open loss, or those of one incident").conflicts([
+        "at",
+        "shard",
+      ]),
+    )
     .addOption(toSiteOption())
     .option("--salvage", salvageHelp)
     .addOption(dryRunOption("say what would happen; change nothing"))
@@ -107,13 +116,15 @@ export function registerRepositoryRestore(parent: Command): void {
             ...settings,
             call: (context) => restoreOne(context, named, flags),
             exitCode: (restored) => exitCodeOfEnd(restored, exitCodeOfRestore(restored.results)),
-            renderer: accountRenderer(timesPrinter(named.typed), dryRun),
+            renderer: accountRenderer(timesPrinter(named.typed), dryRun, flags.lost !== undefined),
           });
     },
   );
 }
 
-function checkFlags(command: Command, { shard }: Flags): void {
+function checkFlags(command: Command, { shard, lost, ifExists }: Flags): void {
+  if (lost && (command.args[0] !== "latest" || ifExists !== "merge"))
+    throw new RelightError("USAGE", "--lost needs the snapshot `latest`, and --if-exists merge");
   checkSiteRestoreFlags(command);
   if (shard || ["restoreId", "waitForShards"].every((name) => command.getOptionValueSource(name) !== "cli")) return;
   throw new RelightError("USAGE", "--restore-id and --wait-for-shards need --shard");
@@ -125,6 +136,17 @@ interface Named {
   /** The same as it was typed: "2h" is another time in each run. */
   readonly typed: string;
   readonly streams: readonly string[];
+}
+
+/** The named streams, or those of them that `--lost` means now. Throws NO_STREAMS. */
+async function meantStreams(
+  repository: Repository,
+  named: readonly string[],
+  { lost }: Flags,
+): Promise<readonly string[]> {
+  if (lost === undefined) return named;
+  const { lostStreams } = await import("../../maintenance/overview/lost-streams.ts");
+  return await lostStreams(repository, lost, named);
 }
 
 function restoreOne(
@@ -141,7 +163,10 @@ function restoreOne(
   const repeated: typeof suggested = (from, mode, isAll) =>
     suggested(from, isAll && flags.shard ? flags.ifExists : mode, isAll);
   const pending = { near: [safetyDirectory], command: repeated };
-  const restores = async () => ({ repository: (await sites()).repository, snapshot, at, streams });
+  const restores = async () => {
+    const { repository } = await sites();
+    return { repository, snapshot, at, streams: await meantStreams(repository, streams, flags) };
+  };
   return withSession(context, { pending, restores }, async ({ session, ...opened }) => {
     const { restoreAccount } = await import("../../restore/repository/restore-account.ts");
     const { accountNameOf } = await import("../../jetstream/accounts/account-name.ts");
@@ -155,7 +180,7 @@ function restoreOne(
     return await restoreAccount(context, session, repository, {
       snapshot,
       at,
-      streams,
+      streams: await meantStreams(repository, streams, flags),
       salvage,
       connected,
       route,
@@ -189,7 +214,7 @@ async function restoreAll(
     route,
     snapshot,
     at,
-    streams,
+    streams: await meantStreams(repository, streams, flags),
     salvage,
     first,
     words: siteWords(typed, [...streams, ...routeWords(route)], flags),
@@ -219,7 +244,7 @@ export function registerExportDirectory(parent: Command): void {
     parent
       .command("export-dir")
       .argument("<snapshot>", "", snapshotName)
-      .argument("<dir>")
+      .argument("<dir>", "", localDirectory)
       .argument("[streams...]", "", streamInRepository)
       .summary("write streams as ordinary backup directories")
       .description(

@@ -8,6 +8,7 @@ import { openSites } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
 import { passSiteOptions } from "../options/site-options.ts";
+import { streamInRepository } from "../options/values.ts";
 import { printLateShards, printShardOnly } from "../output/late-shards.ts";
 import { printRestores, printUnreleasedLosses } from "../output/losses.ts";
 import { printMessage } from "../output/print-text.ts";
@@ -20,17 +21,26 @@ import { addShowSiteOptions, type ShowSiteFlags, showSite, showsSite } from "../
 
 export function registerSnapshots(parent: Command): void {
   const command = addRepositoryOptions(
-    parent.command("snapshots").summary("list the backup runs in a repository"),
+    parent
+      .command("snapshots")
+      .argument("[streams...]", "", streamInRepository)
+      .summary("list the backup runs in a repository, or those of a stream"),
   ).addOption(jsonOption());
-  command.addHelpText("after", examples("snapshots -r /backups/nats"));
-  passSiteOptions(command).action((flags: RepositoryFlags) =>
+  command.addHelpText("after", examples("snapshots -r /backups/nats", "snapshots ORDERS"));
+  passSiteOptions(command).action((streams: readonly string[], flags: RepositoryFlags) =>
     performCommand(command, {
       endsWithReader: true,
       call: async () => {
         const { listSnapshots } = await import("../../maintenance/inspect/list-snapshots.ts");
         const { sites, showsNames } = await openSites(flags);
-        const list = async (repository: OfSite) => ({ ...(await listSnapshots(repository)), repository });
-        return { lists: await Array.fromAsync(sites, list), showsNames };
+        const list = async (repository: OfSite) => ({ ...(await listSnapshots(repository, streams)), repository });
+        const lists = await Array.fromAsync(sites, list);
+        if (sites[0] && streams.length > 0 && lists.every(({ snapshots }) => snapshots.length === 0)) {
+          // This throws, with the name that was probably meant.
+          const { findStreams } = await import("../../source/select-streams.ts");
+          await findStreams(sites[0], { snapshot: "latest", streams });
+        }
+        return { lists, showsNames };
       },
       exitCode: ({ lists }) => (lists.some(({ damaged }) => damaged.length > 0) ? ExitCode.damaged : ExitCode.ok),
       renderer: snapshotsRenderer,

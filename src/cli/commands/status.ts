@@ -2,11 +2,12 @@ import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
+import { incidentText } from "../../maintenance/overview/incident-text.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
 import { type Status, statusJson } from "../../results/status-json.ts";
 import type { Context } from "../../system/context.ts";
 import { countText, foldByCause, shortNameList, timeText } from "../../text/text.ts";
-import { momentText } from "../../time/moment.ts";
+import { spanText } from "../../time/duration.ts";
 import type { AlarmRow, PageState } from "../../web/server/api.ts";
 import { enterSite, type OpenSites, openSites } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, openWhole, type RepositoryFlags } from "../options/repository-options.ts";
@@ -116,25 +117,35 @@ const renderer: Renderer<readonly SiteStatus[]> = {
   },
 };
 
+const mostShown = 10;
+
 const subjectOf = ({ account, accountName, stream }: AlarmRow): string =>
   `${accountName ?? account}${stream === null ? "" : `/${stream}`}`;
 
 function printStatus({ at, headline, shards, alarms }: Status): void {
-  const [worst, ...others] = foldByCause(alarms, ({ kind, account, cause, cure: hint }) =>
+  const problems = [...Map.groupBy(alarms, ({ id, incident = id }) => incident).values()].flatMap((group) =>
+    group[0]?.incident ? { ...group[0], text: incidentText(group) } : group,
+  );
+  const [worst, ...others] = foldByCause(problems, ({ kind, account, cause, cure: hint }) =>
     cause && account ? `${kind} ${cause} ${hint}` : undefined,
   );
   const details = ({ fault: { text, since, cure: hint }, same }: (typeof others)[number]): string =>
     [
       `${text}\n`,
       same.length > 0 ? `  The same goes for ${shortNameList(same.map(subjectOf).sort())}.\n` : "",
-      since < at ? `  Since ${momentText(new Date(since), new Date(at))}.\n` : "",
+      since < at
+        ? `  Since ${timeText(since)} (${spanText(Date.parse(at) - Date.parse(since), { inWords: true })} ago).\n`
+        : "",
       `  ${suggest(hint)}\n`,
     ].join("");
   const [first, ...rest] = headline;
   printText(`${first}\n`);
   if (worst) printText(`  ${details(worst)}`);
   for (const sentence of rest) printText(`${suggest(sentence)}\n`);
-  for (const one of others) printText(`\n${one.fault.state === "wrong" ? "Wrong" : "Due"}: ${details(one)}`);
+  for (const one of others.slice(0, mostShown))
+    printText(`\n${one.fault.state === "wrong" ? "Wrong" : "Due"}: ${details(one)}`);
+  if (others.length > mostShown)
+    printText(`\nAnd ${countText(others.length - mostShown, "more problem")}, which --json lists.\n`);
   if (shards.length > 0) printText("\n");
   for (const { shard, isRunning, host, seenAt, streams } of shards) {
     const last = seenAt === null ? "has never run" : `not running since ${timeText(seenAt)}`;

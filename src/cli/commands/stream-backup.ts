@@ -4,6 +4,7 @@ import type { StreamBackupResult } from "../../backup/stream/backup-stream.ts";
 import { ExitCode } from "../../errors.ts";
 import { byBucketName } from "../../jetstream/by-bucket-name.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
+import { localDirectory } from "../options/local-directory.ts";
 import { jsonLinesOption, progressOption } from "../options/shared-options.ts";
 import { parseSize, streamName } from "../options/values.ts";
 import { backupEvents, renderBackup } from "../output/backup-report.ts";
@@ -24,7 +25,7 @@ export function registerStreamBackup(parent: Command): void {
   const command = parent
     .command("backup")
     .argument("<stream>", "", streamName)
-    .argument("<dir>")
+    .argument("<dir>", "", localDirectory)
     .summary("back up one stream into a directory")
     .description(
       "Backs up one stream into a directory, which `nats stream restore` accepts too. The backup is proven while it arrives: the\n" +

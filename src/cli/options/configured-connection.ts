@@ -8,7 +8,7 @@ import type { ConnectionFlags } from "../../jetstream/connection/resolve-connect
 import { commandPath } from "../command-path.ts";
 import { chooseAccount } from "./choose-account.ts";
 import { hasOption, setConfigured } from "./configured-options.ts";
-import { accountFlags, connectionFlags, connectionVariables, systemFlags } from "./connection-options.ts";
+import { accountFlags, givenConnection, systemFlags } from "./connection-options.ts";
 import { siteFlags, usesSite } from "./site-options.ts";
 
 export interface ConfiguredConnection {
@@ -30,7 +30,7 @@ export async function takeConnection(
   command: Command,
   file: () => Promise<ConfigurationText>,
 ): Promise<ConfiguredConnection | undefined> {
-  const given = givenFlags(command);
+  const given = givenConnection(command);
   if (given.context === false) return undefined;
   let connections: Connections;
   try {
@@ -131,13 +131,6 @@ export function takeDrillKeys(command: Command, file: ConfigurationText): void {
   if (!site?.allAccounts || accounts.length > 0) return;
   const { systemContext, systemCreds, signingKeys, credentialsCommand } = site;
   setConfigured(command, { systemContext, systemCreds, signingKeys, credentialsCommand });
-}
-
-/** What flags and variables set. */
-function givenFlags(command: Command): ConnectionFlags {
-  const variables = connectionVariables.map(({ name, variable }) => [name.slice(2), process.env[variable]] as const);
-  const entries = [...variables, ...Object.entries(connectionFlags(command))];
-  return Object.fromEntries(entries.filter(([, value]) => value !== undefined && value !== ""));
 }
 
 /** A variable that the file itself refers to replaces nothing. */

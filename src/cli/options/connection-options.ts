@@ -81,6 +81,13 @@ export function connectionFlags(command: Command): ConnectionFlags {
   return { ...typed, tlsfirst: options.tlsfirst ?? tlsFirst, jsDomain: options.jsDomain ?? domain };
 }
 
+/** What flags and variables set. */
+export function givenConnection(command: Command): ConnectionFlags {
+  const variables = connectionVariables.map(({ name, variable }) => [name.slice(2), process.env[variable]] as const);
+  const entries = [...variables, ...Object.entries(connectionFlags(command))];
+  return Object.fromEntries(entries.filter(([, value]) => value !== undefined && value !== ""));
+}
+
 interface Aliases {
   readonly tlsFirst?: boolean;
   readonly domain?: string;

@@ -1,19 +1,21 @@
 import { execFile } from "node:child_process";
+import { stat } from "node:fs/promises";
 import { promisify } from "node:util";
 import type { Command } from "commander";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
-import { suggested } from "../../hints/shell-command.ts";
+import { shellCommand, suggested } from "../../hints/shell-command.ts";
 import { writingCommands } from "../../hints/suggested-commands.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import type { KeyHolder, Unlock } from "../../repository/packs/keys.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { localAfterAll, seemsRemote } from "../../repository/store/other-spellings.ts";
 import type { Store } from "../../repository/store/store.ts";
-import { addressForms, openStore, type StoreSettings } from "../../repository/store/store-kinds.ts";
+import { addressForms, isStoreUrl, openStore, type StoreSettings } from "../../repository/store/store-kinds.ts";
 import { readSecretText } from "../../system/files/read-limited.ts";
 import { askSecret } from "../ask-secret.ts";
 import { commandPath } from "../command-path.ts";
-import { printMessage } from "../output/print-text.ts";
+import { printMessage, warnOnce } from "../output/print-text.ts";
 import { parseMoment } from "./moments.ts";
 import { type SiteChoiceFlags, siteOption } from "./site-choice.ts";
 import { addStoreOptions, storeSettingsIn } from "./store-options.ts";
@@ -62,14 +64,16 @@ export const examples = (...lines: readonly string[]): string =>
 export function repositoryAddress({ repository = process.env.RELIGHT_REPOSITORY }: RepositoryFlags): string {
   if (repository) return repository;
   throw new RelightError("USAGE", "no repository is named", {
-    hint: hintWith`Pass -r <place>, or set RELIGHT_REPOSITORY or RELIGHT_CONFIG. To make a new repository: ${suggested`relight init -r <place>`}`,
+    hint: hintWith`Pass -r <place>, or set RELIGHT_REPOSITORY or RELIGHT_CONFIG. To begin: ${suggested`relight setup`}`,
   });
 }
 
 /** Opens the store that the flags name. Throws USAGE. */
 export async function storeOf(flags: RepositoryFlags): Promise<Store> {
   const { limitedStore } = await import("../../repository/store/limited-store.ts");
-  const store = await openStore(expandHome(repositoryAddress(flags)), storeSettingsIn(flags));
+  const address = expandHome(repositoryAddress(flags));
+  const store = await openStore(address, storeSettingsIn(flags));
+  if (seemsRemote(address) && !isStoreUrl(address)) warnOnce(localAfterAll(store.address));
   const { storeAsOf } = await import("../../repository/store/store-as-of.ts");
   return limitedStore(flags.asOf ? storeAsOf(store, flags.asOf) : store, {
     upload: flags.limitUpload,
@@ -151,6 +155,9 @@ async function takesPassword(store: Store): Promise<boolean> {
 /** Returns the password for a new key. If none is given, it prompts twice. Throws USAGE, WRONG_KEY. */
 export async function newPassword(flags: RepositoryFlags): Promise<KeyHolder> {
   const given = await givenPassword(flags);
+  if (given?.trim() === "") throw new RelightError("USAGE", "the password is empty");
+  if (/[\p{C}\ufffd]/u.test(given?.trim() ?? ""))
+    warnOnce("the password has several lines, or characters that nobody can type. Keep a copy of its file");
   if (given !== undefined) return { password: given };
   explainPasswordFlag();
   const password = await askSecret("New password: ");
@@ -197,10 +204,17 @@ async function outputOf(command: string): Promise<string> {
 
 /** Reads an age identity file, in which comments begin with "#". */
 async function readIdentities(path: string): Promise<readonly string[]> {
-  const lines = (await readText(path)).split(/\r?\n/).map((line) => line.trim());
-  const keys = lines.filter((line) => line.startsWith("AGE-SECRET-KEY-"));
+  const keys = (await readText(path)).match(/AGE-SECRET-KEY-(?<=^[ \t]*AGE-SECRET-KEY-)\S*/gm) ?? [];
   if (keys.length > 0) return keys;
   throw new RelightError("CREDENTIALS_INVALID", `${path} holds no secret age key`);
 }
 
-const readText = (path: string): Promise<string> => readSecretText(expandHome(path));
+async function readText(given: string): Promise<string> {
+  const path = expandHome(given);
+  const text = await readSecretText(path);
+  // Pipes and the files of Windows have no such modes.
+  const file = process.platform === "win32" ? undefined : await stat(path).catch(() => undefined);
+  if (file?.isFile() && file.mode & 0o004)
+    warnOnce(`everybody on this host may read ${path}. Protect it with: ${shellCommand`chmod o-rwx ${path}`}`);
+  return text;
+}

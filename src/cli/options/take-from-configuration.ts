@@ -11,7 +11,7 @@ import {
   readSiteName,
 } from "../../agent/configuration/for-commands.ts";
 import type { RepositorySettings } from "../../agent/configuration/settings.ts";
-import { isRelightError } from "../../errors.ts";
+import { ignoring, isRelightError } from "../../errors.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import { isStoreUrl, storeSettingsOf } from "../../repository/store/store-kinds.ts";
 import { commandPath } from "../command-path.ts";
@@ -60,6 +60,18 @@ export async function takeFromConfiguration(command: Command, path: string): Pro
   if (opens || connection?.isOwnServer) await takeSiteSigns(command, file, connection?.isOwnServer ?? !connects);
   const place = opens && !named ? command.getOptionValue("repository") : undefined;
   return [...(place ? [`repository ${place}`] : []), ...(connection?.labels ?? []).map(withoutUsers)];
+}
+
+/**
+ * Whether a command means the file of `relight setup`, which nobody has named: it needs a repository, and is given no
+ * other. A command for clusters goes to the servers that a person has chosen.
+ */
+export async function meansOwnFile(command: Command, path: string): Promise<boolean> {
+  if (!hasOption(command, "repository") || /^(?:cluster|server) /.test(commandPath(command))) return false;
+  const named = command.getOptionValue("repository") || process.env.RELIGHT_REPOSITORY;
+  if (!named) return true;
+  const own = await ConfigurationText.load(path).then(readRepository).catch(ignoring());
+  return own !== undefined && placeOf(own.repository) === placeOf(named);
 }
 
 /**
@@ -127,7 +139,8 @@ async function takeRepository(
   return isOwn;
 }
 
-const placeOf = (address: string): string =>
+/** An address in a form that can be compared. */
+export const placeOf = (address: string): string =>
   isStoreUrl(address) ? address.replace(/\/+$/, "") : resolve(expandHome(address));
 
 /** A backup by hand must not store what the agent leaves out, nor report the purges that it expects. */

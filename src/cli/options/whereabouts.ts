@@ -18,6 +18,7 @@ export function whereaboutsOf(command: Command): Whereabouts {
       ...(repository ? ["-r", repository] : []),
       ...repositoryWords({ ...storeFlagsOf(typed), passwordFile, passwordCommand, identity }),
     ],
+    file: command.optsWithGlobals<{ agentConfig?: string }>().agentConfig,
     cluster: clusterWords(command),
     site: usesSite(command) ? siteWords(command) : [],
     siteName: typeof typed.site === "string" ? typed.site : undefined,

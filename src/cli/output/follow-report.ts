@@ -8,7 +8,7 @@ import { isLoss } from "../../repository/snapshots/snapshot.ts";
 import { followEventJson, followedSnapshotJson } from "../../results/follow-event-json.ts";
 import { runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import { countText, formatBytes } from "../../text/text.ts";
-import { printUndoCommands } from "./losses.ts";
+import { printUndoCommands, printUnexpected } from "./losses.ts";
 import { printJson, printMessage, printSummary, printText } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { suggest } from "./suggest.ts";
@@ -39,10 +39,7 @@ function printSnapshot({ snapshot, results, clockWarning, repack }: RepositoryBa
   const { id, addedBytes, unexpected } = snapshot;
   for (const warning of repackWarnings(repack)) printMessage(`warning: ${warning}\n`);
   if (clockWarning !== undefined) printMessage(`warning: ${clockWarning}\n`);
-  for (const one of unexpected)
-    printText(
-      `${one.code === "failed" ? "FAILED" : "NOTE  "}  ${one.stream === "*" ? one.account : keyOf(one)}: ${one.text}\n`,
-    );
+  printUnexpected(unexpected, (one) => (one.stream === "*" ? one.account : keyOf(one)));
   printUndoCommands(unexpected.filter(isLoss), undefined);
   const stored = results.filter(({ status }) => status === "stored").length;
   printText(`Snapshot ${id}: ${countText(stored, "stream")}, ${formatBytes(addedBytes)} added\n`);

@@ -4,7 +4,7 @@ import type { RestoreRecord } from "../../repository/restores/restore-records.ts
 import { restoreText } from "../../repository/restores/restore-text.ts";
 import type { UnreleasedLoss } from "../../repository/retention/unreleased-losses.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { countText, shortNameList, timeText } from "../../text/text.ts";
 import { printText } from "./print-text.ts";
 import { suggest } from "./suggest.ts";
@@ -16,6 +16,16 @@ export type ConnectionOf = (account: string) => readonly string[] | undefined;
 const mostShown = 10;
 /** More streams of an account get one command together. */
 const mostUndone = 3;
+
+/** Prints what a run did not expect. Of many that are alike, it tells one and names some others. */
+export function printUnexpected(unexpected: readonly Unexpected[], nameOf: (one: Named) => string): void {
+  for (const [code, alike] of Map.groupBy(unexpected, ({ code }) => code)) {
+    // Failures may each have a cause of their own.
+    const rest = code !== "failed" && alike.length > mostShown ? alike.splice(1) : [];
+    for (const one of alike) printText(`${code === "failed" ? "FAILED" : "NOTE  "}  ${nameOf(one)}: ${one.text}\n`);
+    if (rest.length > 0) printText(`        Likewise ${shortNameList(rest.map(nameOf))}, which --json lists.\n`);
+  }
+}
 
 /** Prints the commands that bring back what these streams have lost. */
 export function printUndoCommands(
@@ -36,9 +46,11 @@ export function printUndoCommands(
   const commands = [...Map.groupBy(left, ({ account }) => account)].flatMap(([account, own]) => {
     const keys = [...new Set(own.map(keyOf))];
     const wanted =
-      keys.length > mostUndone
-        ? [suggested`relight restore latest ${keys} --if-exists merge`]
-        : keys.map((key) => suggested`relight undo ${key}`);
+      keys.length > mostShown
+        ? [suggested`relight restore latest ${account}/* --lost --if-exists merge`]
+        : keys.length > mostUndone
+          ? [suggested`relight restore latest ${keys} --if-exists merge`]
+          : keys.map((key) => suggested`relight undo ${key}`);
     return wanted.map((command) => suggest(hintWith`  ${command}\n`, connectionOf?.(account)));
   });
   if (commands.length > 0)
@@ -55,7 +67,7 @@ export function printUnreleasedLosses(losses: readonly UnreleasedLoss[], connect
     printText(`LOSS    ${keyOf(one)} ${what} after ${timeText(one.backups[0])}${times}\n`);
   }
   if (losses.length > mostShown) printText(`        and ${countText(losses.length - mostShown, "more stream")}\n`);
-  printUndoCommands(losses.slice(0, mostShown), connectionOf);
+  printUndoCommands(losses, connectionOf);
   const command = suggested`relight release ${keyOf(first)} --dry-run`;
   printText(
     suggest(hintWith`A loss is reported until you undo or release it. See what a release gives up:\n  ${command}\n`),

@@ -24,6 +24,17 @@ export function printMessage(text: string): void {
   process.stderr.write(terminalText(shownNames().inText(text), terminalWidth(process.stderr)));
 }
 
+const warned = new Set<string>();
+
+/** For a warning about something that a command may open several times. */
+export function warnOnce(text: string): void {
+  if (!warned.has(text)) printMessage(`warning: ${text}\n`);
+  warned.add(text);
+}
+
+/** Call it when a command begins. */
+export const forgetWarnings = (): void => warned.clear();
+
 export function printNotice({
   text,
   hint,

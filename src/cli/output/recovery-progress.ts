@@ -124,7 +124,7 @@ function listSteps(steps: readonly PlanStep[]): string {
 }
 
 /** The time of day, in UTC like all times: "10:42:07". */
-const timeOfDay = (time: string): string => time.slice(11, 19);
+const timeOfDay = (time: string): string => `${time.slice(11, 19)} UTC`;
 
 /**
  * Prints the plans of a recovery: the situation at the start, then in full the first plan with more than a wait. Later

@@ -13,7 +13,7 @@ import { countText, formatBytes, groupDigits } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { ofShard } from "./late-shards.ts";
 import type { ConnectionOf } from "./losses.ts";
-import { printUndoCommands, printUnreleasedLosses } from "./losses.ts";
+import { printUndoCommands, printUnexpected, printUnreleasedLosses } from "./losses.ts";
 import { printJson, printMessage, printSummary, printText } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { shownNames } from "./shown-names.ts";
@@ -84,7 +84,10 @@ async function printBackup({ backup, accounts, seconds, isRepack }: ShownBackup)
   const { id, addedBytes, unexpected } = snapshot;
   printFailedAccounts(failedAccounts, isSite);
   printBackupWarnings(backup);
-  for (const one of unexpected) if (one.code !== "failed") printText(`NOTE    ${nameOf(one)}: ${one.text}\n`);
+  printUnexpected(
+    unexpected.filter(({ code }) => code !== "failed"),
+    nameOf,
+  );
   for (const one of postponed)
     printText(`NOTE    ${nameOf(one)}: a restore is changing it, so it keeps its last backup\n`);
   for (const one of blocked) printText(`NOTE    ${nameOf(one)}: its clients wait, because a restore has not ended\n`);
@@ -92,6 +95,8 @@ async function printBackup({ backup, accounts, seconds, isRepack }: ShownBackup)
   const found = new Set(lost.map(keyOf));
   const connectionOf = lost.length + losses.length > 0 ? await connections() : undefined;
   printUndoCommands(lost, connectionOf, backup.goneAccounts);
+  for (const one of backup.deletedCopies)
+    printText(`NOTE    ${nameOf(one)}: this restored copy was deleted, which is no loss\n`);
   printUnreleasedLosses(
     losses.filter((one) => !found.has(keyOf(one))),
     connectionOf,
@@ -180,7 +185,7 @@ async function printBackupPlan({ plan, accounts: { isSite, nameOf, connections }
     }
   }
   printFailedAccounts(failedAccounts, isSite);
-  for (const one of unexpected) printText(`NOTE    ${nameOf(one)}: ${one.text}\n`);
+  printUnexpected(unexpected, nameOf);
   printUnreleasedLosses(losses, await connections());
   const planned = results.filter(({ status }) => status === "planned");
   const unchanged = planned.filter((one) => one.status === "planned" && one.how === "unchanged").length;

@@ -2,6 +2,7 @@ import { ExitCode } from "../../errors.ts";
 import type { AccountEvent, RestoredAccount } from "../../restore/repository/restore-account.ts";
 import type { RestoredAccounts, SiteEvent } from "../../restore/repository/restore-all-accounts.ts";
 import type { ShardEnd } from "../../restore/shards/restore-shard.ts";
+import { fewMerges } from "../../restore/undo/many-merges.ts";
 import { lateShardsJson } from "../../results/repository-json.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { restoredSiteJson, sitePlanJson, siteResultJson } from "../../results/site-restore-json.ts";
@@ -9,6 +10,7 @@ import type { ShardJson } from "../../results/summary-json.ts";
 import { countText, timeText } from "../../text/text.ts";
 import { printLateShards, printUnfinishedShards } from "./late-shards.ts";
 import { lostJson, printLost } from "./left-out.ts";
+import { printManyPlans, printManyResults } from "./many-merges.ts";
 import { printJson, printMessage, printNotice, printSummary, printText } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { isNotice, type PrintTimes, printRunNotice, restoreEvents, showJobProgress } from "./restore-events.ts";
@@ -23,11 +25,30 @@ type RunEnd = Pick<RestoredAccount, "lost" | "late" | "isPartial" | "route" | "s
 export const exitCodeOfEnd = ({ shard, isPartial }: RunEnd, alone: ExitCode): ExitCode =>
   (shard?.exitCode ?? alone) || (isPartial ? ExitCode.incomplete : ExitCode.ok);
 
-/** Renders `relight restore` into one account. */
-export function accountRenderer(printTimes: PrintTimes, dryRun: boolean): Renderer<RestoredAccount, AccountEvent> {
+/** Renders `relight restore` into one account. `isIncident`: many streams get one plan and one result. */
+export function accountRenderer(
+  printTimes: PrintTimes,
+  dryRun: boolean,
+  isIncident: boolean,
+): Renderer<RestoredAccount, AccountEvent> {
+  const events = restoreEvents(printTimes);
+  let isMany = false;
   return {
-    ...restoreEvents(printTimes),
+    ...events,
+    eventText: (event, screen) => {
+      if (event.kind === "starting") isMany = isIncident && event.streams > fewMerges;
+      if (isMany && event.kind === "asking") return printManyPlans(event.plans);
+      const isDetail =
+        event.kind === "result"
+          ? !("error" in event.result)
+          : event.kind === "stream" && event.event.kind === "safety-snapshot";
+      return isMany && isDetail ? undefined : events.eventText(event, screen);
+    },
     text: (restored) => {
+      if (isMany && dryRun) {
+        printManyPlans(restored.results.flatMap((one) => ("error" in one ? [] : (one.plan ?? []))));
+        printText("Nothing was changed.\n");
+      } else if (isMany) printManyResults(restored.results);
       printRestoreWarnings(restored.results);
       printEnd(restored, dryRun);
     },

@@ -7,9 +7,8 @@ import type { Store } from "../../repository/store/store.ts";
 import { emptiedHint } from "../../repository/store/store-as-of.ts";
 import { lateShardsJson, restoreRecordJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import { systemClock } from "../../system/clock.ts";
-import { formatBytes, groupDigits } from "../../text/text.ts";
+import { formatBytes, groupDigits, shortCommaList, timeText } from "../../text/text.ts";
 import { spanText } from "../../time/duration.ts";
-import { localTimeText } from "../../time/moment.ts";
 import { printLateShards } from "./late-shards.ts";
 import { printRestores, printUnreleasedLosses } from "./losses.ts";
 import { printMessage, printSummary, printText } from "./print-text.ts";
@@ -51,11 +50,21 @@ export const snapshotsRenderer: Renderer<SiteLists> = {
   remarks: ({ lists }) => printLateShards(lists.flatMap(({ late }) => late)),
 };
 
-const snapshotJson = ({ id, shard, finished, streams, addedBytes, unexpected, differing }: ListedSnapshot) => ({
+const snapshotJson = ({
+  id,
+  shard,
+  finished,
+  streams,
+  messages,
+  addedBytes,
+  unexpected,
+  differing,
+}: ListedSnapshot) => ({
   id,
   ...(shard && { shard: shardText(shard) }),
   finished,
   streams,
+  messages,
   added_bytes: addedBytes,
   unexpected,
   differing,
@@ -66,7 +75,7 @@ async function printList({ snapshots, damaged, log, restores, losses }: Snapshot
   printText(renderSnapshots(snapshots, systemClock.now()));
   const emptied = snapshots.length + damaged.length === 0 && (await emptiedHint(store, "snapshots/"));
   if (emptied) printMessage(`There is no snapshot. ${suggest(emptied)}\n`);
-  const [since, until] = [log?.since, log?.until].map((time) => time && localTimeText(new Date(time)));
+  const [since, until] = [log?.since, log?.until].map((time) => time && timeText(time));
   if (log) printText(`\nFollowed changes: ${since} to ${until}.\n\`latest\` and times include them.\n`);
   printRestores(restores);
   printUnreleasedLosses(losses);
@@ -77,7 +86,7 @@ async function printList({ snapshots, damaged, log, restores, losses }: Snapshot
 
 function renderSnapshots(snapshots: readonly ListedSnapshot[], now: number): string {
   const hasShards = snapshots.some(({ shard }) => shard);
-  const rows = snapshots.map(({ id, shard, finished, streams, addedBytes, unexpected, differing }) => {
+  const rows = snapshots.map(({ id, shard, finished, streams, messages, addedBytes, unexpected, differing }) => {
     const notes = [
       ...new Set(unexpected.map(({ account, stream }) => (stream === "*" ? account : stream))),
       ...differing.map((key) => `${key} differs`),
@@ -87,19 +96,19 @@ function renderSnapshots(snapshots: readonly ListedSnapshot[], now: number): str
     return [
       id,
       ...(hasShards ? [shard ? shardText(shard) : ""] : []),
-      localTimeText(time),
+      timeText(finished),
       age,
-      groupDigits(streams),
+      groupDigits(messages ?? streams),
       formatBytes(addedBytes),
-      notes.join(", "),
+      shortCommaList(notes, 3),
     ];
   });
   const columns = [
     "Snapshot",
     ...(hasShards ? ["Shard"] : []),
-    "Local time",
+    "Time",
     { title: "Age", dropOrder: 1 },
-    "Streams",
+    snapshots[0]?.messages === undefined ? "Streams" : "Messages",
     { title: "Added", dropOrder: 2 },
   ];
   return renderTable([...columns, "Unexpected"], rows);

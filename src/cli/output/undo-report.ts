@@ -6,8 +6,10 @@ import type { Route } from "../../restore/choose/choose-sites.ts";
 import type { RestoreEvent } from "../../restore/restore-sources.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import type { Accident } from "../../restore/undo/find-accidents.ts";
+import { fewMerges } from "../../restore/undo/many-merges.ts";
 import { accidentText } from "../../restore/undo/merge-report.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
+import { countText } from "../../text/text.ts";
 import { printMessage, printSummary, printText, reportError } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { restoreEvents } from "./restore-events.ts";
@@ -74,13 +76,18 @@ export const undoRenderer: Renderer<UndoResult, UndoEvent> = {
 
 function printListed({ streams }: ListedAccidents): void {
   if (streams.length === 0) printText("No stream has lost anything that a backup has.\n");
-  for (const one of streams) {
+  const shown = streams.length > fewMerges ? streams.slice(0, 3) : streams;
+  for (const one of shown) {
     const { name, accidents } = one;
     const last = accidents[0] as Accident;
     const where = name === last.stream ? "" : `In ${last.account}, `;
     printText(suggest(hintWith`${where}${accidentText(last)}.\n  ${suggested`relight undo ${name}`}\n`));
     printEarlier(one);
   }
+  if (shown === streams) return;
+  const more = countText(streams.length - shown.length, "more stream");
+  const command = suggested`relight restore latest --if-exists merge`;
+  printText(suggest(hintWith`${more} have lost data, which --json lists. For all of them:\n  ${command}\n`));
 }
 
 function printUndone(undone: UndoneStream): void {

@@ -51,7 +51,7 @@ export class WatchScreen implements Disposable {
   }
 
   take(event: WatchEvent, lines: readonly string[], view: ProposalView): void {
-    const at = new Date(systemClock.now()).toISOString().slice(11, 19);
+    const at = `${new Date(systemClock.now()).toISOString().slice(11, 19)} UTC`;
     // The current proposal and the first state are on the screen already.
     const isFirst = event.kind === "changed" && event.changes.every(({ was }) => was === null);
     if (event.kind !== "proposed" && event.kind !== "probed" && !isFirst) {

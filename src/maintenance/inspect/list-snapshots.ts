@@ -8,11 +8,15 @@ import { unreleasedLosses } from "../../repository/retention/unreleased-losses.t
 import type { LateShard } from "../../repository/runs/late-shards.ts";
 import { lateShards } from "../../repository/runs/late-shards.ts";
 import { readSites } from "../../repository/sites/site-list.ts";
+import { withAccountKeys } from "../../repository/sites/site-records.ts";
 import { keyOf, latestEntries, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
-import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
+import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { isNamed } from "../../source/select-streams.ts";
 
 export interface ListedSnapshot extends Pick<Snapshot, "id" | "shard" | "finished" | "addedBytes" | "unexpected"> {
   readonly streams: number;
+  /** Of the streams that were named. */
+  readonly messages?: number | undefined;
   /** The streams whose backup differs from what the server had, as a later backup found. */
   readonly differing: readonly string[];
 }
@@ -27,29 +31,37 @@ export interface SnapshotList {
   readonly log: Awaited<ReturnType<typeof logExtent>>;
 }
 
-/** Lists the backup runs of a repository, with what else has happened to its streams. */
-export async function listSnapshots(repository: Repository): Promise<SnapshotList> {
+/** Lists the backup runs of a repository, with what else has happened to its streams. `named`: only these. */
+export async function listSnapshots(repository: Repository, named: readonly string[] = []): Promise<SnapshotList> {
+  const latest = [...(await latestEntries(repository)).values()];
+  const names = await withAccountKeys(repository, named, latest);
+  const isMeant = (one: Pick<StreamEntry, "account" | "stream">): boolean =>
+    names.length === 0 || names.some((name) => isNamed(one, name));
   const differencesOf = await readDifferences(repository);
   const snapshots: ListedSnapshot[] = [];
   const damaged: string[] = [];
   const reading = readableSnapshots(repository, await repository.snapshots(), ({ id }) => damaged.push(id));
-  for await (const { id, shard, finished, streams, addedBytes, unexpected } of reading) {
+  for await (const { id, shard, finished, addedBytes, ...whole } of reading) {
+    const streams = whole.streams.filter((one) => names.length === 0 || (isMeant(one) && one.vanishedAt === null));
+    const unexpected = whole.unexpected.filter(isMeant);
+    if (names.length > 0 && streams.length + unexpected.length === 0) continue;
     const differing = streams.filter((entry) => differencesOf(entry).length > 0).map(keyOf);
     snapshots.push({
       id,
       ...(shard && { shard }),
       finished,
       streams: streams.length,
+      messages: names.length > 0 ? streams.reduce((sum, one) => sum + one.messages, 0) : undefined,
       addedBytes,
       unexpected,
       differing,
     });
   }
   const restores = await readRestores(repository);
-  const losses = unreleasedLosses([...(await latestEntries(repository)).values()], restores);
+  const losses = unreleasedLosses(latest.filter(isMeant), restores);
   const late = await lateShards(repository);
   const all = [...restores, ...(await restoresElsewhere(repository))].sort((a, b) => a.at.localeCompare(b.at));
-  return { snapshots, damaged, restores: all, losses, late, log: await logExtent(repository.store) };
+  return { snapshots, damaged, restores: all.filter(isMeant), losses, late, log: await logExtent(repository.store) };
 }
 
 /** The restores of this site's backups onto other servers, whose sites have their records. */

@@ -54,6 +54,8 @@ export interface Alarm {
   readonly cause?: string;
   /** What to do. */
   readonly hint: string;
+  /** The same for all losses with one cause. `--lost` takes it. */
+  readonly incident?: string | undefined;
   /** When it began, if the facts tell that; RFC 3339. */
   readonly since?: string | undefined;
   /** It ends then; null: when its reason is gone. */
@@ -109,6 +111,8 @@ export interface RaisedAlarm extends Alarm {
   readonly since: string;
   /** The id of the one alarm that receivers get for this one and others with its cause. */
   readonly together?: string | undefined;
+  /** The one alarm that people get for the losses of an incident. Programs get each loss. */
+  readonly toldAs?: Pick<Alarm, "id" | "text"> | undefined;
 }
 
 export interface AlarmChanges {

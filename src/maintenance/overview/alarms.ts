@@ -65,9 +65,15 @@ export function alarmsOf(
     // Only the agent sees the cluster.
     ...(facts.newest.alarms?.content.lasting ?? []).filter(({ kind }) => kind === "cluster"),
   ];
+  // `relight status` may know only the repository. The agent has left the flags that lead to the servers.
+  const servers = new Map(facts.newest.alarms?.content.servers?.map(({ account, ...flags }) => [account, flags]));
+  const whereaboutsOf = (account: string | null): Whereabouts => {
+    const own = whereabouts(account);
+    return own.connection.length > 0 ? own : { ...own, ...servers.get(account) };
+  };
   return [...alarms, ...followingAlarms(facts, overview, stalled, alarms)]
     .map((alarm) => namedAlarm(alarm, facts.site?.names))
-    .map((alarm) => ({ ...alarm, hint: withWhereabouts(alarm.hint, whereabouts(alarm.account)) }));
+    .map((alarm) => ({ ...alarm, hint: withWhereabouts(alarm.hint, whereaboutsOf(alarm.account)) }));
 }
 
 /** Puts names in the place of keys where people read them. Pure. */
@@ -214,7 +220,13 @@ function neverBackedUp(facts: RepositoryFacts, targets: Targets, now: number, ca
 export function alarmChanges(before: readonly RaisedAlarm[], now: readonly Alarm[], at: string): AlarmChanges {
   const known = new Map(before.map((alarm) => [alarm.id, alarm]));
   const began = ({ since = at }: Alarm): string => (since < at ? since : at);
-  const lasting = now.map((alarm) => known.get(alarm.id) ?? { ...alarm, since: began(alarm) });
+  const lasting = now.map((alarm): RaisedAlarm => {
+    const told = known.get(alarm.id);
+    if (told?.kind !== "history") return told ?? { ...alarm, since: began(alarm) };
+    // The advice for a loss depends on which others are still open.
+    const { incident: _earlier, ...rest } = told;
+    return { ...rest, hint: alarm.hint, ...(alarm.incident && { incident: alarm.incident }) };
+  });
   const ids = new Set(now.map(({ id }) => id));
   return {
     lasting,

@@ -4,6 +4,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { type MergeNote, readMergeReports, unfinishedMerges } from "../../repository/restores/merge-notes.ts";
 import { type RestoreRecord, readRestores } from "../../repository/restores/restore-records.ts";
 import { readUnderWay } from "../../repository/restores/restores-under-way.ts";
+import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { type LateShard, lateShards } from "../../repository/runs/late-shards.ts";
 import { listSiteRecords } from "../../repository/sites/site-records.ts";
 import { keyOf, lastRuns, mergeEntries, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
@@ -12,6 +13,7 @@ import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapsho
 import type { VerifiedRepository } from "../../repository/verify/verify-repository.ts";
 import { systemClock } from "../../system/clock.ts";
 import type { Failure } from "./alarm.ts";
+import { earlierLosses, type Finding, lossesOf } from "./earlier-losses.ts";
 import { type FollowedFacts, followedFacts } from "./followed-facts.ts";
 import { type FoundDrills, findDrills } from "./last-drills.ts";
 import { type RestoreDrillReport, restoreDrill } from "./restore-drill-report.ts";
@@ -136,6 +138,8 @@ export interface RepositoryFacts extends FollowedFacts {
   readonly streams: readonly StreamEntry[];
   /** What the last runs did not expect. */
   readonly unexpected: readonly (Unexpected & { readonly at: string })[];
+  /** The open losses that earlier runs have found, as far as no alarm tells them. */
+  readonly earlierLosses?: readonly Finding[] | undefined;
   /** The restores that no backup has followed yet, and maybe some earlier ones. Oldest first. */
   readonly restores: readonly RestoreRecord[];
   /** Merges that have begun and not ended, and that no process works on. */
@@ -244,8 +248,15 @@ export class FactReader {
     const id = (await listSiteRecords(repository)).at(-1);
     const site =
       id === undefined ? undefined : await once<SiteFacts | undefined>(id, () => readSiteFacts(repository, id));
+    const alarms = (newest.alarms?.content.lasting ?? []).filter(({ kind }) => kind === "history");
+    const told = new Set([...alarms, ...snapshots.flatMap(lossesOf)].map((one) => `${one.account}/${one.stream}`));
+    const untold = unreleasedLosses(streams).filter((one) => isCovered(one) && !told.has(keyOf(one)));
+    const earlier = await earlierLosses(repository, untold, (name) =>
+      once(`losses ${name.name}`, () => readUndamaged(repository, name).then((one) => one && lossesOf(one))),
+    );
     this.#known = needed;
     return {
+      earlierLosses: earlier,
       streams,
       drills,
       newest,

@@ -2,11 +2,11 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { isLoss } from "../../repository/snapshots/snapshot.ts";
-import { timeText } from "../../text/text.ts";
+import { countText, timeText } from "../../text/text.ts";
 import { dayMs } from "../../time/duration.ts";
 import type { Alarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
-import { hintsOfLostTogether } from "./lost-together.ts";
+import { type FoundLoss, type Incident, incidentsOf } from "./incidents.ts";
 import type { RepositoryOverview } from "./overview.ts";
 import { isUnfinished } from "./unfinished-alarms.ts";
 
@@ -16,15 +16,32 @@ export function coveredLosses(facts: RepositoryFacts, { streams }: RepositoryOve
   return unreleasedLosses(facts.streams, facts.restores).filter((one) => covered.has(keyOf(one)));
 }
 
-/** An alarm for each loss, until it is undone or released. Its words come from the run that found it. Pure. */
+/** An alarm for each loss, until it is undone or released. The hint depends on the other losses. Pure. */
 export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOverview): readonly Alarm[] {
+  const losses = foundLosses(facts, coveredLosses(facts, overview));
+  const isWholeSite = facts.newest.targets?.content.allAccounts === true;
+  const incidents = incidentsOf(losses, isWholeSite);
+  return losses.map((loss) => {
+    const [{ incident: _earlier, ...alarm }, incident] = [loss.alarm, incidents.get(loss)];
+    if (!incident) return { ...alarm, hint: hintOf(keyOf(loss)) };
+    return { ...alarm, incident: incident.id, hint: incidentHint(incident, isWholeSite) };
+  });
+}
+
+/** The open losses, in the words of the runs that found them. Pure. */
+export function foundLosses(
+  facts: RepositoryFacts,
+  open: readonly UnreleasedLoss[],
+): readonly (FoundLoss & { readonly alarm: Alarm })[] {
   const raised = (facts.newest.alarms?.content.lasting ?? []).filter(
     (alarm) => alarm.kind === "history" && !isUnfinished(alarm),
   );
-  const found = facts.unexpected.filter(isLoss).map(({ code, at, text, ...one }) => alarmOf(one, { code, at, text }));
+  const found = [...(facts.earlierLosses ?? []), ...facts.unexpected.filter(isLoss)].map(({ code, at, text, ...one }) =>
+    alarmOf(one, { code, at, text }),
+  );
   const all = new Map([...raised, ...found].map((alarm) => [alarm.id, alarm]));
   const byStream = Map.groupBy(all.values(), ({ account, stream }) => `${account}/${stream}`);
-  const alarms = coveredLosses(facts, overview).flatMap((loss) => {
+  const alarms = open.flatMap((loss) => {
     const { isGone, backups } = loss;
     const known = (byStream.get(keyOf(loss)) ?? [])
       .filter(({ id }) => isGone || !id.startsWith("vanished "))
@@ -35,27 +52,27 @@ export function historyAlarms(facts: RepositoryFacts, overview: RepositoryOvervi
     const text = `it ${isGone ? "vanished" : "lost data"} after its backup of ${timeText(backups[0])}`;
     return [alarmOf(loss, { code: isGone ? "vanished" : "loss", at: backups[0], text })];
   });
-  return withHints(alarms, facts.newest.targets?.content.allAccounts === true);
-}
-
-/** The hint is made anew each time, because it depends on the other losses. */
-function withHints(alarms: readonly Alarm[], isWholeSite: boolean): readonly Alarm[] {
-  const losses = alarms.map((alarm) => ({
+  return alarms.map((alarm) => ({
     alarm,
     account: alarm.account ?? "",
     stream: alarm.stream ?? "",
     code: alarm.id.slice(0, alarm.id.indexOf(" ")),
     at: foundAt(alarm),
   }));
-  const together = hintsOfLostTogether(losses, isWholeSite);
-  return losses.map((loss) => ({ ...loss.alarm, hint: hintOf(keyOf(loss), together.get(loss)) }));
 }
 
-function hintOf(
-  key: string,
-  bringBack = `Bring the messages back with \`${shellCommand`relight undo ${key}`}\`.`,
-): string {
-  return `${bringBack} If the change was intended, end this alarm with \`${shellCommand`relight release ${key}`}\`.`;
+const orRelease = (command: string): string => `If the change was intended, end this alarm with \`${command}\`.`;
+
+const hintOf = (key: string): string =>
+  `Bring the messages back with \`${shellCommand`relight undo ${key}`}\`. ${orRelease(shellCommand`relight release ${key}`)}`;
+
+function incidentHint({ id, kind, streams }: Incident, isWholeSite: boolean): string {
+  // A purge is often meant, so a person has to see that plan.
+  const typed = [...(kind === "gone" ? ["--yes"] : []), ...(isWholeSite ? ["--all-accounts"] : [])];
+  const what =
+    kind === "gone" ? "were lost together, as when a server returns with an empty disk" : "lost messages together";
+  const command = shellCommand`relight restore latest --lost ${id} --if-exists merge ${{ typed }}`;
+  return `${countText(streams, "stream")} ${what}. Bring them back, and keep their newer messages, with \`${command}\`. ${orRelease(shellCommand`relight release --lost ${id}`)}`;
 }
 
 const foundAt = ({ id }: Alarm): string => id.slice(id.lastIndexOf(" ") + 1);

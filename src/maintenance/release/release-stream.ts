@@ -10,6 +10,7 @@ import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.
 import { storeRecord } from "../../repository/snapshots/record-index.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { isNamed as hasName } from "../../source/select-streams.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
 
 /** The last backup of a stream that the account no longer has. */
@@ -29,8 +30,24 @@ export interface ReleasePlan {
 }
 
 /** `wanted`: "ORDERS" or "APP/ORDERS". Throws STREAM_NOT_FOUND, and USAGE if several accounts have it. */
-export async function planRelease(repository: Repository, wanted: string): Promise<ReleasePlan> {
+export const planRelease = async (repository: Repository, wanted: string): Promise<ReleasePlan> =>
+  (await planReleases(repository, [wanted]))[0] as ReleasePlan;
+
+/** The same for several streams. */
+export async function planReleases(repository: Repository, wanted: readonly string[]): Promise<readonly ReleasePlan[]> {
   const last = [...(await lastBackups(repository, await repository.snapshots())).values()];
+  const latest = await latestEntries(repository);
+  return await Array.fromAsync(wanted, async (name) => {
+    const entry = last.find((one) => keyOf(one.entry) === name)?.entry ?? (await findEntry(repository, last, name));
+    return await planOf(repository, entry, latest.has(keyOf(entry)));
+  });
+}
+
+async function findEntry(
+  repository: Repository,
+  last: readonly { readonly entry: StreamEntry }[],
+  wanted: string,
+): Promise<StreamEntry> {
   // A name without its domain may become a pattern. A typed pattern releases nothing.
   const names = wanted.includes("*")
     ? []
@@ -54,8 +71,11 @@ export async function planRelease(repository: Repository, wanted: string): Promi
     const names = found.map(({ entry }) => `'${keyOf(entry)}'`).join(" or ");
     throw new RelightError("USAGE", `several accounts have a stream ${wanted}`, { hint: `Name one of them: ${names}` });
   }
-  const { entry } = one;
-  const isNamed = (await latestEntries(repository)).has(keyOf(entry));
+  return one.entry;
+}
+
+/** `isNamed`: the last snapshot lists the stream. */
+async function planOf(repository: Repository, entry: StreamEntry, isNamed: boolean): Promise<ReleasePlan> {
   const isGone = entry.vanishedAt !== null || !isNamed;
   if (!isNamed && isReleased(await readReleases(repository), entry)) return { entry, isGone, kept: [] };
   const kept: KeptStream[] = [];
@@ -72,25 +92,37 @@ export async function planRelease(repository: Repository, wanted: string): Promi
  * Writes a snapshot without the stream's kept backups, so that `forget` may delete them. It is safe to kill and to
  * repeat. Throws the errors of `planRelease`.
  */
-export async function releaseStream(
-  repository: Repository,
-  wanted: string,
-  { tool }: { readonly tool: string },
-): Promise<ReleasePlan> {
-  await using run = await Run.begin(repository);
-  const plan = await planRelease(repository, wanted);
-  if (plan.kept.length > 0) await release(repository, run, plan, tool);
-  return plan;
+export const releaseStream = async (repository: Repository, wanted: string, by: Releaser): Promise<ReleasePlan> =>
+  (await releaseStreams(repository, [wanted], by))[0] as ReleasePlan;
+
+interface Releaser {
+  readonly tool: string;
 }
 
-async function release(repository: Repository, run: Run, { entry, isGone }: ReleasePlan, tool: string): Promise<void> {
-  const { account, stream, takenAt } = entry;
-  if (isGone) await writeRelease(repository, { account, stream, until: takenAt });
-  const known = run.find(account, stream);
-  if (known === undefined || known.takenAt > takenAt) return;
-  const others = [...run.known.values()].filter((one) => one !== known);
-  const left = isGone ? [] : [await withoutEarlier(repository, run, known)];
-  await run.commit({ tool, server: "", unexpected: [], streams: [...others, ...left] });
+const atOnce = 16;
+
+/** The same for several streams, with one snapshot. */
+export async function releaseStreams(
+  repository: Repository,
+  wanted: readonly string[],
+  { tool }: Releaser,
+): Promise<readonly ReleasePlan[]> {
+  await using run = await Run.begin(repository);
+  const plans = await planReleases(repository, wanted);
+  const entries = new Map(run.known);
+  let isChanged = false;
+  await inParallel(plans, atOnce, async ({ entry, isGone, kept }) => {
+    if (kept.length === 0) return;
+    const { account, stream, takenAt } = entry;
+    if (isGone) await writeRelease(repository, { account, stream, until: takenAt });
+    const known = run.find(account, stream);
+    if (known === undefined || known.takenAt > takenAt) return;
+    if (isGone) entries.delete(keyOf(known));
+    else entries.set(keyOf(known), await withoutEarlier(repository, run, known));
+    isChanged = true;
+  });
+  if (isChanged) await run.commit({ tool, server: "", unexpected: [], streams: [...entries.values()] });
+  return plans;
 }
 
 async function withoutEarlier(repository: Repository, run: Run, entry: StreamEntry): Promise<StreamEntry> {

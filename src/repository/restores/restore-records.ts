@@ -36,6 +36,8 @@ export interface RestoredStream {
   readonly fromAccount?: string | undefined;
   /** Set if its backups were those of another site: that site's id, and what `backups` would be there. */
   readonly fromSite?: { readonly id: string; readonly backups: readonly string[] } | undefined;
+  /** The stream that it was restored from, if that has another name. */
+  readonly copyOf?: string | undefined;
   /** Where the messages came from, for people. */
   readonly source?: string | undefined;
   /** How many messages, keys or objects came back. */

@@ -57,6 +57,14 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
   ]);
 }
 
+/** The lines of a plan that a summary must not lose. */
+export const mergeDoubts = (plan: RestorePlan, merge: MergePlan): readonly string[] => [
+  ...leftOutLines(merge),
+  ...(plan.action === "skip"
+    ? []
+    : [...roomLines(plan, merge), ...plan.changes, ...generalWarnings(plan, merge), ...plan.warnings]),
+];
+
 const appendLines = [
   "They are published after the newer ones, with new sequences and times.",
   "Every consumer and every subscriber of their subjects gets them.",

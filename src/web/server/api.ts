@@ -13,6 +13,8 @@
  * GET  /api/drills/:id                               DrillDocument
  * POST /api/restore/plan    RestoreRequest              RestorePlanDocument
  * POST /api/undo/plan       UndoRequest              RestorePlanDocument
+ * POST /api/undo/plan       { incident }             RestorePlanDocument
+ * POST /api/release         ReleaseOrder             JobDocument
  * POST /api/restore         RestoreOrder             JobDocument       carries out either plan
  * POST /api/recover         RecoverOrder             JobDocument
  * GET  /api/jobs/:id                                 JobDocument
@@ -248,6 +250,15 @@ export interface RestorePlanDocument {
   /** The order has to repeat it. */
   readonly plan: string;
   /** What has to be typed. */
+  readonly confirm: string;
+}
+
+/** Says that the loss of a stream, or an incident, was intended. */
+export interface ReleaseOrder {
+  readonly incident?: string | undefined;
+  readonly account?: string | undefined;
+  readonly stream?: string | undefined;
+  /** The stream's name, or "12 streams". */
   readonly confirm: string;
 }
 

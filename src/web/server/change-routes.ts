@@ -13,6 +13,7 @@ export const changeRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
   { method: "POST", path: "/api/restore/plan", answer: planRestore },
   { method: "POST", path: "/api/undo/plan", answer: planUndo },
   { method: "POST", path: "/api/restore", answer: restore },
+  { method: "POST", path: "/api/release", answer: release },
   { method: "POST", path: "/api/backups", answer: backUp },
   { method: "GET", path: "/api/cluster", answer: cluster },
   { method: "POST", path: "/api/recover", answer: recover },
@@ -25,6 +26,7 @@ function planRestore({ body, services, signal }: Ask): Promise<RestorePlanDocume
 }
 
 function planUndo({ body, services, signal }: Ask): Promise<RestorePlanDocument> {
+  if (body.incident !== undefined) return services.restore.planIncident(text(body, "incident"), signal);
   const { account, stream, append, to: at = null } = body;
   const key = body.key === undefined ? undefined : text(body, "key");
   // The engine takes patterns, in which these would stand for other names too.
@@ -42,6 +44,14 @@ function planUndo({ body, services, signal }: Ask): Promise<RestorePlanDocument>
 async function restore({ body, services, session }: Ask): Promise<JobDocument> {
   const user = permittedUser(session, "restore");
   return await services.restore.begin({ plan: text(body, "plan"), confirm: text(body, "confirm") }, user);
+}
+
+/** Whoever may replace a stream may also give up what it has lost. */
+async function release({ body, services, session }: Ask): Promise<JobDocument> {
+  const user = permittedUser(session, "restore");
+  const about =
+    body.incident === undefined ? restoreRequest({ ...body, at: null }) : { incident: text(body, "incident") };
+  return await services.release({ ...about, confirm: text(body, "confirm") }, user);
 }
 
 async function backUp(ask: Ask): Promise<AgentDocument> {

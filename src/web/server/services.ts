@@ -1,8 +1,9 @@
 import type { Repository } from "../../repository/repository.ts";
-import type { JobDocument } from "./api.ts";
+import type { JobDocument, ReleaseOrder } from "./api.ts";
 import { noteChange } from "./changes/change-log.ts";
 import { Jobs } from "./changes/jobs.ts";
 import { RecoveryService } from "./changes/recovery-service.ts";
+import { releaseJob } from "./changes/release-losses.ts";
 import { RestoreService } from "./changes/restore-service.ts";
 import type { Servers } from "./changes/servers.ts";
 
@@ -18,11 +19,15 @@ export class Services implements AsyncDisposable {
   readonly jobs: Jobs;
   readonly restore: RestoreService;
   readonly recovery: RecoveryService;
+  /** It is a job, so that the repository records who has ordered it. */
+  readonly release: (order: ReleaseOrder, user: string) => Promise<JobDocument>;
 
   constructor({ repository, servers, signal, onChange }: ServicesOptions) {
     this.jobs = new Jobs({ signal, onChange, note: (change) => noteChange(repository, change) });
     this.restore = new RestoreService(repository, servers, this.jobs);
     this.recovery = new RecoveryService(repository, servers, this.jobs);
+    this.release = async (order, user) =>
+      await this.jobs.begin({ ...(await releaseJob(repository, servers, order)), user });
   }
 
   /** Waits for what runs. */

@@ -3,6 +3,7 @@ import { visibleText } from "../../text/visible-text.ts";
 import { problemsOf, unreadableTitle } from "../problems.ts";
 import type { OverviewDocument } from "../server/api.ts";
 import { BackupList } from "./backups/backup-list.tsx";
+import { IncidentPage } from "./backups/incident-page.tsx";
 import { RestorePage } from "./backups/restore-page.tsx";
 import { ClusterPage } from "./cluster/cluster-page.tsx";
 import { DrillList } from "./drills/drill-list.tsx";
@@ -60,6 +61,7 @@ export function App() {
           ) : (
             <Pending trouble={trouble} title={unreadableTitle} />
           ))}
+        {view === "incident" && <IncidentPage mayRestore={allow.includes("restore")} />}
         {view === "cluster" && <ClusterPage mayRecover={allow.includes("recover")} />}
         {view === "drills" &&
           (first ? <DrillReport id={first} repository={overview?.repository ?? ""} /> : <DrillList />)}
@@ -77,7 +79,7 @@ function usePlace(path: readonly string[], isLoaded: boolean): void {
     document.title =
       name === ""
         ? "Relight"
-        : `${visibleText(name).replace(/^(?:backups|restore|cluster|drills)$/, capitalized)} · Relight`;
+        : `${visibleText(name).replace(/^(?:backups|restore|incident|cluster|drills)$/, capitalized)} · Relight`;
     if (!isFirst.current) document.getElementById("main")?.focus({ preventScroll: true });
     isFirst.current = false;
   }, [key]);

@@ -2,7 +2,7 @@ import { createHash, X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import type { S3Client, S3ClientConfig } from "@aws-sdk/client-s3";
 import { RelightError } from "../../../errors.ts";
-import { ProxyFailure, proxyFor, proxyHeaders, TunnelAgent } from "./proxies.ts";
+import { ProxyFailure, proxyFor, proxyHeaders, TunnelAgent } from "../../../system/proxies.ts";
 
 export type Sdk = typeof import("@aws-sdk/client-s3");
 

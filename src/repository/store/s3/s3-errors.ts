@@ -1,7 +1,7 @@
 import type { S3ServiceException } from "@aws-sdk/client-s3";
+import { ProxyFailure } from "../../../system/proxies.ts";
 import { redactUrl } from "../../../text/redact-url.ts";
 import { type Reason, RemoteFailure } from "../remote/remote-service.ts";
-import { ProxyFailure } from "./proxies.ts";
 
 /** An answer that no S3 server gives. */
 export class NotS3 extends Error {}

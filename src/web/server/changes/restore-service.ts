@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { isRelightError, RelightError } from "../../../errors.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
 import type { Session } from "../../../jetstream/session.ts";
+import { lostStreams } from "../../../maintenance/overview/lost-streams.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import {
   type BackupRequest,
@@ -36,6 +37,8 @@ interface Request extends RestoreRequest {
   readonly isUndo?: boolean | undefined;
   /** An undo of one key or object. */
   readonly key?: string | undefined;
+  /** The streams are those that this incident has in their account. */
+  readonly incident?: string | undefined;
 }
 
 /** A plan that can still be ordered. */
@@ -74,6 +77,19 @@ export class RestoreService implements AsyncDisposable {
     const planned = this.#planning.then(() => this.#plan(request, signal));
     this.#planning = planned.catch(() => {});
     return await planned;
+  }
+
+  /** The merge of an incident's streams, one account at a time. Throws NO_STREAMS, and what {@link plan} throws. */
+  async planIncident(incident: string, signal: AbortSignal): Promise<RestorePlanDocument> {
+    const lost = await lostStreams(this.#repository, incident);
+    const [[account, keys] = ["", []], ...later] = Map.groupBy(lost, (key) => key.slice(0, key.lastIndexOf("/")));
+    const [stream = "", ...others] = keys.map((key) => key.slice(account.length + 1));
+    const plan = await this.plan(
+      { account, stream, others, incident, at: null, as: null, replace: false, merge: true },
+      signal,
+    );
+    const rest = `This plan is for the account ${account}. The incident has ${countText(later.length, "more account")}: undo again for each. The command in its alarm takes them all, with origins before their copies.`;
+    return later.length === 0 ? plan : { ...plan, warnings: [rest, ...plan.warnings] };
   }
 
   /** Throws PLAN_OUTDATED, USAGE for a wrong confirmation, and what beginning a job throws. */
@@ -218,10 +234,12 @@ export class RestoreService implements AsyncDisposable {
   }
 
   #commandOf(request: Request): string {
-    const { account, stream, at, as, isUndo, key, append } = request;
+    const { account, stream, at, as, isUndo, key, append, incident } = request;
     const way = append === undefined ? [] : [append ? "--append" : "--no-append"];
     const typed = [...way, ...this.#servers.repositoryOptions, ...this.#servers.connectionOptions({ account })];
     if (isUndo) return shellCommand`relight undo ${account}/${stream} --to ${at} --key ${key} ${{ typed }}`;
+    if (incident)
+      return shellCommand`relight restore latest ${account}/* --lost ${incident} --if-exists merge ${{ typed }}`;
     const ifExists = ifExistsOf(request);
     return shellCommand`relight restore latest ${keysOf(request)} --at ${at} --as ${as} --if-exists ${ifExists} ${{ typed }}`;
   }

@@ -1,6 +1,7 @@
 import { RelightError } from "../../../errors.ts";
 import type { RestorePlan } from "../../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
+import { fewMerges, manyMergesLines, manyMergesWarnings } from "../../../restore/undo/many-merges.ts";
 import { countText, shortNameList } from "../../../text/text.ts";
 import type { ClusterStep, RestorePlanDocument } from "../api.ts";
 import type { RunningJob } from "./jobs.ts";
@@ -8,7 +9,7 @@ import { planSteps, planWarnings, resultText } from "./restore-steps.ts";
 
 type Planned = Pick<RestorePlanDocument, "steps" | "warnings" | "refusals">;
 
-/** The plan of a restore of several streams, with a step for each. One refusal stops them all. Pure. */
+/** The plan of a restore of several streams, with a step for each or a summary. One refusal stops them all. Pure. */
 export function severalPlan(results: readonly StreamRestoreResult[], account: string): Planned {
   const plans = results.flatMap(({ plan }) => plan ?? []);
   const refusals = results.flatMap((result) => {
@@ -19,6 +20,12 @@ export function severalPlan(results: readonly StreamRestoreResult[], account: st
   });
   if (refusals.length === 0 && plans.every(({ action }) => action === "skip")) {
     refusals.push({ text: "Nothing of this backup can come back into these streams", hint: "Pick an earlier backup." });
+  }
+  if (plans.length > fewMerges && plans.every(({ merge, keys }) => merge ?? keys)) {
+    const more = refusals.splice(fewMerges).length;
+    if (more > 0)
+      refusals.push({ text: `There are ${countText(more, "more reason")}`, hint: "The command lists them." });
+    return { refusals, steps: manyMergesLines(plans), warnings: manyMergesWarnings(plans) };
   }
   const what = (plan: RestorePlan): string =>
     plan.action === "skip" && !plan.merge?.removedAgain.length

@@ -3,6 +3,8 @@ import type { OverviewDocument } from "../../server/api.ts";
 import { NextBackup } from "../backups/next-backup.tsx";
 import { Mark, Time } from "../parts/mark.tsx";
 import { ProblemDetails, Problems } from "../parts/problems.tsx";
+import { JobProgress } from "../parts/steps.tsx";
+import { place } from "../place.ts";
 import { ShardTable } from "./shard-table.tsx";
 import { StreamTable } from "./stream-table.tsx";
 
@@ -10,6 +12,7 @@ export function Overview({ overview }: { readonly overview: OverviewDocument }) 
   const { headline, state, repository, at, verifiedAt, alarms, streams, shards, trouble } = overview;
   const [first, ...more] = headline;
   const [worst, ...others] = problemsOf(alarms, trouble);
+  const job = place.value.query.get("job");
   return (
     <>
       <div class="headline">
@@ -29,6 +32,7 @@ export function Overview({ overview }: { readonly overview: OverviewDocument }) 
           )}
         </p>
       </div>
+      {job && <JobProgress id={job} />}
       {others.length > 0 && (
         <section aria-labelledby="alarms">
           <h2 id="alarms">

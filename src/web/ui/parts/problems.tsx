@@ -3,7 +3,7 @@ import type { Problem } from "../../problems.ts";
 import { linkTo, place } from "../place.ts";
 import { sentence } from "../texts.ts";
 import { Advice } from "./advice.tsx";
-import { Command } from "./command.tsx";
+import { LossActions } from "./loss-actions.tsx";
 import { Mark, Time } from "./mark.tsx";
 
 /** More of them push the streams out of sight. */
@@ -45,7 +45,7 @@ export function ProblemDetails({ problem }: { readonly problem: Problem }) {
     <div class="problem">
       {first && kind !== "repository" && <p>{sentence(first)}</p>}
       {cause && <p class="cause">Cause: {sentence(cause, { isContinued: true })}</p>}
-      {kind === "history" && path ? <Undo path={path} hint={hint} /> : <Advice hint={hint} />}
+      {kind === "history" && (path || problem.incident) ? <LossActions problem={problem} /> : <Advice hint={hint} />}
       <More details={kind === "repository" ? details : more} />
       <p class="soft">
         {since && (
@@ -70,25 +70,5 @@ function More({ details }: { readonly details: readonly string[] }) {
         <p key={text}>{sentence(text)}</p>
       ))}
     </details>
-  );
-}
-
-function Undo({ path, hint }: { readonly path: readonly string[]; readonly hint: string }) {
-  const [undo, release] = [...hint.matchAll(/`(relight .*?)`(?=[.,]|$)/g)].map(([, command]) => command);
-  // The plan stands above, with its own button and command.
-  if (place.value.query.has("undo")) return null;
-  return (
-    <>
-      <p>Undo brings the messages back, and keeps what has come since. You see its plan first.</p>
-      <button type="button" class="main" onClick={() => location.assign(linkTo(path, { undo: "last" }))}>
-        Undo<span class="unseen"> the loss of {path.at(-1)}</span>
-      </button>
-      <details>
-        <summary>On the command line{release && ", or if it was intended"}</summary>
-        {undo && <Command text={undo} />}
-        {release && <p>If the change was intended, this ends the alarm:</p>}
-        {release && <Command text={release} />}
-      </details>
-    </>
   );
 }

@@ -32,6 +32,24 @@ export function Steps({ steps }: { readonly steps: readonly ClusterStep[] }) {
   );
 }
 
+const mostSteps = 30;
+
+/** A count, and the steps that need attention. */
+function ManySteps({ steps }: { readonly steps: readonly ClusterStep[] }) {
+  const those = (wanted: ClusterStep["state"]): readonly ClusterStep[] => steps.filter(({ state }) => state === wanted);
+  return (
+    <>
+      <Steps steps={[...those("failed"), ...those("blocked"), ...those("running")].slice(0, mostSteps)} />
+      <details>
+        <summary>
+          {those("done").length} of {steps.length} are done
+        </summary>
+        <Steps steps={steps} />
+      </details>
+    </>
+  );
+}
+
 /** A restore or a recovery, while it runs and afterwards. */
 export function JobProgress({ id }: { readonly id: string }) {
   const { document, trouble } = useDocument<JobDocument>(`jobs/${encodeURIComponent(id)}`);
@@ -47,7 +65,7 @@ export function JobProgress({ id }: { readonly id: string }) {
         ) : (
           <p class={job.state === "done" ? "note safe" : "soft"}>{inOwnZone(job.text)}</p>
         )}
-        <Steps steps={job.steps} />
+        {job.steps.length > mostSteps ? <ManySteps steps={job.steps} /> : <Steps steps={job.steps} />}
       </div>
     </section>
   );

@@ -4,7 +4,7 @@ import { BlockList, isIP } from "node:net";
 import { unescape as unescapeUrl } from "node:querystring";
 import type { Duplex } from "node:stream";
 import { createSecureContext, getCACertificates, type SecureContext } from "node:tls";
-import { RelightError } from "../../../errors.ts";
+import { RelightError } from "../errors.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -23,7 +23,7 @@ function configuredProxy(protocol: string, environment: Environment = process.en
   if (proxy && /^https?:$/.test(proxy.protocol)) return proxy;
   // The value may hold a password.
   throw new RelightError("USAGE", `${name} is not the address of an HTTP proxy`, {
-    hint: "Write it like http://proxy.example.com:3128. To reach the store without a proxy, list its host in NO_PROXY.",
+    hint: "Write it like http://proxy.example.com:3128. To reach a host without a proxy, list it in NO_PROXY.",
   });
 }
 

@@ -1,0 +1,57 @@
+import { execFile } from "node:child_process";
+import { RelightError } from "../../errors.ts";
+import { type AlarmOrigin, overText } from "../../maintenance/overview/alarm.ts";
+import { visibleText } from "../../text/visible-text.ts";
+import { jsonWithoutSecrets, withoutSecrets } from "../../text/without-secrets.ts";
+import type { PlacedCommand } from "../configuration/scalars.ts";
+import { plainAlarm, type SentAlarm, type SentNews } from "./messages.ts";
+
+const runMs = 30_000;
+
+/** Returns the `send` of a channel that runs a shell command for each alarm, and for each end of one. */
+export function commandSender(
+  { command, directory }: PlacedCommand,
+  origin: AlarmOrigin,
+): (news: SentNews) => Promise<void> {
+  // A message that fails halfway is sent again, but nobody should be paged twice.
+  const told = { began: new WeakSet<SentAlarm>(), ended: new WeakSet<SentAlarm>() };
+  return async (news) => {
+    if (news.began.length + news.ended.length === 0) return await findProgram({ command, directory });
+    for (const state of ["began", "ended"] as const) {
+      for (const alarm of news[state].filter((one) => !told[state].has(one))) {
+        const input = jsonWithoutSecrets({ type: "alarm", state, ...origin, ...plainAlarm(alarm) });
+        const title = visibleText(withoutSecrets(state === "began" ? alarm.text : overText(alarm))).slice(0, 200);
+        await runShell(command, directory, { input: `${input}\n`, env: { RELIGHT_ALARM: title } });
+        told[state].add(alarm);
+      }
+    }
+  };
+}
+
+/** To run the command would alert somebody. */
+async function findProgram({ command, directory }: PlacedCommand): Promise<void> {
+  const [program = "true"] = /^[\w./~-]+(?=\s|$)/.exec(command.trim()) ?? [];
+  await runShell(`${program.includes("/") ? "test -x" : "command -v"} ${program} || exit 127`, directory);
+}
+
+/** The error shows neither the command nor what it printed, because each may hold a token. */
+function runShell(script: string, cwd: string, { input = "", env = {} } = {}): Promise<void> {
+  const options = { cwd, env: { ...process.env, ...env }, timeout: runMs, killSignal: "SIGKILL" } as const;
+  return new Promise((resolve, reject) => {
+    const child = execFile("sh", ["-c", `exec >/dev/null 2>&1\n${script}`], options, (error) => {
+      if (!error) return resolve();
+      const { code, killed, signal } = error;
+      const ended = killed
+        ? `it did not end within ${runMs / 1_000} s`
+        : `it ended with ${signal ?? `exit code ${code}`}`;
+      reject(
+        new RelightError("CONNECT_FAILED", code === 127 ? "its program was not found" : ended, {
+          hint: "Run it by hand as the agent's user, in the directory of the agent's file.",
+          context: { exitCode: killed ? undefined : code },
+        }),
+      );
+    });
+    // A program need not read its input.
+    child.stdin?.on("error", () => {}).end(input);
+  });
+}

@@ -1,0 +1,30 @@
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
+import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
+import type { StreamRestoreResult } from "../../restore/restore-result.ts";
+import { foldedRemarks, manyMergesLines, manyMergesWarnings } from "../../restore/undo/many-merges.ts";
+import { countText } from "../../text/text.ts";
+import { printText } from "./print-text.ts";
+import { suggest } from "./suggest.ts";
+
+/** One plan for the merges of many streams. */
+export function printManyPlans(plans: readonly RestorePlan[]): void {
+  const lines = [...manyMergesLines(plans), ...manyMergesWarnings(plans).map((text) => `warning: ${text}`)];
+  printText(`The merge of ${countText(plans.length, "stream")}:\n${lines.map((line) => `  ${line}\n`).join("")}`);
+}
+
+/** The end of such a merge. Its failures were printed as they came. */
+export function printManyResults(results: readonly StreamRestoreResult[]): void {
+  const done = results.flatMap((one) => (one.status === "restored" ? one.done : []));
+  const skipped = results.flatMap((one) => (one.status === "skipped" && one.plan ? one.plan : []));
+  const messages = done.reduce((sum, { plan }) => sum + (plan.merge?.returning.messages ?? 0), 0);
+  printText(
+    `Merged ${done.length} of ${countText(results.length, "stream")}: ${countText(messages, "message")} came back.\n`,
+  );
+  if (skipped.length > 0) printText(`  Nothing had to come back into ${countText(skipped.length, "stream")}.\n`);
+  const notes = done.flatMap(({ plan: { stream }, outcome }) => outcome.notes.map((text) => ({ stream, text })));
+  for (const note of [...manyMergesWarnings(skipped), ...foldedRemarks(notes)]) printText(`  note: ${note}\n`);
+  for (const { safety } of done) if (safety) printText(`  A stream as it was is in ${safety}\n`);
+  if (done.some(({ safetySnapshot }) => safetySnapshot))
+    printText(suggest(hintWith`  The streams as they were are in held snapshots: ${suggested`relight snapshots`}\n`));
+}

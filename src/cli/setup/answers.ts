@@ -1,0 +1,90 @@
+import { resolve } from "node:path";
+import { stringify } from "yaml";
+import { type AgentSettings, readSettings } from "../../agent/configuration/settings.ts";
+import { isRelightError, RelightError } from "../../errors.ts";
+import { optionWords } from "../../hints/suggested-commands.ts";
+import { expandHome } from "../../jetstream/connection/file-reference.ts";
+import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
+import { isStoreUrl, storeOptions } from "../../repository/store/store-kinds.ts";
+import { requirePath } from "../../system/files/require-path.ts";
+import type { RepositoryFlags } from "../options/repository-options.ts";
+
+/** Keys of the agent's file, with their values. */
+export type Keys = Readonly<Record<string, string | boolean | readonly string[] | undefined>>;
+
+/** What a person has said, as the agent's file will say it. */
+export interface Answers {
+  readonly server: Keys;
+  readonly place: Keys;
+  readonly alarms: Keys;
+}
+
+/** The file lies elsewhere than the person stands. */
+export function absolute(path: string | undefined): string | undefined {
+  if (path) requirePath(path, "USAGE", "a password, key or certificate");
+  return path ? resolve(expandHome(path)) : undefined;
+}
+
+/** Throws USAGE for a flag that the file has no key for. */
+export function serverKeys(flags: ConnectionFlags): Keys {
+  const { context, server, user, password, token, jwt, seed, inboxPrefix, jsApiPrefix } = flags;
+  const [other] = optionWords({ jwt, seed, inboxPrefix, jsApiPrefix });
+  if (other) {
+    const hint = "Save it in a context of the nats CLI, and pass that with --context.";
+    throw new RelightError("USAGE", `the agent's file has no key for ${other}`, { hint });
+  }
+  return {
+    context: context ? (/\.json$/i.test(context) ? absolute(context) : context) : undefined,
+    server,
+    ...(password ? { user, password, token } : { token: user ?? token }),
+    creds: absolute(flags.creds),
+    nkey: absolute(flags.nkey),
+    "tls ca": absolute(flags.tlsca),
+    "tls cert": absolute(flags.tlscert),
+    "tls key": absolute(flags.tlskey),
+    "tls first": flags.tlsfirst,
+    "js domain": flags.jsDomain,
+  };
+}
+
+/** Settings from variables go into the file too, because a service does not have this shell's. */
+export function placeKeys(place: string, flags: RepositoryFlags): Keys {
+  const own = storeOptions.filter(({ key, words }) => key && !key.onlyForCopies && place.startsWith(`${words[0]}:`));
+  const settings = own.map(({ name, words, variables = [] }) => {
+    return [words.join(" "), flags[name] ?? variables.map((variable) => process.env[variable]).findLast(Boolean)];
+  });
+  return {
+    repository: isStoreUrl(place) ? place : absolute(place),
+    ...Object.fromEntries(settings),
+    "password file": absolute(flags.passwordFile),
+    "password command": flags.passwordCommand,
+    identity: flags.identity?.flatMap((path) => absolute(path) ?? []),
+    site: typeof flags.site === "string" ? flags.site : undefined,
+  };
+}
+
+export const hasAny = (keys: Keys): boolean => Object.values(keys).some(Boolean);
+
+/** The agent's file, in at most 25 lines. Pure. */
+export function fileText({ server, place, alarms }: Answers): string {
+  // The file would take a dollar sign for a variable. In a command, that is left to the shell.
+  const literal = (key: string, value: unknown): unknown =>
+    typeof value === "string" && !key.endsWith("command")
+      ? value.replace(/^\$(?=[a-z_]\w*$)|\$(?=\{)/gi, "$$$$")
+      : value;
+  const keys = { ...server, ...place, "lose at most": "15m", alarms: hasAny(alarms) ? alarms : undefined };
+  return `# Made by relight setup. "relight agent example" explains all keys.\n${stringify(keys, literal, { lineWidth: 0 })}`;
+}
+
+/** Reads the answers as the agent will, so that what is tried is what is written. Throws USAGE. */
+export function settingsOf(answers: Answers, file: string): AgentSettings {
+  try {
+    return readSettings(fileText({ ...answers, place: { repository: ".", ...answers.place } }), file);
+  } catch (error) {
+    if (!isRelightError(error, "CONFIGURATION_INVALID")) throw error;
+    const faults = error.context.faults as readonly { readonly text: string }[];
+    throw new RelightError("USAGE", faults.map(({ text }) => text).join("; "), {
+      hint: "Correct that, and try again.",
+    });
+  }
+}

@@ -1,0 +1,100 @@
+import { userOf } from "../../agent/agent-logins.ts";
+import type { AgentSettings } from "../../agent/configuration/settings.ts";
+import { missingReceiver, sendTestAlarm, type Tried, tryAll } from "../../agent/try-receivers.ts";
+import { backupToRepository } from "../../backup/repository/backup-to-repository.ts";
+import { drillRestore } from "../../drill/restore/drill-restore.ts";
+import { RelightError } from "../../errors.ts";
+import { logIn } from "../../jetstream/accounts/log-in.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { countText, shortNameList } from "../../text/text.ts";
+import { agentHost } from "../agent-host.ts";
+import { siteOfServers } from "../connect-site.ts";
+import { printNewSite } from "../output/site-notices.ts";
+import type { CommandContext } from "../perform-command.ts";
+import { tool } from "../version.ts";
+
+type SetupContext = CommandContext<Tried>;
+
+/** The drill shows that the way back works, and should not take long. The agent drills the other streams. */
+const mostDrilled = { streams: 20, messages: 1_000_000 };
+
+interface BackedUp {
+  readonly repository: Repository;
+  readonly entries: readonly StreamEntry[];
+}
+
+/** Backs up, restores in a drill, and sends a test alarm. Throws only CANCELLED. */
+export async function* firstRun(context: SetupContext, settings: AgentSettings): AsyncGenerator<Tried> {
+  const done: BackedUp[] = [];
+  yield* await tryAll(context, [["backup", () => backUp(context, settings, (one) => done.push(one))]]);
+  for (const one of done) {
+    const warning = "Check that this is the right account. The agent backs up and drills the streams that come later.";
+    if (one.entries.length === 0) yield { what: "drill", text: "there is no stream yet", warning, error: undefined };
+    else yield* await tryAll(context, [["drill", () => drill(context, one)]]);
+  }
+  const missing = missingReceiver(settings);
+  if (missing.length > 0) return yield* missing;
+  const page = (await agentHost.preparePage(settings)).address(settings.listen.port);
+  for (const one of await sendTestAlarm(context, settings, page)) yield { ...one, what: `test alarm to ${one.what}` };
+}
+
+async function backUp(
+  context: SetupContext,
+  settings: AgentSettings,
+  onDone: (done: BackedUp) => void,
+): Promise<string> {
+  const { signal, use } = context;
+  const sessions = await Array.fromAsync(settings.accounts, async (one) =>
+    use(await logIn({ signal }, { settings: userOf(one).settings() })),
+  );
+  const whole = await agentHost.openRepository(settings.repository);
+  const { repository, news } = await siteOfServers({ signal }, whole, sessions, { site: settings.siteName });
+  printNewSite(news);
+  const { results, losses } = await backupToRepository(repository, sessions, {
+    tool,
+    signal,
+    allowEmpty: true,
+    streams: settings.targets.streams ?? undefined,
+    exclude: settings.targets.exclude,
+    onRead: (done, total) => context.showProgress().update({ label: "streams", phase: "reading", done, total }),
+  });
+  const entries = results.map((one) => {
+    if (one.status === "failed") throw one.error;
+    return one.entry;
+  });
+  if (losses.length > 0) {
+    throw new RelightError(
+      "HISTORY_DIVERGED",
+      `earlier backups have what the server has lost: ${shortNameList(losses.map(keyOf))}`,
+      {
+        hint: "See how to bring it back: relight status",
+      },
+    );
+  }
+  onDone({ repository, entries });
+  return `${countText(entries.length, "stream")}, ${countText(
+    entries.reduce((sum, one) => sum + one.messages, 0),
+    "message",
+  )}`;
+}
+
+async function drill({ signal }: SetupContext, { repository, entries }: BackedUp): Promise<string> {
+  // An empty stream proves the least.
+  const sizeOf = ({ messages }: StreamEntry): number => messages || Number.MAX_SAFE_INTEGER;
+  let messages = 0;
+  const chosen = entries
+    .toSorted((a, b) => sizeOf(a) - sizeOf(b))
+    .filter((one, at) => {
+      messages += one.messages;
+      return at === 0 || (at < mostDrilled.streams && messages <= mostDrilled.messages);
+    });
+  const request = { snapshot: "latest", streams: chosen.map(keyOf), tool, signal, onEvent: () => {} };
+  const { passed, serverVersion } = await drillRestore(repository, request);
+  if (!passed)
+    throw new RelightError("RESTORE_MISMATCH", "not everything came back", {
+      hint: "See what differs: relight drill restore",
+    });
+  return `${chosen.length} of ${countText(entries.length, "stream")} restored into a nats-server ${serverVersion}, and all came back`;
+}

@@ -1,0 +1,81 @@
+import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { userOf } from "../../agent/agent-logins.ts";
+import type { AgentSettings } from "../../agent/configuration/settings.ts";
+import { receiverChecks } from "../../agent/try-receivers.ts";
+import { ignoring, RelightError } from "../../errors.ts";
+import { OpenAccounts } from "../../jetstream/accounts/open-accounts.ts";
+import { checkAccounts } from "../../maintenance/check/check-accounts.ts";
+import { seenPassword } from "../../repository/packs/seen-password.ts";
+import { Repository } from "../../repository/repository.ts";
+import { probeStore } from "../../repository/store/probe-store.ts";
+import type { Context } from "../../system/context.ts";
+import { givenUnlock, storeOf } from "../options/repository-options.ts";
+
+/** Makes the checks of `relight check` for the account, and describes it. Throws the first failure. */
+export async function tryServer(context: Context, { accounts }: AgentSettings): Promise<string> {
+  await using open = await OpenAccounts.open(context, { users: accounts.map(userOf) }, { purpose: "backup" });
+  const checks = await Array.fromAsync(checkAccounts(context, open, { allowEmpty: true }, []));
+  const failed = checks.find(({ error }) => error && error.code !== "STREAM_OFFLINE");
+  if (failed) throw failed.error;
+  return checks.find(({ name }) => name === "server")?.text ?? "it answers";
+}
+
+/** Tries the way to each receiver, and alerts nobody. Throws the first failure. */
+export async function tryReceivers(context: Context, settings: AgentSettings): Promise<string> {
+  return (await Array.fromAsync(receiverChecks(context, settings, ""), ([, attempt]) => attempt())).join("; ");
+}
+
+export interface TriedPlace {
+  readonly text: string;
+  /** It has no repository yet. */
+  readonly isEmpty: boolean;
+  /** What the password file has to hold. Undefined if the answers name a key, or the repository needs none. */
+  readonly password: string | undefined;
+}
+
+interface PasswordSources {
+  /** An earlier run may have left it. */
+  readonly passwordFile: string;
+  readonly ask?: (() => Promise<string>) | undefined;
+}
+
+/** Writes a small object there, and opens the repository if there is one. Throws WRONG_KEY, and the store's errors. */
+export async function tryPlace(
+  { repository }: AgentSettings,
+  sources: PasswordSources,
+  dryRun: boolean,
+): Promise<TriedPlace> {
+  const store = await storeOf(repository);
+  const config = await Repository.readConfig(store).catch(ignoring("REPOSITORY_NOT_FOUND"));
+  const namesKey = Boolean(repository.passwordFile ?? repository.passwordCommand ?? repository.identity);
+  const needsFile = !namesKey && config?.encryption !== "none";
+  const password = needsFile ? await choosePassword(sources, config && store.address) : undefined;
+  const unlock = password === undefined ? await givenUnlock(repository) : { password };
+  await (config ? Repository.open(store, unlock ?? {}) : Repository.refuseUsed(store));
+  if (!dryRun) await probeStore(store);
+  return {
+    text: `${store.address} ${config ? "has a repository" : "is empty"}${dryRun ? "" : ", and can be written"}`,
+    isEmpty: !config,
+    password,
+  };
+}
+
+/** `existing`: the address of the repository that it has to open. */
+async function choosePassword({ passwordFile, ask }: PasswordSources, existing: string | undefined): Promise<string> {
+  const inVariable = (await givenUnlock({}))?.password;
+  const inFile = existsSync(passwordFile) ? (await givenUnlock({ passwordFile }))?.password : undefined;
+  if (inVariable && inFile && seenPassword(inVariable) !== seenPassword(inFile)) {
+    throw new RelightError("USAGE", `RELIGHT_PASSWORD and ${passwordFile} hold different passwords`, {
+      hint: "Unset the variable, or choose another directory with --config.",
+    });
+  }
+  const password = inFile ?? inVariable ?? (existing ? await ask?.() : strongPassword());
+  if (password !== undefined) return password;
+  throw new RelightError("WRONG_KEY", `${existing} has a repository already, which needs its password`, {
+    hint: "Pass --password-file, or name an empty place.",
+  });
+}
+
+/** 128 bits, in groups that can be read aloud and typed on any keyboard. */
+const strongPassword = (): string => Array.from({ length: 8 }, () => randomBytes(2).toString("hex")).join("-");

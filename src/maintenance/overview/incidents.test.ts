@@ -1,0 +1,42 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { belongsTo, type FoundLoss, incidentsOf } from "./incidents.ts";
+
+function loss(key: string, code = "went-back", minute = 0): FoundLoss {
+  const [account = "", stream = ""] = key.split("/");
+  return { account, stream, code, at: new Date(minute * 60_000).toISOString() };
+}
+
+/** The streams that the id of each incident means. */
+function grouped(losses: readonly FoundLoss[], isWholeSite = false, later = losses): readonly (readonly string[])[] {
+  const ids = new Set([...incidentsOf(losses, isWholeSite).values()].map(({ id }) => id));
+  return [...ids].map((id) => later.filter((one) => belongsTo(id, one)).map(keyOf));
+}
+
+describe("an incident", () => {
+  const together = [loss("APP/B", "vanished", 60), loss("APP/A", "created-anew", 65)];
+
+  it("leaves out purges, earlier losses and other accounts", () => {
+    const others = [loss("APP/OLD"), loss("APP/PURGED", "messages-lost", 60), loss("SHOP/C", "went-back", 60)];
+    assert.deepEqual(grouped([...together, ...others]), [["APP/B", "APP/A"]]);
+  });
+
+  it("still means the rest of its streams, and none that was lost after it was told", () => {
+    assert.deepEqual(grouped(together, false, [...together.slice(1), loss("APP/LATE", "vanished", 66)]), [["APP/A"]]);
+    assert.equal(belongsTo("ORDERS", loss("APP/ORDERS")), false);
+  });
+
+  it("is not one stream that was lost twice", () => {
+    assert.deepEqual(grouped([loss("APP/A", "vanished"), loss("APP/A", "created-anew", 5)]), []);
+  });
+
+  it("may be of several accounts of a whole site", () => {
+    assert.deepEqual(grouped([loss("APP/A"), loss("SHOP/B")], true), [["APP/A", "SHOP/B"]]);
+  });
+
+  it("may be many purges, but not a few", () => {
+    const purges = [..."ABCD"].map((name) => loss(`APP/${name}`, "messages-lost"));
+    assert.deepEqual([grouped(purges), grouped(purges.slice(1))], [[purges.map(keyOf)], []]);
+  });
+});

@@ -1,0 +1,35 @@
+import { useEffect, useState } from "preact/hooks";
+import type { RestorePlanDocument } from "../../server/api.ts";
+import { TroubleNote } from "../parts/mark.tsx";
+import { JobProgress } from "../parts/steps.tsx";
+import { linkTo, place } from "../place.ts";
+import { ask } from "../server.ts";
+import { RestorePlan } from "../stream/restore-plan.tsx";
+import { useAction } from "../use-document.ts";
+
+/** One plan for all streams that were lost together, and then its job. */
+export function IncidentPage({ mayRestore }: { readonly mayRestore: boolean }) {
+  const { query } = place.value;
+  const [incident, job] = [query.get("id"), query.get("job")];
+  const [plan, setPlan] = useState<RestorePlanDocument>();
+  const { run, trouble } = useAction();
+  useEffect(() => {
+    setPlan(undefined);
+    const request = { method: "POST", body: { incident } } as const;
+    if (!job) void run(async () => setPlan(await ask<RestorePlanDocument>("undo/plan", request)));
+  }, [incident, job]);
+  return (
+    <div class="several">
+      <div class="headline">
+        <h1 id="title">Undo the incident</h1>
+        <p>
+          <a href={linkTo([])}>Back to all streams</a>
+        </p>
+      </div>
+      <TroubleNote trouble={trouble} />
+      {job && <JobProgress id={job} />}
+      {!job && !plan && !trouble && <p role="status">Planning …</p>}
+      {!job && plan && <RestorePlan plan={plan} mayRestore={mayRestore} action="Undo" isMerge />}
+    </div>
+  );
+}
