@@ -42,7 +42,7 @@ function suggestedIn(source: string): readonly string[] {
     /(?:shellCommand|suggested)`(relight (?:[^`$]|\$\{\{[^}]*\}\}|\$\{[^`}]*\})*)`/g,
     (_, template: string) => {
       // A command whose name is a value cannot be checked here.
-      if (!template.startsWith("relight $")) built.push(flat(template));
+      if (!/^relight (help )?\$/.test(template)) built.push(flat(template));
       return "";
     },
   );

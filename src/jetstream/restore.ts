@@ -1,4 +1,4 @@
-import { RelightError } from "../errors.ts";
+import { isRelightError, RelightError } from "../errors.ts";
 import { type Context, uncancelled } from "../system/context.ts";
 import { pause, retry } from "../system/until.ts";
 import { hasErrCode } from "./api-error.ts";
@@ -124,8 +124,9 @@ async function requestRestore(context: Context, api: JetStreamApi<Wire>, config:
 const misplaced = (stream: string): RelightError =>
   new RelightError("RESTORE_FAILED", `the cluster gave the restore of "${stream}" to a server that is down`, {
     context: { stream, isMisplaced: true },
-    hint: "Run the command again. relight cluster status names the servers that are down.",
+    hint: misplacedHint,
   });
+const misplacedHint = "Run the command again. relight cluster status names the servers that are down.";
 
 /** Deletes the name that our stalled request has taken. Returns false if that fails, or if a stream has the name. */
 async function freeName(context: Context, api: JetStreamApi<Wire>, stream: string): Promise<boolean> {
@@ -143,7 +144,15 @@ async function freeName(context: Context, api: JetStreamApi<Wire>, stream: strin
 }
 
 function refused(config: StreamConfig, error: unknown): unknown {
-  const { name: stream } = config;
+  const { name: stream, num_replicas = 1 } = config;
+  // Since 2.15 the other replicas wait in silence for the server that the cluster prefers, even if that has died.
+  if (isRelightError(error, "TIMEOUT") && num_replicas > 1) {
+    return new RelightError("TIMEOUT", error.message, {
+      cause: error,
+      context: { ...error.context, isMisplaced: true },
+      hint: misplacedHint,
+    });
+  }
   if (!(error instanceof RelightError) || error.code !== "API_ERROR") return error;
   const errCode = error.context.errCode;
   if (typeof errCode === "number" && nameTakenCodes.includes(errCode)) {

@@ -1,5 +1,6 @@
 import { RelightError } from "../errors.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
+import { onceKnown } from "../jetstream/once-known.ts";
 import type { Session } from "../jetstream/session.ts";
 import { type Context, clockOf, type EventContext, uncancelled } from "../system/context.ts";
 import { configToSend, lateConsumers, setInterestRetention } from "./plan/interest-last.ts";
@@ -11,7 +12,7 @@ import type { RestorePlan, StreamRestoreEvent } from "./plan/restore-plan.ts";
 import { proveWorkQueue } from "./publish/prove-work-queue.ts";
 import { publishRestore } from "./publish/publish-restore.ts";
 import { recreateConsumers, resetInMemory } from "./publish/recreate-consumers.ts";
-import { onceKnown, proveAfterLostAnswer, proveRestored, type ReadBack, settleConfig } from "./send/read-back.ts";
+import { proveAfterLostAnswer, proveRestored, type ReadBack, settleConfig } from "./send/read-back.ts";
 import { removeHalfMade, withMixedVersionsHint } from "./send/remove-half-made.ts";
 import { scaleUp, withOneReplica } from "./send/scale-up.ts";
 import { PlanChanged, type SendBackupOptions, sendBackup } from "./send/send-backup.ts";
@@ -112,7 +113,8 @@ async function transfer(
   const answered = clockOf(options).now();
   if (sent !== config) await scaleUp(session, prepared, config, uncancelled(options));
   // The update that opens a closed stream does the same.
-  if (plan.settleConfig && !prepared.closing) await onceKnown(session, () => settleConfig(session, config), options);
+  if (plan.settleConfig && !prepared.closing)
+    await onceKnown(session.api, () => settleConfig(session, config), options);
   await recreateConsumers(session.api, config, { ...prepared.facts, consumers: lateConsumers(prepared) });
   if (!options.isSent) await resetInMemory(session.api, prepared);
   const isReplicatedQueue = config.retention === "workqueue" && (config.num_replicas ?? 1) > 1;
@@ -123,7 +125,7 @@ async function transfer(
       ? await proveWorkQueue(options, session, prepared)
       : (late ?? (await proveRestored(session, prepared, options)));
   if (config === given.plan.config) return withDeletions(proven, prepared, answered);
-  await onceKnown(session, () => setInterestRetention(session, prepared, options), options);
+  await onceKnown(session.api, () => setInterestRetention(session, prepared, options), options);
   return withDeletions(await proveRestored(session, prepared, options), prepared, answered);
 }
 

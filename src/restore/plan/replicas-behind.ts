@@ -1,6 +1,7 @@
 import type { ClusterInfo, ConsumerInfo, ReplicaInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { keepsUp } from "../../jetstream/keeps-up.ts";
+import { onceKnown } from "../../jetstream/once-known.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { pause, until } from "../../system/until.ts";
@@ -39,9 +40,9 @@ export async function replicasBehind(
   // After a wait, check twice: a replica receives an entry shortly before it applies it.
   for (let [waited, right] = [false, 0]; ; waited = true) {
     const started = clock.monotonic();
-    const info = await api.streamInfo(stream);
+    const info = await onceKnown(api, () => api.streamInfo(stream), context);
     if ((info.cluster?.replicas ?? []).length === 0) return undefined;
-    const { consumers } = await api.consumers(stream);
+    const { consumers } = await onceKnown(api, () => api.consumers(stream), context);
     const { text, worthWaiting } = replicaLag(info, consumers);
     right = text === undefined ? right + 1 : 0;
     if (right > (waited ? 1 : 0)) return undefined;
@@ -66,7 +67,7 @@ export async function awaitQuorum(
 ): Promise<void> {
   // Publishers wait meanwhile, so the pauses are short.
   const patience = { withinMs: leftMs, everyMs: 10, longestPauseMs: 50 };
-  await until(uncancelled(context), patience, () => api.streamInfo(stream), hasQuorum);
+  await until(uncancelled(context), patience, () => onceKnown(api, () => api.streamInfo(stream), context), hasQuorum);
 }
 
 function hasQuorum({ cluster, config }: StreamInfo): boolean {

@@ -1,15 +1,14 @@
 import { isRelightError, RelightError } from "../../errors.ts";
-import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { onceKnown } from "../../jetstream/once-known.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { timings } from "../../jetstream/timings.ts";
 import { type Context, uncancelled } from "../../system/context.ts";
-import { type Patience, retry, until } from "../../system/until.ts";
+import { type Patience, until } from "../../system/until.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { awaitConsumers } from "./await-consumers.ts";
 import { type RestoreOutcome, verifyRestored } from "./verify-restored.ts";
@@ -27,7 +26,7 @@ export async function proveRestored(
   prepared: PreparedRestore,
   context: Context = {},
 ): Promise<ReadBack> {
-  const found = await onceKnown(session, () => readBack(uncancelled(context), session, prepared), context);
+  const found = await onceKnown(session.api, () => readBack(uncancelled(context), session, prepared), context);
   if (found.outcome.mismatches.length > 0) throw mismatch(prepared.plan.stream, found.outcome);
   return found;
 }
@@ -119,17 +118,6 @@ function mismatch(stream: string, outcome: RestoreOutcome): RelightError {
   return new RelightError("RESTORE_MISMATCH", `restore of "${stream}": ${outcome.mismatches.join("; ")}`, {
     context: { stream, mismatches: outcome.mismatches },
   });
-}
-
-/**
- * Sends requests about a stream that was just restored. A server of the cluster that lags behind may still answer
- * "stream not found", so they are repeated for a while.
- */
-export function onceKnown<T>({ api }: Session, requests: () => Promise<T>, context: Context = {}): Promise<T> {
-  if (!api.connection.info?.cluster) return requests();
-  const isUnknown = (error: unknown): boolean =>
-    isRelightError(error) && error.context.errCode === ApiErrorCode.streamNotFound;
-  return retry(uncancelled(context), timings.assignment, requests, isUnknown);
 }
 
 /**

@@ -6,6 +6,7 @@ import { asideStage } from "../../jetstream/aside.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { onceKnown } from "../../jetstream/once-known.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
@@ -18,7 +19,6 @@ import { lateConsumers } from "../plan/interest-last.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { awaitQuorum, mergeWait } from "../plan/replicas-behind.ts";
 import { awaitConsumers } from "./await-consumers.ts";
-import { onceKnown } from "./read-back.ts";
 
 const atOnce = 16;
 
@@ -127,7 +127,7 @@ export async function addReplicas(
   context: Context = {},
 ): Promise<void> {
   const { api } = session;
-  await onceKnown(session, () => api.updateStream(config), context).catch(async (error: unknown) => {
+  await onceKnown(session.api, () => api.updateStream(config), context).catch(async (error: unknown) => {
     const info = isRelightError(error, "TIMEOUT") ? await api.findStream(config.name) : undefined;
     if (info?.config.num_replicas !== config.num_replicas) throw error;
   });

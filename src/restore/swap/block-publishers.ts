@@ -2,10 +2,10 @@ import { headers } from "@nats-io/nats-core";
 import { isRelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { setAside, withoutAside } from "../../jetstream/aside.ts";
+import { onceKnown } from "../../jetstream/once-known.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Context } from "../../system/context.ts";
 import { until } from "../../system/until.ts";
-import { onceKnown } from "../send/read-back.ts";
 import { isBlockable } from "./closed-config.ts";
 import { findLed } from "./find-led.ts";
 import { stillChanging } from "./swap-errors.ts";
@@ -43,7 +43,7 @@ export async function blockPublishers(context: Context, session: Session, { conf
 
 /** Gives a stream its real configuration, so that it takes messages. Throws what the API throws. */
 export const openStream = (session: Session, config: StreamConfig): Promise<StreamInfo> =>
-  onceKnown(session, () => update(session, config));
+  onceKnown(session.api, () => update(session, config));
 
 /** An update does no harm if it is repeated, so a timeout is answered with another one. */
 async function update({ api }: Session, config: StreamConfig): Promise<StreamInfo> {

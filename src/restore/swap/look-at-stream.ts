@@ -6,20 +6,33 @@ import { comparedStream, differingFields } from "../../jetstream/compared-config
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { mayGetMessages } from "../../jetstream/link-limit.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { timings } from "../../jetstream/timings.ts";
 import { type Context, clockOf } from "../../system/context.ts";
+import { until } from "../../system/until.ts";
 import { isUnopened } from "./closed-config.ts";
 import { findOrFree } from "./contested-name.ts";
 import { findLed } from "./find-led.ts";
 import type { LiveStream } from "./next-step.ts";
 import { markOf } from "./stream-mark.ts";
-import { allOf, hasDeleted, planOf, savedStreams } from "./swap-facts.ts";
+import { allOf, hasDeleted, planOf, savedStreams, since } from "./swap-facts.ts";
 import type { ServerFact } from "./swap-job.ts";
 
 /** An answer that took longer may be from before a sleep of this process. */
 const freshMs = 250;
 
 /** The stream as its leader has it now, or undefined if the name is free. Throws what `findLed` throws. */
-export async function findFresh(
+export function findFresh(
+  context: Context,
+  session: Session,
+  facts: readonly ServerFact[],
+): Promise<StreamInfo | undefined> {
+  const ask = (): Promise<StreamInfo | undefined> => askFresh(context, session, facts);
+  // A server that lags behind says "not found" of a new stream, and that can be the meta leader.
+  const isNew = allOf(since(facts, "planned", "deleting"), "restored").length > 0;
+  return isNew && session.api.topology !== "standalone" ? until(context, timings.assignment, ask) : ask();
+}
+
+async function askFresh(
   context: Context,
   session: Session,
   facts: readonly ServerFact[],
