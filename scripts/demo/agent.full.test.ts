@@ -53,8 +53,9 @@ it("npm run demo -- agent lets a person cause accidents and undo them on its pag
     assert.match(backups.flatMap(({ notes }) => notes).join(), /PAYMENTS/);
 
     const request = { account: "$G", stream: "ORDERS", others: ["PAYMENTS", "SENSORS"], at: null, merge: true };
-    const { plan, confirm, refusals, command } = await demo.ask<RestorePlanDocument>("restore/plan", request);
+    const { plan, confirm, refusals, warnings, command } = await demo.ask<RestorePlanDocument>("restore/plan", request);
     assert.deepEqual([confirm, refusals], ["3 streams", []]);
+    assert.notEqual(plan, "", warnings.join());
     assert.match(command, /^relight restore latest '\$G\/ORDERS' '\$G\/PAYMENTS' '\$G\/SENSORS' --if-exists merge/);
     const { id } = await demo.ask<JobDocument>("restore", { plan, confirm });
     await eventually(async () => {

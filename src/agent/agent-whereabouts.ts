@@ -11,15 +11,15 @@ export function accountSettings(
   { newest }: RepositoryFacts,
   account: string | null,
 ): AccountSettings | undefined {
-  const known = newest.targets?.content.accounts.find(({ name }) => name === account);
+  const stored = newest.targets?.content.accounts ?? [];
+  // The first alarm or undo may come before the agent has stored the name of its only account.
+  if (account !== null && accounts.length === 1 && stored.every(({ name }) => name === null)) return accounts[0];
+  const known = stored.find(({ name }) => name === account);
   return accounts.find(({ label }) => label === known?.label);
 }
 
 /** The flags that lead a command to the agent's repository, and to an account. Pure. */
 export function agentWhereabouts(settings: AgentSettings, facts: RepositoryFacts, account: string | null): Whereabouts {
-  // The first alarm may come before the agent has stored the name of its only account.
-  const isUnnamed = facts.newest.targets?.content.accounts.every(({ name }) => name === null) ?? false;
-  const only = account !== null && isUnnamed && settings.accounts.length === 1 ? settings.accounts[0] : undefined;
   const repository = placeWords(settings);
   const { site, file } = settings;
   if (site?.allAccounts)
@@ -27,7 +27,7 @@ export function agentWhereabouts(settings: AgentSettings, facts: RepositoryFacts
   return {
     file,
     repository,
-    connection: wordsFor(settings, (accountSettings(settings, facts, account) ?? only)?.connection),
+    connection: wordsFor(settings, accountSettings(settings, facts, account)?.connection),
   };
 }
 

@@ -64,7 +64,8 @@ it("goes on with the other accounts of a cluster that deletes, expires and revok
   await bothHave(5);
   follower.child.kill("SIGINT");
   const [followed, worked] = await Promise.all([follower.ended, agent.stop()]);
-  assert.deepEqual([followed.code, worked.code], [0, 0]);
+  // Nobody can tell whether the refused accounts have more messages.
+  assert.deepEqual([followed.code, worked.code], [3, 3]);
   assert.match(followed.stderr, /EXPIRED.*the server refuses the user now/);
 
   const { stdout } = await relight(3, "backup", site.flags);
