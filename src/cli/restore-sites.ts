@@ -6,14 +6,18 @@ import type { CommandContext } from "./perform-command.ts";
 /**
  * Returns a function that opens the repository for a restore onto some servers. Only its first call counts. Without
  * servers it asks through the system account. It throws what `sitesOfRestore` and `openWhole` throw.
+ *
+ * This returns once another thread derives the key, so load code and connect afterwards. Loading would delay that start.
  */
-export function restoreSites(
+export async function restoreSites(
   { command, signal }: Pick<CommandContext, "command" | "signal">,
   flags: RepositoryFlags & { readonly dryRun?: boolean | undefined },
-): (servers?: AccountSource) => Promise<ChosenSites> {
-  // The key from a password takes as long as connecting. A question for it waits until the server has answered.
-  const opening = flags.passwordFile || process.env.RELIGHT_PASSWORD ? openWhole(flags) : undefined;
-  opening?.catch(() => {});
+): Promise<(servers?: AccountSource) => Promise<ChosenSites>> {
+  const deriving = Promise.withResolvers<void>();
+  // A question for the password waits until the server has answered.
+  const isGiven = flags.passwordFile || process.env.RELIGHT_PASSWORD;
+  const opening = isGiven ? openWhole(flags, { meanwhile: deriving.resolve }) : undefined;
+  await Promise.race([deriving.promise, opening?.catch(() => {})]);
   const choose = async (servers: AccountSource | undefined): Promise<ChosenSites> => {
     const { sitesOfRestore } = await import("./connect-site.ts");
     const whole = await (opening ?? openWhole(flags));

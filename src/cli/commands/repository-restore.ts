@@ -149,14 +149,14 @@ async function meantStreams(
   return await lostStreams(repository, lost, named);
 }
 
-function restoreOne(
+async function restoreOne(
   context: CommandContext<AccountEvent>,
   { snapshot, typed, streams }: Named,
   flags: Flags,
 ): Promise<RestoredAccount> {
   const { command } = context;
   const { at, salvage } = flags;
-  const sites = restoreSites(context, flags);
+  const sites = await restoreSites(context, flags);
   const safetyDirectory = flags.safetyDir ?? besideRepository(flags);
   const suggested = restoreCommand(command, undefined, undefined, [typed, ...streams]);
   // A shard continues with the same command.
@@ -167,7 +167,7 @@ function restoreOne(
     const { repository } = await sites();
     return { repository, snapshot, at, streams: await meantStreams(repository, streams, flags) };
   };
-  return withSession(context, { pending, restores }, async ({ session, ...opened }) => {
+  return await withSession(context, { pending, restores }, async ({ session, ...opened }) => {
     const { restoreAccount } = await import("../../restore/repository/restore-account.ts");
     const { accountNameOf } = await import("../../jetstream/accounts/account-name.ts");
     const { connectedAs } = await import("../../jetstream/connected-as.ts");
@@ -206,10 +206,11 @@ async function restoreAll(
   collectSooner();
   const { command, signal, use } = context;
   const { at, salvage, first, dryRun, whatFits, parallel, mapAccount } = flags;
+  const sites = await restoreSites(context, flags);
   const { openSite } = await import("../open-site.ts");
   const { restoreAllAccounts } = await import("../../restore/repository/restore-all-accounts.ts");
   const access = use(await openSite(command, signal));
-  const { repository, route } = await restoreSites(context, flags)(access);
+  const { repository, route } = await sites(access);
   return await restoreAllAccounts(context, access, repository, {
     route,
     snapshot,

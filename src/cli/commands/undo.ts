@@ -103,9 +103,9 @@ function checkFlags(stream: string | undefined, { to, key }: Flags): void {
 async function undo(context: CommandContext<UndoEvent>, stream: string | undefined, flags: Flags): Promise<UndoResult> {
   keepHeapSmall();
   const { command, signal, use, onEvent } = context;
-  const { listAccidents, undoStream } = await import("../run-undo.ts");
   // A list of accidents changes nothing.
-  const sites = restoreSites(context, { ...flags, dryRun: flags.dryRun || stream === undefined });
+  const sites = await restoreSites(context, { ...flags, dryRun: flags.dryRun || stream === undefined });
+  const { listAccidents, undoStream } = await import("../run-undo.ts");
   const open = async (servers?: AccountSource): Promise<ChosenSites> => {
     const { acrossSites, isGuarded } = await import("../../restore/choose/choose-sites.ts");
     const chosen = await sites(servers);
