@@ -84,9 +84,8 @@ export class ArchiveReading implements RunningCheck {
         if (bytesRead === 0) throw new RelightError("FILE_SYSTEM", `${path} became shorter`);
         const decrypted = cipher?.apply(piece.subarray(0, bytesRead), position);
         position += bytesRead;
-        this.#inspector.push(decrypted ?? piece.subarray(0, bytesRead));
+        for (const _step of this.#inspector.pushInSteps(decrypted ?? piece.subarray(0, bytesRead))) await sink.room();
         if (decrypted) freeMemory(decrypted);
-        await sink.room();
       } else if (this.#state === "complete") {
         return { report: this.#inspector.end(), sha256: "", bytes: position };
       } else {

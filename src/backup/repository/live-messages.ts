@@ -6,6 +6,7 @@ import { timings } from "../../jetstream/timings.ts";
 import { untilLed } from "../../jetstream/until-led.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { Context } from "../../system/context.ts";
+import { readBlocks, suitsBlocks } from "./read-blocks.ts";
 import { type MessageSink, readFromSequence } from "./read-messages.ts";
 
 /** The maximum number of passes if messages vanish before they are read. Each pass is shorter than the last. */
@@ -53,6 +54,8 @@ export async function readExactly(
     if (reading > 0) seen = await seeStream(session, first.info.config.name, now, { signal, clock });
     const exact = await exactState(session, seen, { known, now });
     if (exact === undefined) return undefined;
+    if (next === 0 && suitsBlocks(session.api, exact.info))
+      next = await readBlocks({ signal, clock }, session, exact, sink);
     await readFromSequence(session, exact.info, next, { sink, signal });
     next = Math.max(next, exact.info.state.last_seq + 1);
     if (exact.live.difference(stored()).count === 0) return exact;

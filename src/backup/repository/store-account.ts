@@ -7,6 +7,7 @@ import { inParallel, inTurns, type Turns } from "../../system/in-parallel.ts";
 import { type AccountStreams, accountStreams, type BackupSelection, type FailedStream } from "./account-streams.ts";
 import { bytesAbove } from "./bytes-above.ts";
 import type { FollowedLosses } from "./followed-losses.ts";
+import { suitsBlocks } from "./read-blocks.ts";
 import type { StoreContext } from "./store-context.ts";
 import { type StoredInRun, storeStream } from "./store-stream.ts";
 
@@ -85,6 +86,9 @@ export async function storeAccount(
   };
   const kindOf = (info: StreamInfo): keyof typeof lanes => {
     if (context.run.messages.isLean && newBytes(info) > heavyBytes) return "heavy";
+    // Each snapshot takes some 20 MiB of memory, and one keeps the threads busy.
+    const isNew = !known.has(keyOf({ account, stream: info.config.name }));
+    if (isNew && suitsBlocks(context.session.api, info)) return "heavy";
     return info.state.bytes > smallBytes ? "large" : "small";
   };
   const lanes = { heavy: 1, large: atOnce, small: smallAtOnce };

@@ -80,6 +80,11 @@ export class ArchiveInspector {
     this.#walk.push(bytes);
   }
 
+  /** See {@link ArchiveWalk.pushInSteps}. */
+  pushInSteps(bytes: Uint8Array): Iterable<void> {
+    return this.#walk.pushInSteps(bytes);
+  }
+
   /** Ends the input. Throws ARCHIVE_DAMAGED if the archive is not complete. */
   end(): ArchiveReport {
     this.#walk.end();

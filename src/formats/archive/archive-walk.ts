@@ -89,12 +89,20 @@ export class ArchiveWalk {
 
   /** Takes the next compressed bytes, cut anywhere, and does not keep them. */
   push(bytes: Uint8Array): void {
-    this.#guarded(() => {
-      for (let at = 0; at < bytes.length; ) {
+    for (const _chunk of this.pushInSteps(bytes));
+  }
+
+  /** Like {@link push}, but yields after each S2 chunk, so that a sink can catch up. A few bytes can decode to very many. */
+  *pushInSteps(bytes: Uint8Array): Generator<void> {
+    let at = 0;
+    do {
+      this.#guarded(() => {
+        if (at === bytes.length) return;
         at += this.#decoder.push(at === 0 ? bytes : bytes.subarray(at));
         this.#advance();
-      }
-    });
+      });
+      yield;
+    } while (at < bytes.length);
   }
 
   /** Ends the input. Throws ARCHIVE_DAMAGED if the archive is not complete. */

@@ -64,6 +64,11 @@ export class LiveReader {
     this.#walk.push(bytes);
   }
 
+  /** See {@link ArchiveWalk.pushInSteps}. */
+  pushInSteps(bytes: Uint8Array): Iterable<void> {
+    return this.#walk.pushInSteps(bytes);
+  }
+
   /** Ends the input. */
   end(): void {
     this.#walk.end();

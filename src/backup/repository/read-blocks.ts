@@ -1,0 +1,90 @@
+import { ignoring } from "../../errors.ts";
+import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import { LiveReader } from "../../formats/archive/live-reader.ts";
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { snapshotStream } from "../../jetstream/snapshot.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
+import { type Context, clockOf } from "../../system/context.ts";
+import type { MessageSink } from "./read-messages.ts";
+
+/** For a smaller stream, the server saves less than a tenth of a second. */
+const leastBytes = 64 * 1024 * 1024;
+/** A delivery costs the server by the message, and a snapshot by the byte. They cost the same at about this size. */
+const mostMessageBytes = 1024;
+/** A server makes one snapshot of a stream at a time, and may refuse deletions meanwhile. So a slower one is given up. */
+const pace = { bytesPerMs: 20_000, afterMs: 5_000 };
+
+/** Whether a whole stream should be read by {@link readBlocks}. Pure. */
+export function suitsBlocks(
+  { serverVersion, topology }: Pick<JetStreamApi, "serverVersion" | "topology">,
+  { config, state }: StreamInfo,
+): boolean {
+  const { writes, endStatus: hasFlowControl, snapshotBlocksDeletes } = versionRules(serverVersion);
+  // Behind a leaf connection, the version is that of another server.
+  if (writes !== "v1" || !hasFlowControl || topology === "unknown" || config.storage === "memory") return false;
+  const deletesItself = removesAcknowledged(config) || config.allow_msg_ttl || config.allow_msg_schedules;
+  // Only the leader would refuse a deletion, so its replicas would differ afterwards.
+  const mayDiverge = (config.num_replicas ?? 1) > 1 && !config.deny_delete;
+  const isCheaper = state.bytes >= leastBytes && state.bytes / state.messages <= mostMessageBytes;
+  return isCheaper && !(snapshotBlocksDeletes && (deletesItself || mayDiverge));
+}
+
+/** Reading by sequence either gets past these, or explains them. */
+const ofSnapshot = ignoring(
+  "SNAPSHOT_FAILED",
+  "SNAPSHOT_STALLED",
+  "SNAPSHOT_INCOMPLETE",
+  "SNAPSHOT_UNSUPPORTED",
+  "ARCHIVE_DAMAGED",
+  "PERMISSION_DENIED",
+  "CONNECTION_LOST",
+  "STREAM_OFFLINE",
+  "JETSTREAM_UNAVAILABLE",
+);
+
+/**
+ * Reads the `live` messages from a snapshot while it arrives. Before 2.15 a server copies its blocks for that, which is
+ * cheaper than delivering many small ones. The sink gets verified messages from the first one on, with none left out.
+ *
+ * Returns the sequence from which the caller reads on. That is early if the snapshot lacks a message, fails or is slow.
+ * Throws STREAM_NOT_FOUND, CANCELLED, and what the sink throws.
+ */
+export async function readBlocks(
+  context: Context,
+  { dedicate, apiOptions }: Session,
+  { info, live }: { readonly info: StreamInfo; readonly live: SequenceRanges },
+  sink: MessageSink,
+): Promise<number> {
+  const clock = clockOf(context);
+  const taken = { count: 0, last: 0 };
+  let hasGap = false;
+  const messages = (batch: EntryBatch): void => {
+    const last = batch.rows.sequence[batch.count - 1] as number;
+    hasGap ||= live.countUpTo(last) !== taken.count + batch.count;
+    if (hasGap) return;
+    [taken.count, taken.last] = [taken.count + batch.count, last];
+    sink.messages(batch);
+  };
+  // The last message is left to the caller, whose reading ends with the check that this is still the same stream.
+  const reader = new LiveReader({ live: live.upTo(live.last - 1) }, { messages });
+  // An account may have no connection left.
+  const connection = await dedicate().catch(ignoring());
+  if (!connection) return 0;
+  try {
+    const options = { ...apiOptions, ...context, consumers: false, reuseMemory: true };
+    const began = clock.monotonic();
+    for await (const chunk of (await snapshotStream(connection, info.config.name, options)).chunks) {
+      for (const _step of reader.pushInSteps(chunk)) await sink.room();
+      if (hasGap || clock.monotonic() - began > pace.afterMs + reader.decodedBytes / pace.bytesPerMs) break;
+    }
+  } catch (error) {
+    ofSnapshot(error);
+  } finally {
+    await connection.close();
+  }
+  return taken.last + 1;
+}
