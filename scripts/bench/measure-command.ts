@@ -6,6 +6,8 @@ export interface Measured {
   readonly seconds: number;
   /** User and system time in seconds. On a busy machine it is more reliable than the wall time. */
   readonly cpu: number;
+  /** The part of `cpu` that the main thread has used. More cores cannot make a command quicker than this. */
+  readonly mainCpu: number;
   /** Peak resident memory in bytes. */
   readonly peak: number;
   readonly code: number;
@@ -16,15 +18,19 @@ export interface Measured {
 export const limitSeconds = 600;
 
 /** What a process has used so far. Undefined if it has ended, or if this is not Linux. */
-export function usageOf(pid: number): Pick<Measured, "cpu" | "peak"> | undefined {
+export function usageOf(pid: number): Pick<Measured, "cpu" | "mainCpu" | "peak"> | undefined {
   try {
     const peak = Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1] ?? 0) * 1024;
-    // These fields follow the program's name in brackets. Times are in hundredths of a second.
-    const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)?.split(" ") ?? [];
-    return { cpu: (Number(fields[11]) + Number(fields[12])) / 100, peak };
+    return { cpu: cpuOf(`/proc/${pid}`), mainCpu: cpuOf(`/proc/${pid}/task/${pid}`), peak };
   } catch {
     return undefined;
   }
+}
+
+function cpuOf(directory: string): number {
+  // These fields follow the program's name in brackets. Times are in hundredths of a second.
+  const fields = readFileSync(`${directory}/stat`, "utf8").split(") ").at(-1)?.split(" ") ?? [];
+  return (Number(fields[11]) + Number(fields[12])) / 100;
 }
 
 /** Runs a command to its end. The kernel records the peak memory. */
@@ -39,6 +45,7 @@ export async function measure(
   onStart?.(pid);
   let peak = 0;
   let cpu = 0;
+  let mainCpu = 0;
   let said = "";
   child.stdout?.on("data", (data) => {
     said = (said + data).slice(-2000);
@@ -49,13 +56,13 @@ export async function measure(
   const timer = setInterval(() => {
     const usage = usageOf(pid);
     peak = Math.max(peak, usage?.peak ?? 0);
-    cpu = usage?.cpu ?? cpu;
+    if (usage) ({ cpu, mainCpu } = usage);
   }, 20);
   const bound = setTimeout(() => child.kill("SIGKILL"), limitSeconds * 1000);
   const code = await new Promise<number>((resolve) => child.once("exit", (status) => resolve(status ?? -1)));
   clearInterval(timer);
   clearTimeout(bound);
-  return { seconds: (performance.now() - started) / 1000, cpu, peak, code, said };
+  return { seconds: (performance.now() - started) / 1000, cpu, mainCpu, peak, code, said };
 }
 
 export const median = (numbers: readonly number[]): number =>

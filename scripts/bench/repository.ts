@@ -1,4 +1,4 @@
-// npm run bench -- repository: measures repositories beside the `nats` CLI, and prints each figure with its goal.
+// npm run bench -- repository: measures repositories beside the `nats` CLI and restic, each figure with its goal.
 // Name cases to run only those; --list shows them. --size N sets how much of what a case counts there is. --rounds N
 // sets how often a comparison with the CLI is repeated. --build path/bin/relight.js measures another build.
 import { mkdtemp, rm } from "node:fs/promises";
@@ -9,32 +9,26 @@ import { parseArgs } from "node:util";
 import { NatsCli } from "../../test/support/nats-cli.ts";
 import { buildIfStale } from "../package/build-if-stale.ts";
 import { agent } from "./repository/agent.ts";
-import { Bench, type BenchCase } from "./repository/bench.ts";
+import { Bench, type BenchCase, type Ratio, ratioLine } from "./repository/bench.ts";
+import { besideRestic } from "./repository/beside-restic.ts";
 import { fromS3, noDownload } from "./repository/from-s3.ts";
 import { manyStreams } from "./repository/many-streams.ts";
 import { largeBucket, largeStream } from "./repository/one-stream.ts";
-import {
-  firstBackup,
-  memoryOfBytes,
-  memoryOfStreams,
-  restoreTo,
-  smallStreams,
-  toCluster,
-} from "./repository/restores.ts";
+import { memoryOfStreams, smallStreams, toCluster } from "./repository/restores.ts";
 
-/** These run if no case is named. Together they take a few minutes. */
+/** These run if no case is named. Together they take half an hour, and 20 GB in TMPDIR. */
 const usual: ReadonlyMap<string, BenchCase> = new Map([
-  ["to-2.15", restoreTo("2.15", 0.45)],
-  ["to-2.10", restoreTo("2.10", 1.4)],
-  ["small-streams", smallStreams],
-  ["no-download", noDownload],
-  ["first-backup", firstBackup],
+  ["on-2.10", besideRestic("2.10", 1e6, { backup: { pair: 0.7 }, restore: { pair: 0.85 } })],
+  ["on-2.15", besideRestic("2.15", 1e6, { backup: { pair: 0.7 } })],
+  ["5gb-on-2.10", besideRestic("2.10", 1e7, { backup: { cli: 1.4, server: 1.2 }, restore: { cli: 1.15 } })],
 ]);
 const cases: ReadonlyMap<string, BenchCase> = new Map([
   ...usual,
+  ["5gb-on-2.15", besideRestic("2.15", 1e7, {})],
+  ["small-streams", smallStreams],
+  ["no-download", noDownload],
   ["from-s3", fromS3],
   ["to-cluster", toCluster],
-  ["memory-5gb", memoryOfBytes],
   ["memory-streams", memoryOfStreams],
   ["large-stream", largeStream],
   ["large-bucket", largeBucket],
@@ -65,14 +59,19 @@ if (![values.size ?? "1", values.rounds].every((count) => /^[1-9]\d*$/.test(coun
 if (values.build === undefined) buildIfStale();
 const program = resolve(values.build ?? fileURLToPath(new URL("../../bin/relight.js", import.meta.url)));
 const nats = (await NatsCli.find(tmpdir(), console.error)).path;
+const ratios: Ratio[] = [];
 for (const name of positionals.length > 0 ? positionals : usual.keys()) {
   const one = cases.get(name) as BenchCase;
   const size = Number(values.size ?? one.size);
   console.log(`\n${name}: ${size} ${one.about}`);
   const scratch = await mkdtemp(join(tmpdir(), "relight-bench-"));
   try {
-    await one.run(new Bench({ program, nats, size, rounds: Number(values.rounds), scratch }));
+    const bench = new Bench({ program, nats, size, rounds: Number(values.rounds), scratch });
+    await one.run(bench);
+    ratios.push(...bench.ratios);
   } finally {
     await rm(scratch, { recursive: true, force: true });
   }
 }
+if (ratios.length > 0)
+  console.log(["\nRelight's time as a multiple of the peer's:", ...ratios.map(ratioLine)].join("\n"));

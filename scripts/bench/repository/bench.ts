@@ -3,6 +3,7 @@ import { readdir, readlink, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Measured, measure, median, usageOf } from "../measure-command.ts";
+import { findRestic } from "./find-restic.ts";
 
 export interface BenchCase {
   /** What the size counts: "small streams in one account". */
@@ -29,6 +30,8 @@ export interface RunOptions {
   readonly servers?: readonly { readonly pid: number }[];
   /** The exit code that the command must have. Default: 0. */
   readonly code?: number;
+  /** What the servers still have to do after the command. It counts as the command's time. */
+  readonly afterwards?: (() => Promise<void>) | undefined;
 }
 
 export interface Run extends Measured {
@@ -48,6 +51,21 @@ export interface Goals {
   readonly temporary?: number | undefined;
 }
 
+/** A row of the table that ends the output. */
+export interface Ratio {
+  readonly what: string;
+  readonly beside: string;
+  readonly ratio: number;
+  readonly goal: number | undefined;
+}
+
+type Time = "seconds" | "cpu" | "mainCpu" | "serverCpu";
+
+export const middle = (runs: readonly Run[], of: Time): number => median(runs.map((run) => run[of]));
+
+export const ratioLine = ({ what, beside, ratio, goal }: Ratio): string =>
+  `${what.padEnd(31)}${beside.padEnd(20)}${ratio.toFixed(2)}${goalText(ratio, goal)}`;
+
 export const password = "of the benchmark";
 
 /** Runs commands for a case, and prints each figure beside its goal. */
@@ -55,6 +73,7 @@ export class Bench {
   readonly size: number;
   readonly rounds: number;
   readonly scratch: string;
+  readonly ratios: Ratio[] = [];
   readonly #options: BenchOptions;
   readonly #temporary: string;
 
@@ -77,6 +96,11 @@ export class Bench {
     return this.#measure([this.#options.nats, "--timeout", "60s", ...args], options);
   }
 
+  /** Runs restic, and prints nothing. Throws if it fails. */
+  async restic(args: readonly string[]): Promise<Run> {
+    return await this.#measure([await findRestic(), "--cache-dir", join(this.scratch, "cache"), ...args], {});
+  }
+
   /** Runs `relight`, and prints what it took. Throws if it fails. */
   async run(what: string, args: readonly string[], goals: Goals = {}): Promise<void> {
     this.compare(what, [await this.relight(args)], [], goals);
@@ -84,9 +108,7 @@ export class Bench {
 
   /** Prints the medians of Relight's runs, beside those of the CLI if there are any. */
   compare(what: string, ours: readonly Run[], theirs: readonly Run[], goals: Goals = {}): void {
-    const middle = (runs: readonly Run[], of: "seconds" | "cpu" | "serverCpu"): number =>
-      median(runs.map((run) => run[of]));
-    const time = (title: string, of: "seconds" | "cpu" | "serverCpu", goal?: number): void => {
+    const time = (title: string, of: Time, goal?: number): void => {
       const peer = theirs.length > 0 ? `   nats ${middle(theirs, of).toFixed(2).padStart(6)} s` : "";
       console.log(line(title, middle(ours, of), "s", goal) + peer);
     };
@@ -94,6 +116,7 @@ export class Bench {
     if (theirs.length > 0)
       this.print("  against nats", middle(ours, "seconds") / middle(theirs, "seconds"), "times", goals.times);
     time("  processor time", "cpu");
+    this.print("    of the main thread", middle(ours, "mainCpu"), "s");
     if (middle(ours, "serverCpu") > 0) time("  processor time of the server", "serverCpu");
     this.print("  memory", Math.max(...ours.map(({ peak }) => peak)) / 2 ** 20, "MiB", goals.mebibytes);
     this.print("  temporary space", Math.max(...ours.map(({ temporary }) => temporary)), "bytes", goals.temporary);
@@ -104,12 +127,12 @@ export class Bench {
     console.log(line(what, value, unit, goal));
   }
 
-  async #measure(command: readonly string[], { servers = [], code = 0 }: RunOptions): Promise<Run> {
+  async #measure(command: readonly string[], { servers = [], code = 0, afterwards }: RunOptions): Promise<Run> {
     const serverCpu = (): number => servers.reduce((sum, { pid }) => sum + (usageOf(pid)?.cpu ?? 0), 0);
     // The user's contexts and notes must neither change a run nor be changed by it.
-    const kept = Object.entries(process.env).filter(([name]) => !name.startsWith("NATS_"));
+    const kept = Object.entries(process.env).filter(([name]) => !/^(NATS_|RESTIC_|NODE_COMPILE_CACHE)/.test(name));
     const home = { XDG_CONFIG_HOME: this.scratch, XDG_STATE_HOME: this.scratch, TMPDIR: this.#temporary };
-    const env = { ...Object.fromEntries(kept), ...home, RELIGHT_PASSWORD: password };
+    const env = { ...Object.fromEntries(kept), ...home, RELIGHT_PASSWORD: password, RESTIC_PASSWORD: password };
     const before = serverCpu();
     let pid = 0;
     let temporary = 0;
@@ -125,15 +148,20 @@ export class Bench {
       measured = await Promise.race([running, sleep(100, undefined)]);
     }
     if (measured.code !== code) throw new Error(`${command.join(" ")}: exit code ${measured.code}: ${measured.said}`);
-    return { ...measured, serverCpu: serverCpu() - before, temporary };
+    const ended = performance.now();
+    await afterwards?.();
+    const seconds = measured.seconds + (performance.now() - ended) / 1000;
+    return { ...measured, seconds, serverCpu: serverCpu() - before, temporary };
   }
 }
 
 function line(what: string, value: number, unit: Unit, goal: number | undefined): string {
   const digits = unit === "s" || unit === "times" ? 2 : 0;
-  const beside = goal === undefined ? "" : `   at most ${+goal.toPrecision(3)}${value > goal ? ": MISSED" : ""}`;
-  return `${what.padEnd(36)}${value.toFixed(digits).padStart(11)} ${unit}${beside}`;
+  return `${what.padEnd(36)}${value.toFixed(digits).padStart(11)} ${unit}${goalText(value, goal)}`;
 }
+
+const goalText = (value: number, goal: number | undefined): string =>
+  goal === undefined ? "" : `   at most ${+goal.toPrecision(3)}${value > goal ? ": MISSED" : ""}`;
 
 /** The bytes below a directory, also in files that a process has deleted there and still holds open. */
 async function spaceIn(directory: string, pid: number): Promise<number> {

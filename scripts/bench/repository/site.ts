@@ -4,6 +4,7 @@ import { LocalCluster } from "../../../src/drill/servers/local-cluster.ts";
 import { LocalServer } from "../../../src/drill/servers/local-server.ts";
 import { JetStreamApi } from "../../../src/jetstream/jetstream-api.ts";
 import { inParallel } from "../../../src/system/in-parallel.ts";
+import { until } from "../../../src/system/until.ts";
 import { assertSameStream } from "../../../test/support/compare-streams.ts";
 import { fillStream } from "../../../test/support/fill.ts";
 import { fillAccount, smallStream } from "../../../test/support/fill-account.ts";
@@ -70,7 +71,7 @@ export class Site implements AsyncDisposable {
   /** Deletes all streams, and measures their restore. Throws if they differ afterwards. */
   async restore(repository: readonly string[]): Promise<Run> {
     await this.deleteStreams();
-    const run = await this.#relight(["restore", "latest", ...repository]);
+    const run = await this.#relight(["restore", "latest", ...repository], () => this.#replicated());
     await inParallel([...this.#contents], atOnce, async ([name, before]) =>
       assertSameStream(before, await readStream(this.#connection, name)),
     );
@@ -85,7 +86,7 @@ export class Site implements AsyncDisposable {
     const theirs: Run[] = [];
     for (let round = 0; round < this.#bench.rounds; round++) {
       ours.push(await this.restore(repository));
-      theirs.push(await this.#restoreByCli(directory));
+      theirs.push(await this.restoreByCli(directory));
     }
     this.#bench.compare(what, ours, theirs, goals);
   }
@@ -103,10 +104,10 @@ export class Site implements AsyncDisposable {
     await this.#running.stop();
   }
 
-  async #restoreByCli(directory: string): Promise<Run> {
+  async restoreByCli(directory: string): Promise<Run> {
     await this.deleteStreams();
     const what = this.#streams.length > 1 ? ["account", directory] : ["stream", directory, "--no-progress"];
-    const run = await this.#nats(["backup", "restore", ...what]);
+    const run = await this.#nats(["backup", "restore", ...what], () => this.#replicated());
     await inParallel([...this.#contents], atOnce, async ([name, before]) => {
       const { messages } = (await this.#api.streamInfo(name)).state;
       if (messages !== before.messages.length) throw new Error(`the CLI restored ${messages} messages of ${name}`);
@@ -114,11 +115,23 @@ export class Site implements AsyncDisposable {
     return run;
   }
 
-  #relight(args: readonly string[]): Promise<Run> {
-    return this.#bench.relight([...args, "--server", this.url], { servers: this.#servers });
+  /** Waits until each server of a cluster has all messages. The leader calls a replica current before that. */
+  async #replicated(): Promise<void> {
+    if (this.#servers.length === 1) return;
+    const all = [...this.#contents.values()].reduce((sum, { messages }) => sum + messages.length, 0);
+    for (const { name, monitorUrl } of this.#servers) {
+      const count = async (): Promise<number> =>
+        ((await (await fetch(`${monitorUrl}/jsz`)).json()) as { readonly messages: number }).messages;
+      const found = await until({}, { withinMs: 300_000, everyMs: 50 }, count, (messages) => messages === all);
+      if (found !== all) throw new Error(`${name} has ${found} of ${all} messages`);
+    }
   }
 
-  #nats(args: readonly string[]): Promise<Run> {
-    return this.#bench.nats(["--server", this.url, ...args], { servers: this.#servers });
+  #relight(args: readonly string[], afterwards?: () => Promise<void>): Promise<Run> {
+    return this.#bench.relight([...args, "--server", this.url], { servers: this.#servers, afterwards });
+  }
+
+  #nats(args: readonly string[], afterwards?: () => Promise<void>): Promise<Run> {
+    return this.#bench.nats(["--server", this.url, ...args], { servers: this.#servers, afterwards });
   }
 }

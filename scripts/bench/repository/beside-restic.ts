@@ -1,0 +1,73 @@
+// For an encrypted backup with history, users would run the `nats` CLI and then restic. These cases compare with both.
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { type Bench, type BenchCase, middle, type Run, sizeOf } from "./bench.ts";
+import { restoreGoals } from "./restores.ts";
+import { Site } from "./site.ts";
+
+/** The most that each ratio may be. */
+interface RatioGoals {
+  readonly pair?: number;
+  readonly cli?: number;
+  /** The server's processor time, beside the CLI. */
+  readonly server?: number;
+}
+
+/** The rounds of one job. */
+interface Turns {
+  readonly ours: Run[];
+  readonly cli: Run[];
+  readonly restic: Run[];
+}
+
+export const besideRestic = (
+  version: string,
+  size: number,
+  goals: { readonly backup?: RatioGoals; readonly restore?: RatioGoals },
+): BenchCase => ({
+  about: `messages of 0.5 KB on ${version}, backed up and restored`,
+  size,
+  async run(bench) {
+    await using site = await Site.start(bench, version);
+    await site.addEvents(bench.size);
+    const at = (name: string): string => join(bench.scratch, name);
+    const remove = (name: string): Promise<void> => rm(at(name), { recursive: true, force: true });
+    const own = ["--repository", at("relight")];
+    const restic = (...args: string[]): Promise<Run> => bench.restic(["--repo", at("restic"), ...args]);
+    const names = ["relight", "nats", "restic"];
+
+    const backups: Turns = { ours: [], cli: [], restic: [] };
+    for (let round = 0; round < bench.rounds; round++) {
+      await Promise.all(names.map(remove));
+      backups.ours.push(await site.backUp(own));
+      backups.cli.push(await site.backUpByCli(at("nats")));
+      await restic("init");
+      backups.restic.push(await restic("backup", at("nats")));
+    }
+    bench.compare("first backup", backups.ours, backups.cli, { mebibytes: 256 });
+    report(bench, `first backup, ${version}`, backups, goals.backup);
+    for (const name of names) bench.print(`  stored by ${name}`, (await sizeOf(at(name))).bytes / 2 ** 20, "MiB");
+
+    const restores: Turns = { ours: [], cli: [], restic: [] };
+    for (let round = 0; round < bench.rounds; round++) {
+      restores.ours.push(await site.restore(own));
+      await remove("nats");
+      restores.restic.push(await restic("restore", `latest:${at("nats")}`, "--target", at("nats")));
+      restores.cli.push(await site.restoreByCli(at("nats")));
+    }
+    bench.compare("restore", restores.ours, restores.cli, restoreGoals);
+    report(bench, `restore, ${version}`, restores, goals.restore);
+  },
+});
+
+function report(bench: Bench, job: string, { ours, cli, restic }: Turns, goals: RatioGoals = {}): void {
+  const [own, peer, second] = [middle(ours, "seconds"), middle(cli, "seconds"), middle(restic, "seconds")];
+  bench.print("  restic", second, "s");
+  const what = `${job}, ${bench.size / 1e6} M`;
+  const server = middle(ours, "serverCpu") / middle(cli, "serverCpu");
+  bench.ratios.push(
+    { what, beside: "the CLI and restic", ratio: own / (peer + second), goal: goals.pair },
+    { what: "", beside: "the CLI alone", ratio: own / peer, goal: goals.cli },
+    { what: "  the server's processor time", beside: "the CLI alone", ratio: server, goal: goals.server },
+  );
+}
