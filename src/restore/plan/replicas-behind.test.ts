@@ -48,7 +48,7 @@ describe("replicas that are behind after a restore", () => {
 
   it("are waited for only within the time limit of the whole run", async () => {
     const behind = led(replica("n2", { current: false, lag: 8_000 }));
-    const api = { streamInfo: async () => behind, consumers: async () => ({ consumers: [] }) };
+    const api = { connection: {}, streamInfo: async () => behind, consumers: async () => ({ consumers: [] }) };
     const wait = { leftMs: 300 };
     let waits = 0;
     const text = await replicasBehind(api as unknown as JetStreamApi, "S", wait, { onWait: () => waits++ });

@@ -33,6 +33,8 @@ export class EventHub implements Disposable {
   [Symbol.dispose](): void {
     this.#stopBeats?.();
     for (const listener of this.#listeners) listener.end();
+    // They close later, and an event until then would end the process.
+    this.#listeners.clear();
   }
 
   #write(text: string): void {
