@@ -10,8 +10,11 @@ import { until } from "../../system/until.ts";
 import { awaitLeaders } from "../send/read-back.ts";
 import { isUnopened } from "./closed-config.ts";
 
-/** A new stream gets its first leader in this time. */
-const firstLeaderMs = 3_000;
+/**
+ * A new stream gets its first leader in this time. With `askReplicas` it also outlasts the 5 s after which a cluster
+ * gives up a cut-off restore. Before 2.15, that deletes any new stream of the same name.
+ */
+const firstLeaderMs = 4_500;
 
 /**
  * The stream that has a name in a cluster after a restore failed, or undefined if the name is free.

@@ -304,7 +304,13 @@ class Player {
     if (by === "relight") {
       await repository.restore(stage.server().url, this.#saved, { ifExists: "replace" }).catch(blame("it failed"));
     } else if (by === "nats") {
-      await patiently(() => app.remove().then(() => this.#nats("restore", this.#saved)));
+      let attempts = 0;
+      await patiently(async () => {
+        // A cluster before 2.15 gives up a failed restore after 5 s, and then deletes any new stream of its name.
+        if (attempts++ > 0) await sleep(7_000);
+        await app.remove();
+        await this.#nats("restore", this.#saved);
+      });
     } else {
       const directory = stage.directoryOf(this.#account, app.stream);
       await stage.outage(async () => {
