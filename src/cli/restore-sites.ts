@@ -7,7 +7,7 @@ import type { CommandContext } from "./perform-command.ts";
  * Returns a function that opens the repository for a restore onto some servers. Only its first call counts. Without
  * servers it asks through the system account. It throws what `sitesOfRestore` and `openWhole` throw.
  *
- * This returns once another thread derives the key, so load code and connect afterwards. Loading would delay that start.
+ * Await this before loading more code. Another thread then derives the key while that code loads.
  */
 export async function restoreSites(
   { command, signal }: Pick<CommandContext, "command" | "signal">,

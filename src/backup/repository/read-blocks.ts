@@ -15,7 +15,7 @@ import type { MessageSink } from "./read-messages.ts";
 const leastBytes = 64 * 1024 * 1024;
 /** A delivery costs the server by the message, and a snapshot by the byte. They cost the same at about this size. */
 const mostMessageBytes = 1024;
-/** A server makes one snapshot of a stream at a time, and may refuse deletions meanwhile. So a slower one is given up. */
+/** A slower snapshot is given up, because it can block deletions and other snapshots. */
 const pace = { bytesPerMs: 20_000, afterMs: 5_000 };
 
 /** Whether a whole stream should be read by {@link readBlocks}. Pure. */
@@ -48,7 +48,7 @@ const ofSnapshot = ignoring(
 
 /**
  * Reads the `live` messages from a snapshot while it arrives. Before 2.15 a server copies its blocks for that, which is
- * cheaper than delivering many small ones. The sink gets verified messages from the first one on, with none left out.
+ * cheaper than delivering many small messages. The sink gets verified messages in order, with none left out.
  *
  * Returns the sequence from which the caller reads on. That is early if the snapshot lacks a message, fails or is slow.
  * Throws STREAM_NOT_FOUND, CANCELLED, and what the sink throws.

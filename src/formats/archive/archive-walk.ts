@@ -92,7 +92,7 @@ export class ArchiveWalk {
     for (const _chunk of this.pushInSteps(bytes));
   }
 
-  /** Like {@link push}, but yields after each S2 chunk, so that a sink can catch up. A few bytes can decode to very many. */
+  /** Like {@link push}, but yields after each S2 chunk, so that a sink can catch up. */
   *pushInSteps(bytes: Uint8Array): Generator<void> {
     let at = 0;
     do {

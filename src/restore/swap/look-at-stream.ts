@@ -27,7 +27,7 @@ export function findFresh(
   facts: readonly ServerFact[],
 ): Promise<StreamInfo | undefined> {
   const ask = (): Promise<StreamInfo | undefined> => askFresh(context, session, facts);
-  // A server that lags behind says "not found" of a new stream, and that can be the meta leader.
+  // Even the meta leader may lag behind, and not know a new stream yet.
   const isNew = allOf(since(facts, "planned", "deleting"), "restored").length > 0;
   return isNew && session.api.topology !== "standalone" ? until(context, timings.assignment, ask) : ask();
 }
