@@ -59,6 +59,36 @@ describe("the base of a moment", { concurrency: true }, () => {
     });
   }
 
+  for (const aheadMs of [-120_000, 120_000]) {
+    it(`FO-21: is found for streams that were not there by the store's clock, which is off by ${aheadMs} ms`, async () => {
+      await using story = await RepositoryStory.start("2.15");
+      const { nc } = story.server;
+      const backUp = async (ms: number): Promise<unknown> => story.backUp(await withClock(story, ms));
+      const create = async (name: string, value: string): Promise<RawBucket> => {
+        const bucket = await RawBucket.create(nc, name);
+        await bucket.put("k", value);
+        return bucket;
+      };
+      const stays = await create("STAYS", "old");
+      await create("AGAIN", "old");
+      await backUp(-400_000);
+      await nc.request("$JS.API.STREAM.DELETE.KV_AGAIN");
+      await backUp(-400_000);
+      await stays.put("k", "new");
+      await backUp(aheadMs);
+      const buckets = [await create("AGAIN", "then"), await create("NEW", "then")];
+      await backUp(aheadMs);
+      const at = new Date(await story.moment());
+      await create("LATER", "later");
+      for (const bucket of buckets) await bucket.put("k", "later");
+      await sleep(4_000);
+      await backUp(aheadMs - 4_000);
+      for (const stream of ["KV_AGAIN", "KV_NEW"])
+        assert.deepEqual(valuesIn(await momentOf(story.repository, stream, at)), { k: "then" }, stream);
+      if (aheadMs > 0) await assert.rejects(momentOf(story.repository, "KV_LATER", at));
+    });
+  }
+
   it("FO-21: is not a later run that has found the stream unchanged after a rollback", async () => {
     await using story = await RepositoryStory.start("2.15");
     const { server, session, nc } = story.server;

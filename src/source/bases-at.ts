@@ -2,6 +2,7 @@ import { parseRfc3339 } from "../formats/rfc3339.ts";
 import type { Repository } from "../repository/repository.ts";
 import { isOutOfReach, isUnreadable, keyOf } from "../repository/snapshots/latest-entries.ts";
 import { SegmentReader } from "../repository/snapshots/segment-reader.ts";
+import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../repository/snapshots/stream-record.ts";
 import { inParallel } from "../system/in-parallel.ts";
 import { timeText } from "../text/text.ts";
@@ -12,7 +13,7 @@ type States = ReadonlyMap<string, StreamState>;
 type BackupsAt = (at: Date) => Promise<States>;
 
 export interface Bases {
-  /** By the store's clock alone. */
+  /** By the store's clock alone. It may lack streams. */
   readonly proposed: States;
   readonly states: States;
   /** By how much the store's clock was ahead of a server's at these backups, or 0. */
@@ -31,10 +32,13 @@ let scanner: SegmentReader | undefined;
  */
 export async function basesAt(repository: Repository, at: Date, backupsAt: BackupsAt): Promise<Bases> {
   const asked = new Map<number, Promise<States>>();
-  const around: Search["around"] = async (ms, key) => {
+  const allAround = (ms: number): Promise<States> => {
     const states = asked.get(ms) ?? backupsAt(new Date(ms));
     asked.set(ms, states);
-    const state = (await states).get(key);
+    return states;
+  };
+  const around: Search["around"] = async (ms, key) => {
+    const state = (await allAround(ms)).get(key);
     // The time of a backup gives that backup alone.
     return state && (state.until ? { ...state, until: at } : await around(ms + 1, key));
   };
@@ -42,24 +46,49 @@ export async function basesAt(repository: Repository, at: Date, backupsAt: Backu
   const byStore = await backupsAt(at);
   const states = new Map(byStore);
   let storeAheadMs = 0;
-  await inParallel([...states], atOnce, async ([key, proposed]) => {
+  await inParallel([...byStore], atOnce, async ([key, proposed]) => {
     // The time of a backup means that backup.
-    if (proposed.until === undefined) return;
-    try {
-      const state = await withLastBase(search, await withOlderBase(search, await withLaterNext(search, proposed)));
-      const last = state.next ?? state.entry;
-      const record = await repository.readRecord(last.record);
-      storeAheadMs = Math.max(storeAheadMs, aheadMsOf(record));
-      // The record of a quiet stream may be from before a clock was mended.
-      const matters = record.takenAt === last.takenAt || state.entry.takenAt !== proposed.entry.takenAt;
-      const differ = matters && Math.abs(aheadMsOf(record)) > noticedMs;
-      states.set(key, differ ? { ...state, warnings: [clockWarning(record)] } : state);
-    } catch (error) {
-      // Whoever reads the stream reports that.
-      if (!isUnreadable(error) && !isOutOfReach(error)) throw error;
-    }
+    const found = proposed.until && (await searchFrom(search, proposed));
+    if (!found) return;
+    storeAheadMs = Math.max(storeAheadMs, found.aheadMs);
+    states.set(key, found.state);
+  });
+  // A clock that is ahead proposes too early a time. Streams that were not there then lead to no later backup.
+  const later = storeAheadMs > noticedMs ? [...(await allAround(at.getTime() + inSeconds(storeAheadMs)))] : [];
+  await inParallel(later, atOnce, async ([key, proposed]) => {
+    const known = states.get(key);
+    if (known && (known.next || !known.until || known.entry.takenAt === proposed.entry.takenAt)) return;
+    const { state } = (await searchFrom(search, { ...proposed, until: at })) ?? {};
+    if (state && (!state.seenUntil || (await existedAt(repository, state.entry, at)))) states.set(key, state);
   });
   return { proposed: byStore, states, storeAheadMs };
+}
+
+/** Undefined if a backup cannot be read: whoever reads the stream reports that. */
+async function searchFrom(
+  search: Search,
+  proposed: StreamState,
+): Promise<{ readonly state: StreamState; readonly aheadMs: number } | undefined> {
+  try {
+    const state = await withLastBase(search, await withOlderBase(search, await withLaterNext(search, proposed)));
+    const last = state.next ?? state.entry;
+    const record = await search.repository.readRecord(last.record);
+    const aheadMs = aheadMsOf(record);
+    // The record of a quiet stream may be from before a clock was mended.
+    const matters = record.takenAt === last.takenAt || state.entry.takenAt !== proposed.entry.takenAt;
+    const differ = matters && Math.abs(aheadMs) > noticedMs;
+    return { state: differ ? { ...state, warnings: [clockWarning(record)] } : state, aheadMs };
+  } catch (error) {
+    if (isUnreadable(error) || isOutOfReach(error)) return undefined;
+    throw error;
+  }
+}
+
+/** A restored stream has messages that are older than its creation time. */
+export async function existedAt(repository: Repository, entry: StreamEntry, at: Date): Promise<boolean> {
+  const { created, state } = await repository.readRecord(entry.record);
+  const times = [created, ...(state.messages > 0 ? [state.first_ts] : [])];
+  return times.some((time) => Date.parse(time) <= at.getTime());
 }
 
 interface Search {
@@ -114,6 +143,8 @@ async function backupBefore({ at, around }: Search, record: StreamRecord): Promi
   // With a store's clock that is far behind, many backups are too new. The leap over them may go too far.
   for (const ms of [Math.min(takenMs - 1, at.getTime() + inSeconds(aheadMs)), takenMs - 1]) {
     const older = await around(ms, keyOf(record));
+    // From a time at which the stream was gone, nothing leads on to the backups that the leap has passed.
+    if (older?.next === undefined && ms < takenMs - 1) continue;
     if (older && older.entry.takenAt >= earliest && older.entry.takenAt < record.takenAt) return older;
   }
   return undefined;

@@ -11,6 +11,7 @@ import { ShardCover } from "../repository/snapshots/shard-cover.ts";
 import { isSafetySnapshot, type StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { timeIn } from "../repository/snapshots/times.ts";
 import { timeText } from "../text/text.ts";
+import { existedAt } from "./bases-at.ts";
 import { followedAt } from "./followed-moments.ts";
 import type { StreamState } from "./stream-state.ts";
 
@@ -138,13 +139,6 @@ async function backupsAt(
       return next ? [[key, { entry: next, until: at }]] : [];
     }),
   );
-}
-
-/** A restored stream has messages that are older than its creation time. */
-async function existedAt(repository: Repository, entry: StreamEntry, at: Date): Promise<boolean> {
-  const { created, state } = await repository.readRecord(entry.record);
-  const times = [created, ...(state.messages > 0 ? [state.first_ts] : [])];
-  return times.some((time) => Date.parse(time) <= at.getTime());
 }
 
 /** Whether a restore after the backup `last`, and up to a moment, made the stream that `next` shows. */

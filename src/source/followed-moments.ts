@@ -45,8 +45,8 @@ export async function followedAt(
     // The time of a backup or of a followed state means that one, whatever the server's clock said.
     if (state.until === undefined) return;
     const moment = { repository, log, begins, snapshots, at, then };
-    const byStore = proposed.get(key) as StreamState;
-    const named = isOlder(byStore) && namedState(at, await chainsAfter(moment, byStore.entry));
+    const byStore = proposed.get(key);
+    const named = byStore && isOlder(byStore) && namedState(at, await chainsAfter(moment, byStore.entry));
     if (named) found.set(key, named);
     if (named || state.seenUntil !== undefined) return;
     const chains = await chainsAfter(moment, state.entry);
