@@ -11,6 +11,7 @@ import type { KeyHolder, KeyPair, RepositoryKeys, Unlock } from "./packs/keys.ts
 import { PackReader } from "./packs/pack-reader.ts";
 import { PackWriter, type PiecePlace, packPrefix } from "./packs/pack-writer.ts";
 import { ObjectReader, ObjectWriter } from "./packs/sealed-object.ts";
+import type { SealedPiece } from "./packs/sealed-piece.ts";
 import type { Catalogue, PackObject, SnapshotName, WantedSnapshots } from "./snapshots/catalogue.ts";
 import { KeyedHash } from "./snapshots/keyed-hash.ts";
 import { withSegments } from "./snapshots/record-index.ts";
@@ -217,6 +218,11 @@ export class Repository implements Catalogue {
     { isShared = false } = {},
   ): AsyncIterable<readonly [Place, Uint8Array]> {
     return this.#packs.readAll(places, isShared);
+  }
+
+  /** Reads pieces for another thread to open. */
+  readSealed(places: readonly PiecePlace[]): AsyncGenerator<SealedPiece> {
+    return this.#packs.readSealed(places);
   }
 
   async #keyFor(content: keyof RepositoryKeys): Promise<KeyPair> {

@@ -8,7 +8,8 @@ import { ConsumerEditor } from "../formats/edit/consumer-editor.ts";
 import { describeHead, type EditedStream } from "../formats/edit/stream-editor.ts";
 import type { Clock } from "../system/clock.ts";
 import { type Context, clockOf } from "../system/context.ts";
-import type { BackupSource } from "./backup-source.ts";
+import { copyBytes } from "../system/workers/shared-pipe.ts";
+import type { BackupSource, BlockSink } from "./backup-source.ts";
 import { drain, type ReadEditedOptions, readEdited } from "./read-edited.ts";
 
 export interface EncodeOptions
@@ -25,7 +26,7 @@ export interface EncodeOptions
   /** A piece stays valid until so many further ones were taken. Default 1. */
   readonly inUse?: number | undefined;
   /** Sees the messages too. */
-  readonly watch?: ReadEditedOptions["begin"] | undefined;
+  readonly watch?: { readonly begin: ReadEditedOptions["begin"]; readonly needsPayloads: boolean } | undefined;
   /** Called when everything is read. The end of the archive follows only if this succeeds. */
   readonly beforeEnd?: ((edited: EditedStream) => Promise<void>) | undefined;
 }
@@ -48,12 +49,18 @@ export async function* encodeArchive(source: BackupSource, options: EncodeOption
   const head = known ? describeHead({ ...known.content, lastSequence: lastOf(known) }, edit(known.consumers)) : [];
   let writer: V1Writer | V2Writer;
   let whole: EditedStream | undefined;
+  const blocks: BlockSink = {
+    stream: options.config.name,
+    compress: typeof compress === "function" ? compress : () => compress,
+    onBlock: (block, chunks) => (writer as V1Writer).block(block, chunks),
+  };
   const parts = readEdited(source, {
     ...options,
+    blocks: isV2 || options.watch?.needsPayloads ? undefined : blocks,
     begin: (kernels, consumers) => {
       writer = isV2 ? new V2Writer(kernels, writing) : new V1Writer(kernels, { ...options, ...writing });
       if (writer instanceof V2Writer) writer.begin(head);
-      const watch = options.watch?.(kernels, consumers);
+      const watch = options.watch?.begin(kernels, consumers);
       return (batch) => {
         watch?.(batch);
         writer.messages(batch);
@@ -110,7 +117,7 @@ class PieceQueue {
     for (let at = 0; at < bytes.length; ) {
       this.#open ??= spare.pop() ?? Buffer.allocUnsafeSlow(pieceBytes);
       const length = Math.min(pieceBytes - this.#filled, bytes.length - at);
-      this.#open.set(bytes.subarray(at, at + length), this.#filled);
+      copyBytes(bytes.subarray(at, at + length), this.#open, this.#filled);
       this.#filled += length;
       at += length;
       if (this.#filled < pieceBytes) continue;

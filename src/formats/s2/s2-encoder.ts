@@ -9,6 +9,8 @@ export interface S2EncoderOptions {
    * False stores blocks uncompressed, which every reader accepts. A function is called for each block. Default true.
    */
   readonly compress?: boolean | (() => boolean);
+  /** The chunks are for the middle of a stream, so they begin with no identifier. Default false. */
+  readonly continues?: boolean;
 }
 
 /** From this size on, an uncompressed piece is stored in chunks of its own, without copying. */
@@ -28,7 +30,7 @@ export class S2Encoder {
   /** Address of the compressed chunk. */
   readonly #packed: number;
   #have = 0;
-  #begun = false;
+  #begun: boolean;
 
   /**
    * @param kernels whose memory holds the block (about 2.2 block sizes); its own instance by default
@@ -42,6 +44,7 @@ export class S2Encoder {
     this.#kernels = kernels;
     this.#blockSize = blockSize;
     this.#compress = compress;
+    this.#begun = options.continues ?? false;
     this.#block = kernels.allocate(64 + blockSize) + 64;
     this.#packed = compress ? kernels.allocate(packedRoom(blockSize)) : 0;
   }

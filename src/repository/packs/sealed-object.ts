@@ -1,16 +1,14 @@
-import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
+import { createCipheriv, randomBytes } from "node:crypto";
 import { crc32 } from "node:zlib";
-import { RelightError } from "../../errors.ts";
 import { freeMemory } from "../../system/free-memory.ts";
 import { decompress } from "./compress.ts";
 import { type KeyPair, unwrapDataKey, wrapDataKey } from "./keys.ts";
+import { cipher, damaged, nonceOf, type SealedPiece, tagBytes, unseal } from "./sealed-piece.ts";
 
 const magic = Buffer.from("RELIGHT2");
 /** Objects with this magic have no header checksum. */
 const olderMagic = Buffer.from("RELIGHT1");
 const checksumBytes = 4;
-const tagBytes = 16;
-const cipher = "aes-256-gcm";
 /** From this size on, an object is put together as it grows, so that it is never in memory twice. */
 const largeBytes = 6 * 1024 * 1024;
 /**
@@ -109,16 +107,14 @@ export class ObjectReader {
     return new ObjectReader(name, await unwrapDataKey(wrapped, keys), start);
   }
 
+  piece(offset: number, sealed: Uint8Array): SealedPiece {
+    return { name: this.#name, key: this.#key, offset, sealed };
+  }
+
   /** `sealed`: the piece at this offset of the object. `bytes`: its size when decoded, if known. Throws REPOSITORY_DAMAGED. */
   async read(offset: number, sealed: Uint8Array, bytes?: number): Promise<Buffer> {
-    const end = sealed.length - tagBytes;
-    if (end < 0) throw damaged(this.#name, offset);
+    const compressed = unseal(this.piece(offset, sealed));
     try {
-      const opening = createDecipheriv(cipher, this.#key, nonceOf(offset)).setAAD(Buffer.from(this.#name));
-      opening.setAuthTag(sealed.subarray(end));
-      const compressed = opening.update(sealed.subarray(0, end));
-      // This only checks the tag: the cipher holds nothing back.
-      opening.final();
       const content = await decompress(compressed, bytes);
       freeMemory(compressed);
       return content;
@@ -133,16 +129,4 @@ function checksumOf(name: string, wrapped: Uint8Array): Buffer {
   const checksum = Buffer.alloc(checksumBytes);
   checksum.writeUInt32LE(crc32(wrapped, crc32(name)));
   return checksum;
-}
-
-/** The nonce is unique for the object's key, because no two pieces have the same offset. */
-function nonceOf(offset: number): Buffer {
-  const nonce = Buffer.alloc(12);
-  nonce.writeBigUInt64BE(BigInt(offset), 4);
-  return nonce;
-}
-
-function damaged(name: string, offset = 0, cause?: unknown): RelightError {
-  const message = `${name} is damaged${offset === 0 ? "" : ` at byte ${offset}`}`;
-  return new RelightError("REPOSITORY_DAMAGED", message, { context: { name, offset }, cause });
 }

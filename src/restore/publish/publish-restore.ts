@@ -86,8 +86,11 @@ async function copy(
   const refusal = await copyByMirror(context, session, {
     source,
     cut: edit?.spec,
-    watch: () => (batch) => {
-      for (const { headers } of messagesOf(batch)) left.add(leftOutByMirrors(headers));
+    watch: {
+      needsPayloads: true,
+      begin: () => (batch) => {
+        for (const { headers } of messagesOf(batch)) left.add(leftOutByMirrors(headers));
+      },
     },
     config: plan.config,
     id,

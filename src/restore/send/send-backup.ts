@@ -103,7 +103,7 @@ export async function sendBackup(
       inUse,
       signal: options.signal,
       onRead: report,
-      watch: survey?.begin,
+      watch: survey,
       beforeEnd: async (edited) => {
         await proof;
         if (survey) accept(withContent(prepared, survey.content(edited)));

@@ -14,6 +14,7 @@ const keptIdle = 4;
 export class WorkerPool<Order, Answer> {
   readonly #start: () => Worker;
   readonly #idle: Worker[] = [];
+  #keptIdle = keptIdle;
 
   /** `file`: name without extension, in the directory of `base`, which is the caller's `import.meta.url`. */
   constructor(base: string, file: string, options: WorkerOptions = {}) {
@@ -23,9 +24,15 @@ export class WorkerPool<Order, Answer> {
       : () => new Worker(new URL(`${file}${base.endsWith(".ts") ? ".ts" : ".js"}`, base), options);
   }
 
-  /** Starts a worker in advance, while the caller does something else. */
-  warm(): void {
-    if (this.#idle.length === 0) this.#rest(this.#start());
+  /** Starts workers in advance, while the caller does something else. */
+  warm(count = 1): void {
+    while (this.#idle.length < count) this.#rest(this.#start());
+  }
+
+  /** Ends each worker as soon as it is idle, which frees its memory. */
+  close(): void {
+    this.#keptIdle = 0;
+    for (const worker of this.#idle.splice(0)) this.#release(worker);
   }
 
   /** Runs one task that gives one answer. Never rejects: a crash of the worker becomes an error of the task. */
@@ -45,7 +52,7 @@ export class WorkerPool<Order, Answer> {
   }
 
   #release(worker: Worker): void {
-    if (this.#idle.length < keptIdle) this.#rest(worker);
+    if (this.#idle.length < this.#keptIdle) this.#rest(worker);
     else {
       worker.removeAllListeners();
       worker.on("error", () => {});
