@@ -5,14 +5,15 @@ import { join } from "node:path";
 import { inScratch, runProgram } from "../../src/drill/servers/run-program.ts";
 import { bundledLicenses, licenseSection } from "../package/bundled-licenses.ts";
 import { root } from "../project-root.ts";
+import { listComponents } from "./list-components.ts";
 import { fetchNode, nodeLicense, nodeVersion, ownTarget, programSuffix, type Target } from "./node-programs.ts";
 import { signMachO } from "./sign-mach-o.ts";
 import { unsignPe } from "./unsign-pe.ts";
 import { entryName, writeContents } from "./write-contents.ts";
 
 /**
- * Builds Relight as one file for each of `targets` into `output`, with LICENSES.txt and SHA256SUMS. Without targets it
- * builds `relight` for this machine. Returns the paths of the programs.
+ * Builds Relight as one file for each of `targets` into `output`, with LICENSES.txt, an SBOM and SHA256SUMS. Without
+ * targets it builds `relight` for this machine. Returns the paths of the programs.
  */
 export function buildBinaries(output: string, targets: readonly Target[] = []): Promise<readonly string[]> {
   const own = ownTarget();
@@ -39,6 +40,7 @@ export function buildBinaries(output: string, targets: readonly Target[] = []): 
       bundledLicenses(root, inputs),
     ];
     await replaceFile(join(output, "LICENSES.txt"), licenses.join(""));
+    await replaceFile(join(output, "relight.cdx.json"), `${JSON.stringify(listComponents(inputs), undefined, 2)}\n`);
     await writeChecksums(output);
     return wanted.map(({ name }) => join(output, name));
   });
@@ -76,8 +78,8 @@ async function replaceFile(path: string, content: Buffer | string, mode = 0o644)
   await rename(partial, path);
 }
 
-/** Lists every program in the directory, also those of earlier builds, as `sha256sum --check` reads them. */
-async function writeChecksums(directory: string): Promise<void> {
+/** Lists all that was built in the directory, also by earlier builds, as `sha256sum --check` reads them. */
+export async function writeChecksums(directory: string): Promise<void> {
   const lines: string[] = [];
   const files = globSync(["relight*", "LICENSES.txt"], { cwd: directory, exclude: ["*.partial"] });
   for (const file of files.sort()) {

@@ -41,21 +41,25 @@ export function ownTarget(): Target {
   throw new Error(`the one file cannot be built on ${name}, only on ${targets.join(", ")}`);
 }
 
-/** Fetches the Node of a system into `scratch` and returns the program's path. npm keeps the download in its cache. */
-export async function fetchNode(target: Target, scratch: string): Promise<string> {
+/**
+ * Fetches the Node of a system into `scratch` and returns the program's path. npm keeps the download in its cache.
+ * Another `version` is for tests, and has no pinned hash.
+ */
+export async function fetchNode(target: Target, scratch: string, version = nodeVersion): Promise<string> {
   const { name, sha512 } = packages[target];
   const cwd = join(scratch, name);
   await mkdir(cwd);
   const options = { cwd, timeoutMs: 600_000 };
-  const pack = ["pack", `${name}@${nodeVersion}`, "--prefer-offline", "--ignore-scripts", "--loglevel=error"];
+  const pack = ["pack", `${name}@${version}`, "--prefer-offline", "--ignore-scripts", "--loglevel=error"];
   // On Windows, npm is a batch file.
   if (process.platform === "win32") await runProgram("cmd.exe", ["/c", "npm", ...pack], options);
   else await runProgram("npm", pack, options);
-  const file = `${name}-${nodeVersion}.tgz`;
+  const file = `${name}-${version}.tgz`;
   const actual = createHash("sha512")
     .update(await readFile(join(cwd, file)))
     .digest("base64");
-  if (actual !== sha512) throw new Error(`${file} has the SHA-512 ${actual}, but ${sha512} is pinned`);
+  if (version === nodeVersion && actual !== sha512)
+    throw new Error(`${file} has the SHA-512 ${actual}, but ${sha512} is pinned`);
   const program = `package/bin/node${programSuffix(target)}`;
   await runProgram("tar", ["-xzf", file, program, ...(target === "win-x64" ? [] : ["package/LICENSE"])], options);
   return join(cwd, program);

@@ -55,7 +55,7 @@ describe("the one file, with an empty environment", () => {
   }
 
   it("knows its version and its name, and takes no flags of Node", async () => {
-    assert.equal(await relight("--version"), `${version}\n`);
+    assert.equal((await relight("--version")).split(/[+\n]/)[0], version);
     assert.match(await relight("--help"), /^Usage: relight /);
     assert.match(await relight("completion", "bash"), /complete .* relight$/m);
     assert.match(await relight("__complete", "sna"), /^snapshots\b/m);

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { type BuildOptions, build, type Metafile } from "esbuild";
 import { root } from "../project-root.ts";
 import { bundledLicenses } from "./bundled-licenses.ts";
+import { sourceCommit } from "./source-commit.ts";
 
 const workers = [
   "archive/check/check-worker.ts",
@@ -46,7 +47,11 @@ async function bundle(dist: string, paths: readonly string[], options: BuildOpti
 
 /** Bundles the command line into `dist`/program. What it loads with `import()` stays in files of its own. */
 export const bundleCommand = (dist: string, options: BuildOptions): Promise<Inputs> =>
-  bundle(dist, ["cli/main.ts"], { splitting: true, ...options });
+  bundle(dist, ["cli/main.ts"], {
+    splitting: true,
+    define: { RELIGHT_COMMIT: JSON.stringify(sourceCommit()) ?? "undefined" },
+    ...options,
+  });
 
 /** Bundles the workers beside the command line. Each is one file, because loading thirty takes twice as long. */
 export const bundleWorkers = (dist: string, options: BuildOptions): Promise<Inputs> => bundle(dist, workers, options);

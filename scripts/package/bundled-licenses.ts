@@ -12,13 +12,16 @@ interface PackageFile {
 export const licenseSection = (title: string, text: string): string =>
   `${"=".repeat(80)}\n${title}\n${"=".repeat(80)}\n\n${text.trim()}\n\n`;
 
+/** The directories of the packages that some files belong to. */
+export const packagesOf = (inputs: readonly string[]): ReadonlySet<string> =>
+  new Set(inputs.flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []));
+
 /**
  * The licenses and notices of the packages that `inputs` belong to, which are paths below `root`. Throws if a package
  * has no license.
  */
 export function bundledLicenses(root: string, inputs: readonly string[]): string {
-  const packages = new Set(inputs.flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []));
-  const sections = new Set([...packages].map((path) => licenseOf(join(root, path))));
+  const sections = new Set([...packagesOf(inputs)].map((path) => licenseOf(join(root, path))));
   return [...sections].sort().join("");
 }
 

@@ -10,6 +10,7 @@ import type { Repository } from "../repository/repository.ts";
 import { sitesWithBackups, unclearSite } from "../repository/sites/pick-sites.ts";
 import { newSite, readSites, withSites, writeSite } from "../repository/sites/site-list.ts";
 import { type Context, currentDate } from "../system/context.ts";
+import { ResourceStack } from "../system/resource-stack.ts";
 import { agentLogins } from "./agent-logins.ts";
 import type { Connections } from "./configuration/site.ts";
 
@@ -35,7 +36,7 @@ export async function withConfiguredServers<Result>(
   work: (servers: AccountSource) => Promise<Result>,
 ): Promise<Result> {
   const logins = agentLogins(connections);
-  await using opened = new AsyncDisposableStack();
+  await using opened = new ResourceStack();
   if (logins.site) return await work(opened.use(await connectSite(context, logins)));
   const access = opened.use(await connectAccounts(context, { users: logins.users }));
   const accounts = logins.users.slice(0, mostUsers).map(({ label }) => label);

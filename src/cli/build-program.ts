@@ -49,7 +49,7 @@ import { registerUndo } from "./commands/undo.ts";
 import { registerWeb } from "./commands/web.ts";
 import { addConnectionOptions } from "./options/connection-options.ts";
 import { helpFormat, wrapProse } from "./output/help-format.ts";
-import { version } from "./version.ts";
+import { builtVersion } from "./version.ts";
 
 /** Builds the whole command tree. */
 export function buildProgram(): Command {
@@ -57,7 +57,7 @@ export function buildProgram(): Command {
     .description(
       "Disaster recovery for NATS JetStream: backups that are proven to restore, and clusters that come back.",
     )
-    .version(version, "--version", "print the version")
+    .version(builtVersion, "--version", "print the version and the commit")
     .configureHelp(helpFormat)
     .configureOutput({ writeOut: (text) => process.stdout.write(wrapProse(text, process.stdout.columns ?? 80)) })
     .showSuggestionAfterError()

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
+import { sourceCommit } from "../../scripts/package/source-commit.ts";
 import { eventually } from "../../test/support/eventually.ts";
 import { fillStream } from "../../test/support/fill.ts";
 import { openTestSession } from "../../test/support/open-test-session.ts";
@@ -53,11 +54,15 @@ describe("the command line, as a user starts it", () => {
   const left = (): string[] => readdirSync(home).sort();
 
   describe("without a server", () => {
-    it("prints its version, from the source and from the build", async () => {
+    it("prints its version, and a build also its commit", async () => {
       const ended = await run("--version");
-      assert.deepEqual([ended.code, ended.stdout], [0, `${version}\n`]);
+      assert.deepEqual([ended.code, ended.stdout.split(/[+\n]/)[0]], [0, version]);
       const bin = fileURLToPath(new URL("../../bin/relight.js", import.meta.url));
-      assert.equal(execFileSync(process.execPath, [bin, "--version"], { encoding: "utf8" }), `${version}\n`);
+      const commit = sourceCommit() ? "\\+[0-9a-f]{8}(\\.dirty)?" : "";
+      assert.match(
+        execFileSync(process.execPath, [bin, "--version"], { encoding: "utf8" }),
+        new RegExp(`^${version}${commit}\n$`),
+      );
     });
 
     it("prints help on stdout when it is asked for, and on stderr without a command", async () => {

@@ -10,6 +10,7 @@ import {
   resolveConnectionSettings,
 } from "../jetstream/connection/resolve-connection-settings.ts";
 import type { Session } from "../jetstream/session.ts";
+import { ResourceStack } from "../system/resource-stack.ts";
 import { loginsOf, printWarnings, usersOf, wordsOfFurther } from "./logins-of.ts";
 import { checkSiteFlags, usesSite } from "./options/site-options.ts";
 import { printMessage } from "./output/print-text.ts";
@@ -37,7 +38,7 @@ export async function openAccounts(
   signal: AbortSignal,
   logins: Logins = usesSite(command) ? loginsOf(command) : { users: usersOf(command) },
 ): Promise<OpenAccounts> {
-  await using opening = new AsyncDisposableStack();
+  await using opening = new ResourceStack();
   const accounts = opening.use(await OpenAccounts.open({ signal }, logins, { purpose: "backup" }));
   const { sessions, unreachable, site } = accounts;
   if (!site) {
@@ -96,7 +97,7 @@ export async function openClusterSession(
   const { auto, deep, dryRun } = command.opts<{ auto?: boolean; deep?: boolean; dryRun?: boolean }>();
   const publishes = Boolean(auto) || (["apply", "peer-remove"].includes(command.name()) && !dryRun);
   const purpose = publishes || deep ? "recovery" : "backup";
-  await using opening = new AsyncDisposableStack();
+  await using opening = new ResourceStack();
   const cluster = opening.use(await openCluster({ signal }, logins, { purpose, publishes }));
   for (const { account, error } of cluster.unreachable) {
     if (account !== logins.users[0]?.label) {

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { ExitCode } from "../errors.ts";
 import { type Clock, systemClock } from "../system/clock.ts";
 import type { EventContext } from "../system/context.ts";
+import { ResourceStack } from "../system/resource-stack.ts";
 import type { ProgressLine } from "./output/progress-line.ts";
 import type { Renderer, Screen } from "./output/renderer.ts";
 import { type CommandSettings, type ProgressFlags, runCommand, showProgress } from "./run-command.ts";
@@ -15,7 +16,7 @@ export interface CommandContext<Event = never> extends EventContext<Event>, Scre
   /** Renders an event. A call that prints much awaits this, and so waits for a slow reader of stdout. */
   readonly onEvent: (event: Event) => unknown;
   /** Keeps a connection or a file open until the result is printed. */
-  readonly use: AsyncDisposableStack["use"];
+  readonly use: ResourceStack["use"];
 }
 
 /** A command, once its flags are parsed. */
@@ -35,7 +36,7 @@ export async function performCommand<Result, Event = never>(
   const flags = command.opts<ProgressFlags>();
   const { json = flags.json ?? false } = settings;
   await runCommand(command, { ...settings, json }, async ({ signal }) => {
-    await using opened = new AsyncDisposableStack();
+    await using opened = new ResourceStack();
     let progress: ProgressLine | undefined;
     const screen: Screen = { showProgress: (options) => (progress ??= opened.use(showProgress(flags, options))) };
     const onEvent = (event: Event): unknown => {

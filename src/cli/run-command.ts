@@ -6,6 +6,7 @@ import { unfinished } from "../restore/pending/pending-restore.ts";
 import type { PendingRestores, PendingRestoresOptions } from "../restore/pending/pending-restores.ts";
 import { failureJson } from "../results/summary-json.ts";
 import { systemClock } from "../system/clock.ts";
+import type { ResourceStack } from "../system/resource-stack.ts";
 import { didYouMean } from "../text/nearest-name.ts";
 import { commandPath } from "./command-path.ts";
 import type { StreamsToRestore } from "./open-account.ts";
@@ -158,7 +159,7 @@ interface SessionRequest {
 
 /** Connects as the command's flags say, and does the work. `use` keeps the session open. */
 export async function withSession<Result>(
-  { command, signal, use }: Pick<SessionContext, "command" | "signal"> & { readonly use: AsyncDisposableStack["use"] },
+  { command, signal, use }: Pick<SessionContext, "command" | "signal"> & { readonly use: ResourceStack["use"] },
   request: SessionRequest,
   work: (context: SessionContext) => Promise<Result>,
 ): Promise<Result> {

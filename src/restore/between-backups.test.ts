@@ -47,6 +47,7 @@ describe("a time between two backups", () => {
     BYTES: { max_bytes: 2_000 },
     LAST: { max_msgs_per_subject: 1, discard: "new" },
     HISTORY: { max_msgs_per_subject: 5, allow_rollup_hdrs: true },
+    ROLLED: { allow_rollup_hdrs: true },
   };
   for (const version of ["2.15", "2.10"]) {
     it(`RP-41: omits the messages that limits and rollups had removed by then, on ${version}`, async () => {
@@ -58,6 +59,8 @@ describe("a time between two backups", () => {
       }
       await story.backUp();
       await publishOne(nc, { subject: "HISTORY.4", headers: [["Nats-Rollup", "sub"]] });
+      await publishOne(nc, { subject: "HISTORY.5", headers: [["Nats-Rollup", "Sub"]] });
+      await publishOne(nc, { subject: "ROLLED.4", headers: [["Nats-Rollup", "ALL"]] });
       const then: StreamContents[] = [];
       for (const name of Object.keys(limits)) {
         await story.publish(name, 3);

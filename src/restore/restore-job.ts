@@ -3,6 +3,7 @@ import { StreamLock } from "../jetstream/stream-lock.ts";
 import type { BackupSource } from "../source/backup-source.ts";
 import { clockOf, type EventContext } from "../system/context.ts";
 import { GarbageNudge } from "../system/files/garbage-nudge.ts";
+import { ResourceStack } from "../system/resource-stack.ts";
 import { JobMeter } from "./job/job-meter.ts";
 import { inOrder, runTasks, type Task } from "./job/schedule.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";
@@ -50,7 +51,7 @@ export class RestoreJob implements AsyncDisposable {
   readonly results: StreamRestoreResult[] = [];
   /** By the monotonic clock. */
   readonly openedAt: number;
-  readonly #opened = new AsyncDisposableStack();
+  readonly #opened = new ResourceStack();
   /** Counts streams. V8 would let the heap of thousands grow to several times what it holds. */
   readonly #garbage = new GarbageNudge({ everyBytes: 100 });
   #meter: JobMeter | undefined;

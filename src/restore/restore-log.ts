@@ -6,6 +6,7 @@ import type { Repository } from "../repository/repository.ts";
 import { type RestoredStream, recordRestore } from "../repository/restores/restore-records.ts";
 import { announceRestore } from "../repository/restores/restores-under-way.ts";
 import { type Context, clockOf } from "../system/context.ts";
+import { ResourceStack } from "../system/resource-stack.ts";
 
 export interface LogOptions extends Pick<Context, "clock"> {
   /** Where restores are recorded. Undefined: nowhere. */
@@ -32,7 +33,7 @@ const gatherMs = 3_000;
 export class RestoreLog implements AsyncDisposable {
   readonly #session: Session;
   readonly #options: LogOptions;
-  readonly #notices = new AsyncDisposableStack();
+  readonly #notices = new ResourceStack();
   #account: Promise<string> | undefined;
   #waiting: LoggedStream[] = [];
   #stopTimer: (() => void) | undefined;

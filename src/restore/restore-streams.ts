@@ -1,6 +1,7 @@
 import { RelightError } from "../errors.ts";
 import type { Session } from "../jetstream/session.ts";
 import type { BackupSource } from "../source/backup-source.ts";
+import { ResourceStack } from "../system/resource-stack.ts";
 import { attachLeftSources } from "./copies/continue-copies.ts";
 import { findLeftovers } from "./create/find-leftovers.ts";
 import { planMerges } from "./merge/plan-merges.ts";
@@ -27,7 +28,7 @@ export interface RestoreStreamsOptions extends RunOptions {
 export async function restoreStreams(session: Session, given: RestoreStreamsOptions): Promise<StreamRestoreResult[]> {
   const options = inTargetSite(given);
   const { sources, dryRun, journal, agree } = options;
-  await using opened = new AsyncDisposableStack();
+  await using opened = new ResourceStack();
   opened.defer(async () => void (await Promise.all(sources.map((source) => source.close()))));
   const job = opened.use(new RestoreJob(session, options));
   // Before the notes are read: those of a restore that still runs are no sign of a kill.

@@ -2,6 +2,7 @@ import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../jetstream/api-types.ts";
 import { limitOf, storedBytes } from "../jetstream/limit-of.ts";
+import { rollupIn } from "../repository/snapshots/segment-outline.ts";
 
 /** A stream at a moment between two backups. */
 export interface BetweenBackups {
@@ -34,9 +35,8 @@ export async function overwritten({ config, live, added, gone, read }: BetweenBa
   const rolledUp: number[][] = [];
   await read(added, (batch) => {
     for (let row = 0; row < batch.count; row++) {
-      const subject = textOf(batch, row, "subject");
-      const rollup =
-        config.allow_rollup_hdrs && /\r\nNats-Rollup: *(sub|all)\r/.exec(textOf(batch, row, "headers"))?.[1];
+      const subject = subjectOf(batch, row);
+      const rollup = config.allow_rollup_hdrs && rollupOf(batch, row);
       if (rollup === "all") allRolledUpAt = batch.rows.sequence[row] as number;
       const values = subjects.get(subject) ?? { room: most, older: [], newer: [] };
       subjects.set(subject, values);
@@ -48,7 +48,7 @@ export async function overwritten({ config, live, added, gone, read }: BetweenBa
   // With one value for each key, the values that stay need not be counted.
   await read((most === 1 ? gone : live).difference(added).above(allRolledUpAt), (batch) => {
     for (let row = 0; row < batch.count; row++) {
-      subjects.get(textOf(batch, row, "subject"))?.older.push(batch.rows.sequence[row] as number);
+      subjects.get(subjectOf(batch, row))?.older.push(batch.rows.sequence[row] as number);
     }
   });
   const removed = [...subjects.values()].flatMap(({ room, older, newer }) => [
@@ -87,8 +87,10 @@ export function oldest(sequences: SequenceRanges, count: number): SequenceRanges
 }
 
 /** Latin-1 keeps subjects apart that are not valid UTF-8. */
-function textOf({ kernels, rows }: EntryBatch, row: number, part: "subject" | "headers"): string {
-  const [at, subject] = [rows.offset[row] as number, rows.nameLength[row] as number];
-  const [from, length] = part === "subject" ? [at, subject] : [at + subject, rows.headerLength[row] as number];
-  return Buffer.from(kernels.bytes.buffer, from, length).toString("latin1");
+const subjectOf = ({ kernels, rows }: EntryBatch, row: number): string =>
+  Buffer.from(kernels.bytes.buffer, rows.offset[row], rows.nameLength[row]).toString("latin1");
+
+function rollupOf({ kernels, rows }: EntryBatch, row: number): ReturnType<typeof rollupIn> {
+  const at = (rows.offset[row] as number) + (rows.nameLength[row] as number);
+  return rollupIn(kernels.bytes, at, at + (rows.headerLength[row] as number));
 }

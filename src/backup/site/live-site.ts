@@ -7,6 +7,7 @@ import { isTemporary } from "../../jetstream/restore-leftovers.ts";
 import { type SeenServer, seenServer } from "../../jetstream/seen-server.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Context } from "../../system/context.ts";
+import { ResourceStack } from "../../system/resource-stack.ts";
 import type { AccountSource } from "../repository/accounts-of-run.ts";
 
 /** The way to some servers. A bare connection tells only what they are called. */
@@ -28,7 +29,7 @@ export class LiveSite implements AsyncDisposable {
   readonly servers: readonly SeenServer[];
   readonly #context: Context;
   readonly #source: SiteServers;
-  readonly #opened = new AsyncDisposableStack();
+  readonly #opened = new ResourceStack();
   readonly #listed = new Map<string, Promise<LiveAccount>>();
   #ways: Promise<ReadonlyMap<string, () => Promise<Session>>> | undefined;
 

@@ -5,6 +5,7 @@ import type { WatchEvent, WatchSummary } from "../../cluster/watch/watch-request
 import { ExitCode, RelightError } from "../../errors.ts";
 import { watchEventJson } from "../../results/watch-event-json.ts";
 import { systemClock } from "../../system/clock.ts";
+import { ResourceStack } from "../../system/resource-stack.ts";
 import { timeText } from "../../text/text.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/recovery-options.ts";
@@ -109,7 +110,7 @@ async function watchAsTyped(
   const { tellNewLedger } = await import("../../cluster/status/probe-request.ts");
   await checkLedger(flags.ledger);
   const open = (told?: readonly string[]): Promise<ClusterSession> => connectCluster(command, signal, told);
-  await using opening = new AsyncDisposableStack();
+  await using opening = new ResourceStack();
   const first = opening.use(await open());
   const sources = await openBackupSources({ signal }, flags, () => first);
   if (auto && !first.system) {

@@ -1,6 +1,7 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { type CopyFindings, StreamComparer } from "../../formats/stream-comparer.ts";
 import { type Context, clockOf } from "../../system/context.ts";
+import { ResourceStack } from "../../system/resource-stack.ts";
 import { type OpenReplica, UnreadableReplica } from "./replica-access.ts";
 import { ReplicaReader } from "./replica-reader.ts";
 import type { SequenceRun } from "./verified-stream.ts";
@@ -50,7 +51,7 @@ async function readTogether(options: ReadRangesOptions, servers: readonly string
   const holes = new Map<string, SequenceRanges>();
   if (servers.length === 0) return { messages: 0, findings: [], holes };
   for (const [from, through] of options.ranges) {
-    await using readers = new AsyncDisposableStack();
+    await using readers = new ResourceStack();
     const all = servers.map((server) =>
       readers.use(new ReplicaReader({ server, access: options.open(server), from, through, averageBytes })),
     );

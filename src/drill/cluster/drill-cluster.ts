@@ -8,6 +8,7 @@ import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import { RelightError } from "../../errors.ts";
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
 import { type Context, clockOf, type EventContext, throwIfCancelled } from "../../system/context.ts";
+import { ResourceStack } from "../../system/resource-stack.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
 import { type Patience, pause, until } from "../../system/until.ts";
 import { readStream, unreadable } from "../read-stream.ts";
@@ -57,7 +58,7 @@ export async function drillCluster(options: DrillOptions): Promise<DrillReport> 
 async function runDrill(options: DrillOptions): Promise<DrillReport> {
   const { serverVersion = "2.15", nodes = 3, keep = false, tool, onEvent } = options;
   const sinceStart = stopwatch(options);
-  await using resources = new AsyncDisposableStack();
+  await using resources = new ResourceStack();
   const directory = await mkdtemp(join(tmpdir(), "relight-drill-"));
   if (!keep) {
     // Also clean up if the process exits at once. The servers have their own guard for that.

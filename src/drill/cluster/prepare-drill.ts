@@ -8,6 +8,7 @@ import { resolveConnectionSettings } from "../../jetstream/connection/resolve-co
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Context, EventContext } from "../../system/context.ts";
+import { ResourceStack } from "../../system/resource-stack.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
 import { readStream, type StreamContent } from "../read-stream.ts";
 import type { LocalCluster } from "../servers/local-cluster.ts";
@@ -101,7 +102,7 @@ export interface DrillSessions extends AsyncDisposable {
 export async function openDrillSessions({ signal }: Context, urls: readonly string[]): Promise<DrillSessions> {
   const environment = {};
   const server = urls.join(",");
-  await using opening = new AsyncDisposableStack();
+  await using opening = new ResourceStack();
   const settings = resolveConnectionSettings({ server, context: false }, environment);
   const session = opening.use(await openSettingsSession(settings, { environment, signal }));
   const asSystem = resolveConnectionSettings({ server, context: false, user: "sys", password: "sys" }, environment);

@@ -12,6 +12,7 @@ import type { RestoredSite } from "../../restore/site/restored-site.ts";
 import type { SiteBackup } from "../../restore/site/select-site.ts";
 import { SiteRun } from "../../restore/site/site-run.ts";
 import { type Context, throwIfCancelled } from "../../system/context.ts";
+import { ResourceStack } from "../../system/resource-stack.ts";
 import { until } from "../../system/until.ts";
 import { notCompared } from "../read-stream.ts";
 import { compareRestored } from "../restore/compare-restored.ts";
@@ -62,7 +63,7 @@ export async function compareAll(
   const targets = new Map(options.accountMap);
   const streams: DrilledStream[] = [];
   for (const [account, own] of Map.groupBy(restored, ({ planned }) => planned.record.account)) {
-    await using opened = new AsyncDisposableStack();
+    await using opened = new ResourceStack();
     const { account: id, domain } = splitIdentity(account);
     const isThere = own.some(({ error }) => !error);
     const session = isThere

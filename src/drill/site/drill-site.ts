@@ -14,6 +14,7 @@ import { isInShard } from "../../repository/snapshots/shard.ts";
 import { type RestoreSiteOptions, restoreSite } from "../../restore/site/restore-site.ts";
 import { lackingBackups, type SiteBackup, selectSite } from "../../restore/site/select-site.ts";
 import { type Context, throwIfCancelled } from "../../system/context.ts";
+import { ResourceStack } from "../../system/resource-stack.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
 import { prepareRestoreDrill, type RestoreDrillOptions, reportDrill, runDrill } from "../restore/drill-restore.ts";
 import { DrilledBackup, type RestoredStream } from "../restore/drilled-backup.ts";
@@ -91,7 +92,7 @@ async function runSiteDrill(
     site,
     planned.map(({ record }) => record),
   );
-  await using files = new AsyncDisposableStack();
+  await using files = new ResourceStack();
   const directory = await mkdtemp(join(tmpdir(), "relight-drill-keys-"));
   files.defer(() => rm(directory, { recursive: true, force: true }));
   const keys = await makeDrillKeys(trust, layout, options.keys, directory);

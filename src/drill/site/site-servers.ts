@@ -2,6 +2,7 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
 import { gather } from "../../jetstream/accounts/system-requests.ts";
 import type { Context } from "../../system/context.ts";
+import { ResourceStack } from "../../system/resource-stack.ts";
 import { until } from "../../system/until.ts";
 import { freePorts } from "../servers/free-ports.ts";
 import { LocalCluster } from "../servers/local-cluster.ts";
@@ -22,13 +23,13 @@ const connectingMs = 60_000;
 
 /** The servers of a drill. Their configuration takes no address from the real site. */
 export class SiteServers implements AsyncDisposable {
-  readonly #stack = new AsyncDisposableStack();
+  readonly #stack = new ResourceStack();
   /** The hub comes first. */
   readonly #groups: (LocalServer | LocalCluster)[] = [];
 
   /** Starts them with empty stores, and resolvers that have only the system account. Throws SERVER_START_FAILED. */
   static async start({ hub, leaves }: SiteLayout, options: SiteServerOptions): Promise<SiteServers> {
-    await using starting = new AsyncDisposableStack();
+    await using starting = new ResourceStack();
     const site = starting.use(new SiteServers());
     const ports = await freePorts(leaves.length > 0 ? hub.servers : 0);
     await site.#start(hub, "hub", options, (index) =>

@@ -1,6 +1,7 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
 import type { Context } from "../../system/context.ts";
+import { ResourceStack } from "../../system/resource-stack.ts";
 import { landingOf } from "../account-guard.ts";
 import type { ConnectionSettings } from "../connection/connection-settings.ts";
 import { loadCredentials } from "../connection/load-credentials.ts";
@@ -33,7 +34,7 @@ export class GivenUsers implements AccountAccess {
     const user = users.find(({ label }) => label === account);
     if (user === undefined) throw new RelightError("INTERNAL", `no user has the label ${account}`);
     const settings = user.settings();
-    await using opening = new AsyncDisposableStack();
+    await using opening = new ResourceStack();
     const session = opening.use(await logIn(context, { settings, told }));
     await this.#requireHome(settings, landingOf(session.api.connection)?.account);
     opening.move();

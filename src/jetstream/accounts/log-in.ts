@@ -1,6 +1,7 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { Context } from "../../system/context.ts";
+import { ResourceStack } from "../../system/resource-stack.ts";
 import { landingOf } from "../account-guard.ts";
 import { connectGuarded, openSettingsSession } from "../connection/connect.ts";
 import type { ConnectionSettings } from "../connection/connection-settings.ts";
@@ -28,7 +29,7 @@ export interface Login {
  */
 export async function logIn({ signal }: Context, login: Login): Promise<Session> {
   const { settings, told, identity, witness = identity === undefined ? undefined : byJwt } = login;
-  await using opening = new AsyncDisposableStack();
+  await using opening = new ResourceStack();
   const session = opening.use(
     await orAnnouncedServers(
       settings,

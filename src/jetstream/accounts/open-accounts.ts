@@ -1,5 +1,6 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import type { Context } from "../../system/context.ts";
+import { ResourceStack } from "../../system/resource-stack.ts";
 import type { Session } from "../session.ts";
 import type { AccountAccess, ChooseAccounts, ListedSite, SessionNeeds } from "./account-access.ts";
 import { connectAccounts } from "./connect-accounts.ts";
@@ -31,7 +32,7 @@ export class OpenAccounts implements AsyncDisposable {
 
   /** Throws what `connectAccounts` and {@link refresh} throw. */
   static async open(context: Context, logins: Logins, request: AccountsRequest): Promise<OpenAccounts> {
-    await using opening = new AsyncDisposableStack();
+    await using opening = new ResourceStack();
     const accounts = opening.use(new OpenAccounts(await connectAccounts(context, logins), request));
     await accounts.refresh(context);
     opening.move();

@@ -13,8 +13,8 @@ export interface WireMessage {
   readonly data: Uint8Array;
 }
 
-type WireInfo = Pick<ServerInfo, "cluster" | "server_name" | "version" | "max_payload" | "jetstream"> &
-  Partial<Pick<ServerInfo, "server_id" | "client_id" | "auth_required">> & {
+type WireInfo = Pick<ServerInfo, "cluster" | "version" | "max_payload" | "jetstream"> &
+  Partial<Pick<ServerInfo, "server_name" | "server_id" | "client_id" | "auth_required">> & {
     /** The connection's account. Servers from 2.12 on send it once, right after the login. */
     readonly remote_account?: string | undefined;
   };

@@ -126,10 +126,12 @@ function fieldAt(bytes: Uint8Array, from: number, to: number, header: Uint8Array
   return undefined;
 }
 
-function rollupIn(bytes: Uint8Array, from: number, to: number): "sub" | "all" | undefined {
+/** The rollup in a header block. Servers take its value in any letter case. */
+export function rollupIn(bytes: Uint8Array, from: number, to: number): "sub" | "all" | undefined {
   const at = fieldAt(bytes, from, to, rollupHeader);
   if (at === undefined) return undefined;
-  return "aA".includes(String.fromCharCode(bytes[at] as number)) ? "all" : "sub";
+  const value = String.fromCharCode(...bytes.subarray(at, at + 3)).toLowerCase();
+  return value === "all" || value === "sub" ? value : undefined;
 }
 
 /** A key has a header for that, and an object a field in its description, which has so many bytes. */

@@ -21,7 +21,7 @@ export class AppendWindow implements Disposable {
   readonly #context: Context;
   readonly #api: JetStreamApi;
   readonly #stream: string;
-  readonly #closing = new DisposableStack();
+  readonly #close: () => void;
   /** By reply subject: the sequence that the message got, or 0 until then. */
   #stored = new Map<string, number>();
   #open = 0;
@@ -43,8 +43,10 @@ export class AppendWindow implements Disposable {
       const isOwn = this.#open > 0 && !subject.startsWith("$") && !subject.includes(".relight-");
       if (isOwn) this.#fail(permissionDenied({ operation: "publish", subject }));
     });
-    this.#closing.defer(() => refusals.stop());
-    this.#closing.defer(() => void (api.connection.isClosed() || subscription.unsubscribe()));
+    this.#close = () => {
+      if (!api.connection.isClosed()) subscription.unsubscribe();
+      refusals.stop();
+    };
   }
 
   /**
@@ -73,7 +75,7 @@ export class AppendWindow implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#closing.dispose();
+    this.#close();
   }
 
   #receive(reply: string, payload: Uint8Array): void {

@@ -4,7 +4,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { ageOf } from "../../repository/snapshots/times.ts";
 import { hashOf, type StoredRun, validMs } from "./run-place.ts";
 
-/** Release 0.1.0 wrote one report when the restore of a site began, and one when it ended. */
+/** The release bd56c26f wrote one report when the restore of a site began, and one when it ended. */
 interface SiteReport {
   readonly command: string;
   readonly site: readonly string[];

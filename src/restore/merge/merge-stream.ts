@@ -31,6 +31,10 @@ export interface MergeRequest {
   readonly planAgain: (change: Change) => Promise<PlannedMerge>;
 }
 
+/** A follower sometimes begins to copy 5 s late, while the server calls it current. */
+const lateReplicas =
+  "do not restart servers or change leaders yet: a replica may still be copying. First compare them with relight cluster verify";
+
 /** Swaps a live stream for the merged one. Throws what {@link Swap} throws. */
 export async function mergeStream(
   context: EventContext<StreamRestoreEvent>,
@@ -65,6 +69,7 @@ export async function mergeStream(
   const since = blockedAt ?? swapped.blockedAt;
   const refusedSeconds = since === undefined ? undefined : (clock.now() - since) / 1000;
   const replicas = await replicaNotes(session, info, { ...context, wait: replicaWait() });
+  if ((info.config.num_replicas ?? 1) > 1) replicas.push(lateReplicas);
   if (!sent) {
     const outcome = { mismatches: [], notes: [...swapped.notes, ...replicas], consumers: [], arrived: 0 };
     return { planned, done: { plan: planned.prepared.plan, info, doubts: [], seconds: 0, outcome } };

@@ -7,6 +7,7 @@ import type { Shard } from "../../repository/snapshots/shard.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import type { EventContext } from "../../system/context.ts";
+import { ResourceStack } from "../../system/resource-stack.ts";
 import { type Route, refuseAcrossSites } from "../choose/choose-sites.ts";
 import type { RunTarget, Times } from "../journal/run-place.ts";
 import type { RunRecord, RunWords } from "../journal/run-record.ts";
@@ -133,7 +134,7 @@ export async function joinRun<Facts extends Timed>(
   }
   const { RestoreShard } = await import("../shards/restore-shard.ts");
   const { index, count, ...shared } = shard;
-  await using stack = new AsyncDisposableStack();
+  await using stack = new ResourceStack();
   const joined = stack.use(
     await RestoreShard.join(context, repository, {
       ...shared,

@@ -4,6 +4,7 @@ import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { clockOf } from "../../system/context.ts";
+import { ResourceStack } from "../../system/resource-stack.ts";
 import { unlimitedAccount, withStream } from "../plan/account-limits.ts";
 import { unlessCancelled } from "../plan/live-copies.ts";
 import { serverOf } from "../plan/observe-target.ts";
@@ -52,7 +53,7 @@ export async function planStreams(
   if (account.refusal) return refuseAll(account.refusal);
   const closed = jwt === undefined ? undefined : whyClosed(jwt, clockOf(run.options).now());
   if (closed) return refuseAll(closed);
-  await using opened = new AsyncDisposableStack();
+  await using opened = new ResourceStack();
   const empty = {
     ...serverOf(new JetStreamApi(run.access.system)),
     account: unlimitedAccount,

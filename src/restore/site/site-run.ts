@@ -17,6 +17,7 @@ import { askedOn, expectBackup, judgeStream, type Verdict } from "../../source/j
 import { RepositorySource } from "../../source/repository-source.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import { type Context, clockOf } from "../../system/context.ts";
+import { ResourceStack } from "../../system/resource-stack.ts";
 import { type Patience, retry, until } from "../../system/until.ts";
 import type { JobProgress } from "../job/job-meter.ts";
 import { observeTarget } from "../plan/observe-target.ts";
@@ -190,7 +191,7 @@ export class SiteRun {
 
   /** The same, but it waits until JetStream answers the account. */
   async openWhenReady(account: string, streams: readonly SiteStream[]): Promise<Session> {
-    await using opened = new AsyncDisposableStack();
+    await using opened = new ResourceStack();
     let session: Session | undefined;
     let tries = 0;
     const open = async (): Promise<Session> => {

@@ -1,0 +1,43 @@
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    uses: ./.github/workflows/test.yml
+
+  # It publishes the very files that were tested.
+  publish:
+    needs: test
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    permissions:
+      contents: write
+      packages: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+    steps:
+      - uses: actions/checkout@v6
+      - name: Check that the tag is the version, and that the changelog has it
+        run: |
+          test "$GITHUB_REF_NAME" = "v$(jq -r .version package.json)"
+          awk -v version="${GITHUB_REF_NAME#v}" '/^## / { mine = $2 == version; next } mine' CHANGELOG.md > notes.md
+          test -s notes.md
+      - uses: actions/download-artifact@v7
+        with:
+          path: tested
+      - name: Publish the image
+        run: |
+          image="ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
+          docker load --input tested/image/image.tar
+          docker tag relight "$image"
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
+          docker push "$image"
+          printf '\nThe image is %s\n' "$image" >> notes.md
+      - name: Publish the files
+        run: gh release create "$GITHUB_REF_NAME" tested/release/* --verify-tag --notes-file notes.md

@@ -1,0 +1,76 @@
+name: Test
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          # Some tests build earlier releases.
+          fetch-depth: 0
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+      - run: .ci/run
+
+  build:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+      - run: npm run release
+      - uses: actions/upload-artifact@v6
+        with:
+          name: release
+          path: build/
+          retention-days: 3
+
+  other-systems:
+    needs: build
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [macos-latest, windows-latest, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.system }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+      - uses: actions/download-artifact@v7
+        with:
+          name: release
+          path: build
+      - run: npm run release -- --try
+        shell: bash
+
+  image:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+      - run: docker build -f deploy/docker/Dockerfile --build-arg "RELIGHT_COMMIT=$GITHUB_SHA" -t relight .
+      - name: Back up and recover a cluster inside the image
+        run: docker run --rm --read-only --network none relight drill cluster
+      - if: github.ref_type == 'tag'
+        run: docker save --output image.tar relight
+      - if: github.ref_type == 'tag'
+        uses: actions/upload-artifact@v6
+        with:
+          name: image
+          path: image.tar
+          retention-days: 3
