@@ -1,14 +1,8 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import { renderErrors } from "../scripts/docs/render-errors.ts";
 import { catalogue, isRelightError, RelightError } from "./errors.ts";
 
 describe("the catalogue of errors", () => {
-  it("is what docs/errors.md says (npm run docs writes it)", () => {
-    assert.equal(readFileSync(new URL("../docs/errors.md", import.meta.url), "utf8"), renderErrors());
-  });
-
   it("has a meaning and a hint for every code, as whole sentences", () => {
     for (const [code, { meaning, hint }] of Object.entries(catalogue)) {
       assert.match(meaning, /^[A-Z].*\.$/, code);

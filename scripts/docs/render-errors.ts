@@ -1,4 +1,5 @@
 import { catalogue, ExitCode } from "../../src/errors.ts";
+import { table } from "./markdown.ts";
 
 const exitMeanings: Readonly<Record<keyof typeof ExitCode, string>> = {
   ok: "success, proven if the command promises that",
@@ -19,12 +20,16 @@ const exitMeanings: Readonly<Record<keyof typeof ExitCode, string>> = {
 
 /** Renders docs/errors.md from the error catalogue. */
 export function renderErrors(): string {
-  const exits = Object.entries(ExitCode).map(
-    ([name, code]) => `| ${code} | ${cell(exitMeanings[name as keyof typeof ExitCode])} |`,
-  );
-  const errors = Object.entries(catalogue).map(
-    ([code, { exit, meaning, hint }]) => `| \`${code}\` | ${exit} | ${cell(meaning)} | ${cell(hint)} |`,
-  );
+  const exits = Object.entries(ExitCode).map(([name, code]) => [
+    `${code}`,
+    exitMeanings[name as keyof typeof ExitCode],
+  ]);
+  const errors = Object.entries(catalogue).map(([code, { exit, meaning, hint }]) => [
+    `\`${code}\``,
+    `${exit}`,
+    meaning,
+    hint,
+  ]);
   return `# Errors
 
 <!-- Generated from src/errors.ts by: npm run docs -->
@@ -39,18 +44,12 @@ Branch on codes, never on text: texts can change between releases. The library t
 
 ## Exit codes
 
-| exit code | meaning |
-|---|---|
-${exits.join("\n")}
+${table(["exit code", "meaning"], exits)}
 
 ## Codes
 
 An error can have a better hint than this table, when more is known about its cause.
 
-| code | exit code | meaning | hint |
-|---|---|---|---|
-${errors.join("\n")}
+${table(["code", "exit code", "meaning", "hint"], errors)}
 `;
 }
-
-const cell = (text: string): string => text.replaceAll("|", "\\|");

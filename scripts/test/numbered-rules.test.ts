@@ -7,7 +7,7 @@ import { isFullOnly } from "./test-order.ts";
 
 const filesLike = (pattern: string): readonly string[] => globSync(pattern, { cwd: root });
 
-it("each numbered rule of the design pages is in the title of a test that npm test runs", () => {
+it("each numbered rule of the design pages stands in a test file that npm test runs", () => {
   const rules = filesLike("docs/design/*.md").flatMap((page) =>
     [...readProjectFile(page).matchAll(/^\| ([A-Z][A-Z0-9]-\d+) \|/gm)].map(([, id]) => id),
   );

@@ -1,4 +1,4 @@
-/** Follows docs/everything-is-gone.md, as it stands, for a site that the real `nsc` has made. */
+/** Follows docs/guide/lost-site.md, as it stands, for a site that the real `nsc` has made. */
 import assert from "node:assert/strict";
 import { cp, readdir, readFile, writeFile } from "node:fs/promises";
 import { delimiter, dirname, join } from "node:path";

@@ -1,5 +1,5 @@
 /**
- * Follows docs/everything-is-gone.md, as it stands, on a host that has only what the page says to keep. The full story
+ * Follows docs/guide/lost-site.md, as it stands, on a host that has only what the page says to keep. The full story
  * beside it has a site of the real `nsc`.
  */
 import assert from "node:assert/strict";

@@ -1,23 +1,15 @@
 import assert from "node:assert/strict";
-import { copyFileSync, cpSync, globSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { copyFileSync, cpSync, globSync, mkdirSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { commandsIn } from "../../src/hints/read-hint.ts";
+import { commandsBelow } from "../support/commands-below.ts";
 import { eventually } from "../support/eventually.ts";
 import { Kubernetes, type Namespace, needsKubernetes } from "../support/kubernetes/kubernetes.ts";
 import { addMirror, addStream, awaitMessages, infoOf, publishTo } from "../support/site/fill-site.ts";
 import { compareSites, readSite } from "../support/site/read-site.ts";
 import { TestSite } from "../support/site/test-site.ts";
-
-/** The blocks of shell commands below a heading of the manual. */
-function commandsBelow(page: string, heading: string): readonly string[] {
-  const text = readFileSync(new URL(`../../docs/${page}`, import.meta.url), "utf8");
-  const section = text.split(/^#+ /m).find((one) => one.startsWith(`${heading}\n`)) ?? "";
-  const blocks = [...section.matchAll(/^ *```sh\n(.*?)^ *```/gms)].map(([, commands = ""]) => commands);
-  assert.ok(blocks.length > 0, `${page} has no commands below "${heading}"`);
-  return blocks;
-}
 
 const onN2 = ["SHOP/ORDERS", "SHOP/CARTS", "BILLING/INVOICES"] as const;
 const others = ["SHOP/STOCK", "AUDIT/NOTES", "AUDIT/COPY"] as const;
@@ -120,7 +112,7 @@ describe("a whole site in Kubernetes, by the commands of the manual", needsKuber
     await site.wipe();
     const { namespace, volume } = await prepare("second");
     cpSync(first.volume, volume, { recursive: true });
-    const printed = await namespace.run(commandsBelow("everything-is-gone.md", "In Kubernetes").join(""));
+    const printed = await namespace.run(commandsBelow("kubernetes.md", "A lost site").join(""));
     assert.match(printed, /^restore-relight-1 +Complete +4\/4/m);
     assert.deepEqual(
       namespace.pods("restore-").flatMap(({ exitCodes }) => exitCodes),

@@ -52,8 +52,8 @@ const keepKeys = {
 } satisfies Keys;
 
 const targetKeys = {
-  "lose at most": optional(time.short, "2m", ""),
-  "back within": optional(time.short, "10m", ""),
+  "lose at most": optional(time.short, "2m", "As above, for these streams."),
+  "back within": optional(time.short, "10m", "As above, for these streams."),
   priority: optional(of.count, "1", "`relight restore` brings streams with a higher one back first."),
 } satisfies Keys;
 
@@ -276,7 +276,7 @@ export const keys = {
         "What they may do besides looking; default: nothing. Each includes `backup`.",
       ),
       certificate: optional(of.path, "tls.crt", "Turns on TLS, which access from other hosts requires."),
-      "certificate key": optional(of.path, "tls.key", ""),
+      "certificate key": optional(of.path, "tls.key", "The key of that certificate."),
       "behind proxy": optional(
         of.link,
         "https://relight.example.com",

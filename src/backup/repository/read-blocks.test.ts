@@ -3,14 +3,18 @@ import { after, before, describe, it } from "node:test";
 import { assertSameStream } from "../../../test/support/compare-streams.ts";
 import { eventually } from "../../../test/support/eventually.ts";
 import { fillStream } from "../../../test/support/fill.ts";
+import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { publishAll } from "../../../test/support/publish.ts";
 import { readStream } from "../../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
+import { StoryCluster } from "../../../test/support/story-cluster.ts";
 import { createStream, deleteMessage } from "../../../test/support/stream-setup.ts";
-import { testedVersions } from "../../../test/support/tested-versions.ts";
+import { testedVersions, widens } from "../../../test/support/tested-versions.ts";
+import { watchedStore } from "../../../test/support/watched-store.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
 import { systemClock } from "../../system/clock.ts";
+import { backupToRepository } from "./backup-to-repository.ts";
 import { type ExactState, listedState, seeStream } from "./live-messages.ts";
 import { readBlocks, suitsBlocks } from "./read-blocks.ts";
 
@@ -109,6 +113,30 @@ for (const version of testedVersions(["2.10"], "2.11", "2.12", "2.14")) {
     });
   });
 }
+
+it("a first backup has every message if the leader dies during its snapshot", widens, async () => {
+  await using on = await StoryCluster.start("2.14");
+  const nc = on.session.api.connection;
+  await createStream(nc, { name: "S", subjects: ["S"], num_replicas: 3 });
+  await fillStream(nc, "S", { messages: 100_000, size: 950, kind: "random", subjects: ["S"] });
+  const original = await readStream(nc, "S");
+  const leader = on.cluster.node((await on.session.api.streamInfo("S")).cluster?.leader ?? "");
+  await using session = await openTestSession(on.cluster.servers.find((one) => one !== leader)?.url ?? "");
+  const advisories = session.api.connection.subscribe("$JS.EVENT.ADVISORY.STREAM.SNAPSHOT_CREATE.S");
+  await using story = await RepositoryStory.start("2.14");
+  const store = watchedStore(story.store, async ({ kind, name }, work) => {
+    if (kind === "put" && name.startsWith("packs/") && leader.running) await leader.kill();
+    return await work();
+  });
+  const { results } = await backupToRepository(await story.open(store), session, { tool: "test" });
+  assert.deepEqual(
+    results.filter(({ status }) => status === "failed"),
+    [],
+  );
+  assert.ok(advisories.getReceived() > 0 && !leader.running);
+  await story.restore({ streams: ["APP/S"] }, { replicas: 1 });
+  assertSameStream(original, await readStream(story.server.nc, "S"), { streamConfig: ["num_replicas"] });
+});
 
 it("reads no blocks where a snapshot gains nothing, or could make replicas differ", () => {
   const suits = (version: string, config: object = {}, bytes = 1e9): boolean =>

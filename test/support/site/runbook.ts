@@ -1,17 +1,9 @@
 import assert from "node:assert/strict";
-import { readProjectFile } from "../documented-rules.ts";
+import { commandsBelow } from "../commands-below.ts";
 import { pasteIntoShell } from "../relight-process.ts";
 
-/** `npm run test:full -- kubernetes` runs the rest. */
-const [page = ""] = readProjectFile("docs/everything-is-gone.md").split("\n## In Kubernetes");
-
 /** The blocks of commands below a heading of the page, such as "3." or "Before it happens". */
-export function runbookBlocks(heading: string): readonly string[] {
-  const section = page.split(/^#+ /m).find((text) => text.startsWith(heading)) ?? "";
-  const blocks = [...section.matchAll(/^```sh\n([^`]*)^```$/gm)].map(([, code = ""]) => code);
-  assert.ok(blocks.length > 0, `the page has no commands under ${heading}`);
-  return blocks;
-}
+export const runbookBlocks = (heading: string): readonly string[] => commandsBelow("guide/lost-site.md", heading);
 
 /** Puts a reader's own value in the place of an example. */
 export function filledIn(text: string, example: string, value: string): string {

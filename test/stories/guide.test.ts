@@ -1,0 +1,123 @@
+/** Follows docs/guide/ as it stands. everything-is-gone.test.ts does that for the chapter on a lost site. */
+import assert from "node:assert/strict";
+import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { commandsBelow } from "../support/commands-below.ts";
+import { assertSameStream } from "../support/compare-streams.ts";
+import { readProjectFile } from "../support/documented-rules.ts";
+import { eventually } from "../support/eventually.ts";
+import { startHooks } from "../support/hook-server.ts";
+import { publishOne } from "../support/publish.ts";
+import { readStream } from "../support/read-stream.ts";
+import { RecoveryCluster } from "../support/recovery-cluster.ts";
+import { pasteIntoShell } from "../support/relight-process.ts";
+import { StoryServer } from "../support/story-server.ts";
+import { purgeStream } from "../support/stream-setup.ts";
+
+const chapters = ["protect", "purge", "lost-server", "damaged-backup"] as const;
+type Follow = (chapter: (typeof chapters)[number], heading: string, code?: number) => Promise<string>;
+
+const pasted = new Set<string>();
+
+/** A person with the contexts `prod` and `sys`. Only the guide's absolute paths are changed, to lie in `home`. */
+async function readerAt(home: string, url: string, webhook: string): Promise<Follow> {
+  const contexts = join(home, ".config", "nats", "context");
+  await mkdir(contexts, { recursive: true });
+  await writeFile(join(contexts, "prod.json"), JSON.stringify({ url }));
+  await writeFile(join(contexts, "sys.json"), JSON.stringify({ url, user: "sys", password: "sys" }));
+  const variables = { XDG_CONFIG_HOME: join(home, ".config"), SLACK_WEBHOOK: webhook };
+  let exported = "";
+  return async (chapter, heading, code = 0) => {
+    const blocks = commandsBelow(`guide/${chapter}.md`, heading);
+    for (const block of blocks) pasted.add(block);
+    const commands = blocks.join("").replace(/ \/(backups|offsite|usr\/local\/bin)\//g, ` ${home}/$1/`);
+    const run = await pasteIntoShell(home, `set -e; exec 2>&1; sudo() { "$@"; }\n${exported}${commands}`, variables);
+    exported += commands.match(/^export .*\n/gm)?.join("") ?? "";
+    if (process.env.RELIGHT_SHOW_OUTPUT) console.log(commands + run.stdout);
+    assert.equal(run.code, code, commands + run.stdout);
+    return run.stdout;
+  };
+}
+
+/** Changes some bytes in the middle of each pack that has messages of a large stream. */
+async function damagePacks(packs: string): Promise<void> {
+  for (const name of await readdir(packs)) {
+    const bytes = await readFile(join(packs, name));
+    if (bytes.length < 2 ** 22) continue;
+    await rm(join(packs, name));
+    await writeFile(join(packs, name), bytes.fill("damage", bytes.length >> 1, (bytes.length >> 1) + 6));
+  }
+}
+
+describe("the guide", { concurrency: true }, () => {
+  it("protects a single server, and brings it through a purge, a lost disk and a damaged backup", async () => {
+    await using story = await StoryServer.start("2.15");
+    await using hooks = await startHooks();
+    const { nc, server, session } = story;
+    const follow = await readerAt(story.directory, server.url, hooks.url);
+    await story.fill("ORDERS", 1);
+    await story.fill("AUDIT", 9);
+    const audit = await readStream(nc, "AUDIT");
+
+    const download = "mkdir -p usr/local/bin; echo > relight-linux-x64; sha256sum relight-* > SHA256SUMS";
+    await pasteIntoShell(story.directory, download, {});
+    assert.match(await follow("protect", "Install"), /relight-linux-x64: OK/);
+    await follow("protect", "Set up");
+    assert.match(await follow("protect", "See that you are safe"), /Everything came back.*safe/s);
+    await follow("protect", "Keep a copy");
+
+    await purgeStream(nc, "ORDERS");
+    await publishOne(nc, { subject: (await session.api.streamInfo("ORDERS")).config.subjects?.[0] ?? "" });
+    assert.match(await follow("purge", "Read the plan"), /64 messages come back.*1 newer one stays/s);
+    await follow("purge", "Undo it");
+    const orders = await readStream(nc, "ORDERS");
+    assert.equal(orders.messages.length, 65);
+    await follow("purge", "Look first");
+    assert.equal((await readStream(nc, "ORDERS_CHECK")).messages.length, 64);
+
+    await server.kill();
+    await rm(server.storeDirectory, { recursive: true });
+    await server.launch();
+    await follow("lost-server", "A single server");
+    assertSameStream(orders, await eventually(() => readStream(nc, "ORDERS")));
+
+    await damagePacks(story.path("backups/nats/packs"));
+    assert.match(await follow("damaged-backup", "Find the damage", 13), /AUDIT/);
+    await session.api.deleteStream("AUDIT");
+    await follow("damaged-backup", "If nothing else has them", 3);
+    const { length: salvaged } = (await readStream(nc, "AUDIT")).messages;
+    assert.ok(salvaged > 0 && salvaged < audit.messages.length, `${salvaged} messages`);
+    await session.api.deleteStream("AUDIT");
+    await follow("damaged-backup", "If you have a copy");
+    assertSameStream(audit, await readStream(nc, "AUDIT"));
+    assert.match(await follow("damaged-backup", "If the server still has the messages"), /Everything came back/);
+  });
+
+  it("brings a cluster through a lost server, and warns of restarts after an undo", async () => {
+    await using on = await RecoveryCluster.start({ version: "2.15", size: 4 });
+    await using hooks = await startHooks();
+    const follow = await readerAt(on.directory, on.cluster.node("n1").url, hooks.url);
+    await on.fillReplicated("ORDERS", 3);
+    await on.fillOneOn("n2", "AUDIT");
+    const [before = assert.fail()] = await on.contents("AUDIT");
+    await follow("protect", "Set up");
+    await follow("protect", "In a cluster");
+
+    await on.cluster.wipe("n2");
+    await on.reconnect();
+    await on.elected("ORDERS");
+    assert.match(await follow("lost-server", "See what is lost", 3), /AUDIT.*GONE/s);
+    assert.match(await follow("lost-server", "Read the plan"), /peer-remove n2/);
+    assert.match(await follow("lost-server", "Recover"), /everything is whole/);
+    assertSameStream(before, await readStream(on.nc, "AUDIT"), { rolledBackToAckFloor: true });
+
+    await purgeStream(on.nc, "ORDERS");
+    assert.match(await follow("purge", "Undo it"), /do not restart servers/);
+  });
+});
+
+it("the guide has no block of commands that was not run", () => {
+  const text = chapters.map((chapter) => readProjectFile(`docs/guide/${chapter}.md`)).join("");
+  assert.equal(text.match(/^```sh$/gm)?.length, pasted.size);
+});
