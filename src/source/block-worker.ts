@@ -1,7 +1,6 @@
 /** The worker that turns encrypted segments into one block of a v1 archive, in S2 chunks that are ready to send. */
 
 import { zstdDecompressSync } from "node:zlib";
-import { RelightError } from "../errors.ts";
 import { BlockBuilder, type BlockTarget, type BuiltBlock } from "../formats/archive/block-builder.ts";
 import { Kernels } from "../formats/kernels/kernels.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
@@ -42,7 +41,6 @@ serveOrders(({ segments, room, ...target }: BlockOrder): BlockAnswer => {
   kernels.reset();
   let used = 0;
   const put = (bytes: Uint8Array): Uint8Array => {
-    if (used + bytes.length > room.length) throw new RelightError("INTERNAL", "a block is larger than planned");
     copyBytes(bytes, room, used);
     used += bytes.length;
     return room.subarray(used - bytes.length, used);

@@ -32,23 +32,28 @@ export async function* buildBlocks(
 ): AsyncGenerator<void, BlocksRead> {
   const read = { lastSequence: 0, storedBytes: 0 };
   if (isBusy || blocks.reduce((sum, { bytes }) => sum + bytes, 0) < leastBytes) return read;
-  const pool = new WorkerPool<BlockOrder, BlockAnswer>(import.meta.url, "./block-worker");
+  const pool = new WorkerPool<BlockOrder, BlockAnswer>(import.meta.url, "./block-worker", {
+    resourceLimits: { maxYoungGenerationSizeMb: 2 },
+  });
   const inTurn = inTurns(threads);
   const slots = Array.from({ length: threads + 1 }, () => new Uint8Array(new SharedArrayBuffer(slotBytes)));
   const pieces = repository.readSealed(blocks.flatMap(({ segments }) => segments.map(({ segment }) => segment)));
+  const inOrder = inTurns(1);
 
-  const build = async (planned: PlannedBlock): Promise<readonly [PlannedBlock, BlockAnswer]> => {
-    const { number } = planned;
+  const load = async ({ number, segments: planned }: PlannedBlock): Promise<Omit<BlockOrder, "compress">> => {
     let room = slots[number % slots.length] as Uint8Array;
-    // All pieces are asked for at once, so that those of the next block come after them.
-    const coming = planned.segments.map(async ({ segment: { bytes, messages }, live }): Promise<OrderedSegment> => {
+    const segments: OrderedSegment[] = [];
+    for (const { segment, live } of planned) {
       const { value: piece } = await pieces.next();
       const sealed = room.subarray(0, piece.sealed.length);
       copyBytes(piece.sealed, sealed);
       room = room.subarray(sealed.length);
-      return { ...piece, sealed, bytes, messages, live: live.toBytes() };
-    });
-    const order = { segments: await Promise.all(coming), room, number, stream: options.stream };
+      segments.push({ ...piece, sealed, bytes: segment.bytes, messages: segment.messages, live: live.toBytes() });
+    }
+    return { segments, room, number, stream: options.stream };
+  };
+  const build = async (planned: PlannedBlock): Promise<readonly [PlannedBlock, BlockAnswer]> => {
+    const order = await inOrder(() => load(planned));
     const answer = await inTurn(() => pool.run({ ...order, compress: options.compress() }));
     if (answer.kind === "error") throw thrownBy(answer);
     return [planned, answer];

@@ -103,7 +103,12 @@ export async function openWhole(
   const { Repository } = await import("../../repository/repository.ts");
   const store = wrap(await storeOf(flags));
   const { encryption } = await Repository.readConfig(store);
-  if (encryption === "none") return await Repository.open(store, {});
+  if (encryption === "none") {
+    // Whoever can write to the store could have put it in the place of an encrypted one.
+    if (flags.identity?.length || flags.passwordFile || flags.passwordCommand || process.env[source.variable])
+      warnOnce(`${store.address} is not encrypted, although a key is given: whoever reads it sees the messages`);
+    return await Repository.open(store, {});
+  }
   for (let attempt = 1; ; attempt++) {
     const { isTyped, ...unlock } = await unlockOf(store, flags, source, attempt);
     try {

@@ -1,4 +1,5 @@
 import { systemClock } from "../../system/clock.ts";
+import { freeMemory } from "../../system/free-memory.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import type { Store } from "../store/store.ts";
 import type { KeyPair } from "./keys.ts";
@@ -19,7 +20,7 @@ const manyPieces = 3;
 /** Reading through a gap of this size is faster than making another request. */
 const gapBytes = 1024 * 1024;
 /** The maximum size of one read, unless a single piece is larger. */
-const runBytes = 16 * 1024 * 1024;
+const runBytes = 8 * 1024 * 1024;
 /** Runs up to this number are requested at once, if together they are no larger than one run may be. */
 const waveRuns = 16;
 /** How many whole packs may be on their way. */
@@ -27,7 +28,7 @@ const packsAtOnce = 4;
 /** Smaller reads, such as the streams of a restore of thousands, share one request for their whole pack. */
 const smallBytes = 256 * 1024;
 /** Requests and decoded pieces that are under way, so that neither the store nor the second core waits. */
-const ahead = { waves: 2, pieces: 3 };
+const ahead = { waves: 3, pieces: 3 };
 
 interface KnownPack {
   readonly head: Promise<ObjectReader>;
@@ -96,7 +97,7 @@ export class PackReader {
     }
   }
 
-  /** Like {@link readAll}, but leaves it to the caller to open the pieces. */
+  /** Like {@link readAll}, but the pieces stay sealed. Each is valid until the next one is asked for. */
   async *readSealed(places: readonly PiecePlace[]): AsyncGenerator<SealedPiece> {
     for await (const { run, head, bytes } of this.#readRuns(runsOf(places), false)) {
       for (const { offset, length } of run.places)
@@ -112,7 +113,13 @@ export class PackReader {
       for (const one of requests) one.catch(() => {});
       return requests;
     };
-    for await (const requests of readAhead(wavesOf(runs), ahead.waves, request)) yield* requests;
+    for await (const requests of readAhead(wavesOf(runs), ahead.waves, request)) {
+      for await (const read of requests) {
+        yield read;
+        // A part of a larger buffer may be from a cache.
+        if (read.bytes.length === read.bytes.buffer.byteLength) freeMemory(read.bytes);
+      }
+    }
   }
 
   async #readRun<Place>(run: PieceRun<Place>, isShared: boolean): Promise<ReadRun<Place>> {

@@ -91,7 +91,8 @@ export interface Store {
   lookUp?(names: readonly string[]): Promise<ReadonlyMap<string, StoredObject | undefined>>;
   /**
    * Reads an object or a range of it. A range past the end returns fewer bytes. If somebody has put another version over
-   * the object, it reads the original, as long as the store has that. Throws OBJECT_MISSING, OBJECT_ARCHIVED.
+   * the object, it reads the original, as long as the store has that. The caller may free a buffer that has only a range.
+   * Throws OBJECT_MISSING, OBJECT_ARCHIVED.
    */
   get(name: string, range?: ByteRange, pace?: Pace): Promise<Uint8Array>;
   /**

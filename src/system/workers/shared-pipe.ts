@@ -178,9 +178,9 @@ export class PipeReader extends PipeSide {
 }
 
 /**
- * Copies between shared and other memory. `TypedArray.set` copies word by word, in case another thread writes;
- * `Buffer.copy` uses an ordinary memory copy, which is some three times as fast.
+ * Copies between shared and other memory, which must not overlap. `set` and `copy` do that in atomic words or even
+ * bytes, in case another thread writes. `fill` uses an ordinary memory copy, which is several times as fast.
  */
 export function copyBytes(from: Uint8Array, to: Uint8Array, at = 0): void {
-  Buffer.prototype.copy.call(from, to, at);
+  if (from.length > 0) Buffer.from(to.buffer, to.byteOffset, to.length).fill(from, at, at + from.length);
 }
