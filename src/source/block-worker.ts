@@ -22,7 +22,7 @@ export interface OrderedSegment extends SealedPiece {
 
 export interface BlockOrder extends BlockTarget {
   readonly segments: readonly OrderedSegment[];
-  /** Shared memory for the answer. */
+  /** Shared memory for the answer. That may overwrite the segments which were opened. */
   readonly room: Uint8Array;
 }
 
@@ -47,7 +47,7 @@ serveOrders(({ segments, room, ...target }: BlockOrder): BlockAnswer => {
   };
   const builder = new BlockBuilder(kernels, target, put);
   const heads = new BuildArea(kernels);
-  const reader = new SegmentReader(kernels);
+  const reader = new SegmentReader(kernels, Math.max(...segments.map(({ bytes }) => bytes)));
   const payloadLengths = new Uint32Array(segments.reduce((sum, { messages }) => sum + messages, 0));
   let kept = 0;
   for (const segment of segments) {

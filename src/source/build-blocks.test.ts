@@ -35,7 +35,8 @@ for (const version of testedVersions(["2.10"], "2.9", "2.12", "2.15")) {
         { subject: "S.large", payload: "x".repeat(900_000) },
       ]);
       await fill(1_500, "S.gone");
-      await fill(9_000, "S.b", "S.c");
+      await fill(5_000, "S.b", "S.c");
+      await fillStream(nc, "S", { messages: 4_000, size: 4_000, kind: "random", subjects: ["S.c"] });
       await story.backUp();
       // The segments still have these messages.
       await purgeStream(nc, "S", { filter: "S.gone" });
@@ -55,7 +56,7 @@ for (const version of testedVersions(["2.10"], "2.9", "2.12", "2.15")) {
       const source = await sourceIn(story.repository);
       const sink = { stream: "S", compress: () => false, onBlock: () => {} };
       for await (const _block of source.readBlocks(() => {}, sink)) break;
-      assert.ok((await drain(source.readBlocks(() => {}, sink))).lastSequence > 10_000);
+      assert.ok((await drain(source.readBlocks(() => {}, sink))).lastSequence > 11_000);
     });
 
     it("restore the same stream, which outlives a crash", async () => {
@@ -73,7 +74,7 @@ for (const version of testedVersions(["2.10"], "2.9", "2.12", "2.15")) {
       const { config, created = "" } = await source.describe();
       const pieces = encodeArchive(source, { format: "v1", config, created, compress: true });
       const archive = await Array.fromAsync(pieces, (piece) => Buffer.from(piece));
-      assert.ok(Buffer.concat(archive).length < original.info.state.bytes * 0.7);
+      assert.ok(Buffer.concat(archive).length < original.info.state.bytes * 0.8);
       await remove();
       await restoreStream(story.server.nc, { config, archive });
       assertSameStream(original, await readStream(story.server.nc, "S"));

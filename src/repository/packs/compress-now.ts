@@ -4,12 +4,16 @@ import { freeMemory } from "../../system/free-memory.ts";
 
 /** Compresses a piece, and decodes it again: a fault in memory or in the library must not reach the repository. */
 export function compressNow(content: Uint8Array): Buffer {
-  const compressed = zstdCompressSync(content, { params: zstdParams, chunkSize: chunkFor(content.length / 2) });
+  // Several chunks would be garbage that nobody frees. Only the used part of one takes memory.
+  const compressed = zstdCompressSync(content, { params: zstdParams, chunkSize: compressBound(content) + 64 });
   const decoded = zstdDecompressSync(compressed, { chunkSize: chunkForAll(content) });
   checkSame(decoded, content);
   freeMemory(decoded);
   return compressed;
 }
+
+/** Compressed data can be slightly larger than its content. Source: zstd.h (`ZSTD_compressBound`). */
+export const compressBound = ({ length }: Uint8Array): number => length + Math.ceil(length / 256);
 
 /** A window of 128 KiB stays in the cache: 10 % faster, and 2 % larger. */
 export const zstdParams = { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_windowLog]: 17 };

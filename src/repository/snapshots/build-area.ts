@@ -1,14 +1,13 @@
 import type { EntryRows, Kernels } from "../../formats/kernels/kernels.ts";
 import { SpareMemory } from "../../jetstream/spare-memory.ts";
 import { copyBytes } from "../../system/workers/shared-pipe.ts";
+import { compressBound } from "../packs/compress-now.ts";
 
 /** Extra space for an entry's header and for the kernels. */
 const headBytes = 64;
 
 /** Segments of this size go to shared memory, so that other threads can read them. */
 const sharedBytes = 1024 * 1024;
-/** The compressed data overwrites the content, and can be slightly larger. Source: zstd.h (`ZSTD_compressBound`). */
-const compressBound = ({ length }: Uint8Array): number => length + Math.ceil(length / 256);
 /** Buffers are reused, because the garbage collector cannot keep up with a new one for each segment. */
 const spares = new SpareMemory<Uint8Array>((bytes) => new Uint8Array(new SharedArrayBuffer(bytes)), 8);
 
@@ -47,6 +46,7 @@ export class BuildArea {
     const built = this.#kernels.bytes.subarray(this.#at, this.#at + this.#used);
     this.#used = 0;
     if (built.length < sharedBytes) return built.slice();
+    // The compressed data overwrites the content.
     const copy = spares.take(2 ** Math.ceil(Math.log2(compressBound(built)))).subarray(0, built.length);
     copyBytes(built, copy);
     return copy;

@@ -8,12 +8,15 @@ export class SegmentReader {
   /** The kernels whose memory holds the batches. */
   readonly kernels: Kernels;
   readonly #rows: EntryRows;
-  #at = 0;
-  #capacity = 0;
+  #at: number;
+  #capacity: number;
 
-  constructor(kernels = Kernels.create()) {
+  /** `capacity`: the size of the largest segment, if that is known. */
+  constructor(kernels = Kernels.create(), capacity = 0) {
     this.kernels = kernels;
     this.#rows = new EntryRows(kernels, 2048);
+    this.#at = kernels.allocate(capacity);
+    this.#capacity = capacity;
   }
 
   /** Returns the number of messages, or undefined if the content does not decode to its end. */
