@@ -66,7 +66,8 @@ for (const version of testedVersions(["2.10"], "2.9", "2.12", "2.15")) {
       assertSameStream(original, await readStream(nc, "S"));
       await server.kill();
       await server.launch();
-      assertSameStream(original, await eventually(() => readStream(nc, "S")));
+      await eventually(() => nc.request("$JS.API.INFO"));
+      assertSameStream(original, await readStream(nc, "S"));
     });
 
     it("do the same with compression", async () => {

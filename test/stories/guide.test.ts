@@ -80,7 +80,8 @@ describe("the guide", { concurrency: true }, () => {
     await rm(server.storeDirectory, { recursive: true });
     await server.launch();
     await follow("lost-server", "A single server");
-    assertSameStream(orders, await eventually(() => readStream(nc, "ORDERS")));
+    await eventually(() => nc.request("$JS.API.INFO"));
+    assertSameStream(orders, await readStream(nc, "ORDERS"));
 
     await damagePacks(story.path("backups/nats/packs"));
     assert.match(await follow("damaged-backup", "Find the damage", 13), /AUDIT/);

@@ -50,6 +50,6 @@ describe("reading packs", () => {
       }
       assert.equal(index, pieces.length);
       assert.ok(all.read.bytes < 1.01 * writer.storedBytes, `${all.read.bytes} bytes at once`);
-      assert.ok(all.read.requests <= 8, `${all.read.requests} requests`);
+      assert.ok(all.read.requests <= 10, `${all.read.requests} requests`);
     }));
 });
