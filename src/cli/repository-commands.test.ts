@@ -3,10 +3,21 @@ import { describe, it } from "node:test";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
+import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 
 const schemas = new ShippedSchemas();
 
 describe("the commands of a repository", () => {
+  it("warn if a key is given for one that is not encrypted", () =>
+    inTemporaryDirectory(async (home) => {
+      const place = ["-r", `${home}/repository`];
+      await runRelight(home, ["init", "--no-encryption", ...place]);
+      const told = async (...key: string[]): Promise<string> =>
+        (await runRelight(home, ["snapshots", ...place, ...key])).stderr;
+      assert.doesNotMatch(await told(), /not encrypted/);
+      assert.match(await told("--password-command", "echo secret"), /warning: .* is not encrypted, although a key/);
+    }));
+
   it("make one, back up, show, restore, verify, forget and prune, with JSON as schemas/repository.json has it", async () => {
     await using story = await StoryServer.start("2.15");
     await story.fill("ORDERS", 1);

@@ -1,6 +1,6 @@
 import { verifyMerge } from "../../source/merge/merge-histories.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
-import { type ExecutedRestore, replicaNotes } from "../execute-restore.ts";
+import { type ExecutedRestore, replicaNotes, restartNotes } from "../execute-restore.ts";
 import { refusal } from "../plan/prepare-restore.ts";
 import { replicaWait } from "../plan/replicas-behind.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
@@ -30,10 +30,6 @@ export interface MergeRequest {
   /** Plans from the server as it is then. Unless it has only grown, the journal is read again too. */
   readonly planAgain: (change: Change) => Promise<PlannedMerge>;
 }
-
-/** A follower sometimes begins to copy 5 s late, while the server calls it current. */
-const lateReplicas =
-  "do not restart servers or change leaders yet: a replica may still be copying. First compare them with relight cluster verify";
 
 /** Swaps a live stream for the merged one. Throws what {@link Swap} throws. */
 export async function mergeStream(
@@ -69,7 +65,7 @@ export async function mergeStream(
   const since = blockedAt ?? swapped.blockedAt;
   const refusedSeconds = since === undefined ? undefined : (clock.now() - since) / 1000;
   const replicas = await replicaNotes(session, info, { ...context, wait: replicaWait() });
-  if ((info.config.num_replicas ?? 1) > 1) replicas.push(lateReplicas);
+  replicas.push(...restartNotes(info));
   if (!sent) {
     const outcome = { mismatches: [], notes: [...swapped.notes, ...replicas], consumers: [], arrived: 0 };
     return { planned, done: { plan: planned.prepared.plan, info, doubts: [], seconds: 0, outcome } };

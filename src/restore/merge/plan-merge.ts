@@ -17,6 +17,7 @@ import { type Context, clockOf } from "../../system/context.ts";
 import { retry } from "../../system/until.ts";
 import type { EarlierAppends } from "../append/earlier-appends.ts";
 import type { SwapJournal, UnfinishedMerge } from "../journal/swap-journal.ts";
+import { controllerWarnings } from "../plan/controller-warnings.ts";
 import type { Elsewhere } from "../plan/elsewhere.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
 import type { MergePlan, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
@@ -171,6 +172,7 @@ async function planOnce(
   const warnings = [
     ...mergeWarnings({ merge, live, config, unfinished: killed, version: target.version }),
     ...(work === "swap" ? await workerWarnings(session.api, stream, summary.waiting) : []),
+    ...(work === "swap" && live ? controllerWarnings(session.api) : []),
     ...steps.warnings,
     ...plan.warnings,
   ];

@@ -16,7 +16,7 @@ export interface LiveSurroundings {
   readonly content?: LiveContent | undefined;
   /** An ordered consumer or a watcher reads `existing`. */
   readonly hasOrdered?: boolean | undefined;
-  /** What this user cannot do for the clients of `existing`. */
+  /** Warnings about the programs that use `existing`. */
   readonly workers?: readonly string[] | undefined;
 }
 

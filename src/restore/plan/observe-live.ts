@@ -1,6 +1,7 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { controllerWarnings } from "./controller-warnings.ts";
 import { liveContent } from "./live-content.ts";
 import { copiesNow, unlessCancelled } from "./live-copies.ts";
 import { isOrdered } from "./plan-consumers.ts";
@@ -18,7 +19,7 @@ export async function withLiveContent(
   const { name } = existing.config;
   const listed = existing.state.consumer_count > 0 ? await api.consumers(name).catch(unlessCancelled) : undefined;
   const consumers = listed?.consumers ?? [];
-  const workers = await workerWarnings(api, name, withWaitingPulls(consumers));
+  const workers = [...(await workerWarnings(api, name, withWaitingPulls(consumers))), ...controllerWarnings(api)];
   const hasOrdered = consumers.some(({ config }) => isOrdered({ config }) && !isOwnConsumer(config));
   const live = { ...prepared.live, existing, content, workers, hasOrdered };
   return withContent({ ...prepared, live }, prepared.content);

@@ -3,7 +3,7 @@ import { asideStage, withoutAside } from "../../jetstream/aside.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
 import { countText } from "../../text/text.ts";
 import { setCopyStarts, wakeCopies } from "../copies/continue-copies.ts";
-import { type ExecutedRestore, replicaNotes } from "../execute-restore.ts";
+import { type ExecutedRestore, replicaNotes, restartNotes } from "../execute-restore.ts";
 import { restoredInstead } from "../pending/restored-instead.ts";
 import { withContentNow, withCopiesNow } from "../plan/observe-live.ts";
 import { closed, type PreparedRestore, refusal } from "../plan/prepare-restore.ts";
@@ -92,6 +92,7 @@ export class Replacement implements SwapContent {
       ...overtakenNotes(overtaken),
       ...swapped.notes,
       ...(await replicaNotes(session, info, { ...this.#context, wait })),
+      ...restartNotes(info),
       ...(await wakeCopies(this.#context, session.api, plan.copies ?? [], live.copies)),
     ];
     const outcome = { ...done.outcome, notes: [...done.outcome.notes, ...notes] };

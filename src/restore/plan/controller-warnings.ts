@@ -1,0 +1,13 @@
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
+
+/** What to do before a swap on these servers. Pure. */
+export function controllerWarnings({
+  topology,
+  serverVersion,
+}: Pick<JetStreamApi, "topology" | "serverVersion">): readonly string[] {
+  if (topology !== "cluster" || !versionRules(serverVersion).hangsAfterCollision) return [];
+  return [
+    "pause controllers such as NACK first: before 2.11.9, a cluster can hang if one creates the stream meanwhile",
+  ];
+}
