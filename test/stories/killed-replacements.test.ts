@@ -110,7 +110,8 @@ describe("a restore that replaces a stream and is killed halfway", () => {
   });
 
   it("killed by a second Ctrl-C: prints how to bring the stream back, and so does the next command", async () => {
-    const live = await changed("TWICE");
+    // More than is sent without acknowledgements, or what is under way could complete the stream after the kill.
+    const live = await changed("TWICE", 24);
     const { child, ended } = await replaceHalfWay("TWICE");
     child.kill("SIGINT");
     await once(child.stderr as Readable, "data");
