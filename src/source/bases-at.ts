@@ -53,7 +53,7 @@ export async function basesAt(repository: Repository, at: Date, backupsAt: Backu
     storeAheadMs = Math.max(storeAheadMs, found.aheadMs);
     states.set(key, found.state);
   });
-  // A clock that is ahead proposes too early a time. Streams that were not there then lead to no later backup.
+  // If the store's clock is ahead, the first proposal is too early. It misses the streams that were created since.
   const later = storeAheadMs > noticedMs ? [...(await allAround(at.getTime() + inSeconds(storeAheadMs)))] : [];
   await inParallel(later, atOnce, async ([key, proposed]) => {
     const known = states.get(key);
@@ -143,7 +143,7 @@ async function backupBefore({ at, around }: Search, record: StreamRecord): Promi
   // With a store's clock that is far behind, many backups are too new. The leap over them may go too far.
   for (const ms of [Math.min(takenMs - 1, at.getTime() + inSeconds(aheadMs)), takenMs - 1]) {
     const older = await around(ms, keyOf(record));
-    // From a time at which the stream was gone, nothing leads on to the backups that the leap has passed.
+    // A stream that was gone at that time has no next backup, so the search could not go forward again.
     if (older?.next === undefined && ms < takenMs - 1) continue;
     if (older && older.entry.takenAt >= earliest && older.entry.takenAt < record.takenAt) return older;
   }

@@ -22,7 +22,7 @@ const slotBytes = 2 * mostBlockBytes + leadBytes;
 /** One stream at a time has workers, for the sake of memory. */
 let isBusy = false;
 
-/** Reading the messages one by one then finds a segment that has moved, names the damage, or goes on after it. */
+/** The caller reads on after these errors. It then finds a segment that has moved, or reports the damage. */
 const ofSegment = ignoring("OBJECT_MISSING", "REPOSITORY_DAMAGED");
 
 /** Builds the planned blocks in workers: see `BackupSource.readBlocks`. Throws the store's errors. */

@@ -92,7 +92,7 @@ export class V1Writer {
 
   /**
    * Adds the next block as the chunks of a `BlockBuilder`. {@link messages} must then get its messages, which need no
-   * payloads. Such blocks come before all other messages, and the stream must end after them.
+   * payloads. Such blocks come before all other messages, and none may have the stream's last sequence.
    */
   block(block: BuiltBlock, chunks: Uint8Array): void {
     this.#push(tarFileHeader({ name: `msgs/${this.#number}.blk`, size: block.bytes }));
