@@ -1,11 +1,12 @@
 import { type NatsConnection, RequestError } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
+import { systemClock } from "../../system/clock.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import type { Known, Unknown } from "../state/known.ts";
 import type { StatszAnswer } from "./server-answers.ts";
 
 export interface PingOptions extends Context {
-  /** How long to collect answers at most, and always if a server is missing. */
+  /** How long to collect answers after the first one: at most, and always if a server is missing. */
   readonly longestMs: number;
   /** When all of these have answered, others get only a moment more. */
   readonly expected?: ReadonlySet<string> | undefined;
@@ -25,10 +26,14 @@ export async function pingServers(
   const clock = clockOf(context);
   const asked = clock.monotonic();
   let stopTimer: (() => void) | undefined;
+  let stopLimit: (() => void) | undefined;
   try {
-    const replies = await system.requestMany("$SYS.REQ.SERVER.PING", "", { strategy: "timer", maxWait: longestMs });
+    const maxWait = firstAnswerMs + longestMs;
+    const replies = await system.requestMany("$SYS.REQ.SERVER.PING", "", { strategy: "timer", maxWait });
+    const stop = (): void => (replies as { stop?(): void }).stop?.();
     for await (const reply of replies) {
       signal?.throwIfAborted();
+      stopLimit ??= systemClock.after(longestMs, stop);
       const answer = reply.json<StatszAnswer>();
       answers.set(answer.server.id, answer);
       if (knownServers(answers) <= answers.size) break;
@@ -36,7 +41,7 @@ export async function pingServers(
       if (stopTimer === undefined && expected && expected.size > 0 && [...expected].every((name) => names.has(name))) {
         // The others get as much time again as the slowest expected server took.
         const more = Math.max(shortestMomentMs, 2 * (clock.monotonic() - asked));
-        stopTimer = clock.after(more, () => (replies as { stop?(): void }).stop?.());
+        stopTimer = clock.after(more, stop);
       }
     }
   } catch (error) {
@@ -44,12 +49,15 @@ export async function pingServers(
     if (answers.size === 0) return whyUnknown(error);
   } finally {
     stopTimer?.();
+    stopLimit?.();
   }
   if (answers.size === 0) return { unseen: "no-answer", detail: "no server answers on the system account" };
   return [...answers.values()].sort((a, b) => a.server.name.localeCompare(b.server.name));
 }
 
 const shortestMomentMs = 200;
+/** A slow link or a busy host delays all answers alike, which says nothing about any server. */
+const firstAnswerMs = 3_000;
 
 /** The number of servers that those which answered know; infinite: they are too old to say. */
 function knownServers(answers: ReadonlyMap<string, StatszAnswer>): number {

@@ -6,12 +6,14 @@ import { eventually } from "../../../test/support/eventually.ts";
 import { fillStream } from "../../../test/support/fill.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { createConsumer, createStream } from "../../../test/support/stream-setup.ts";
+import { TcpProxy } from "../../../test/support/tcp-proxy.ts";
 import { testedVersions } from "../../../test/support/tested-versions.ts";
 import { LocalCluster } from "../../drill/servers/local-cluster.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { diagnoseStream } from "../diagnose/diagnose-stream.ts";
 import type { ObservedStream, Probe } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
+import { pingServers } from "./ask-servers.ts";
 import { observeCluster } from "./observe-cluster.ts";
 
 const settings = { pingMs: 1_500, streamMs: 1_000 };
@@ -106,6 +108,12 @@ for (const version of testedVersions(["2.15"], "2.10")) {
       assert.equal(diagnoseStream(one, probe).reason, `one replica, on ${victim}`);
       assert.ok(isKnown(one.config) && one.config.allowDirect);
       assert.deepEqual(JSON.parse(JSON.stringify(probe)), probe, "it is plain JSON, and no key is undefined");
+    });
+
+    it("hears the servers over a link that is slower than the time for their answers", async () => {
+      await using link = await TcpProxy.start({ targetPort: cluster.node(survivor).port, delayMs: 400 });
+      await using far = await connect({ servers: link.url, user: "sys", pass: "sys", ignoreClusterUpdates: true });
+      await eventually(async () => assert.equal(knownOr(await pingServers(far, { longestMs: 700 }), []).length, 3));
     });
 
     it("says what a user without the system account cannot see", async () => {

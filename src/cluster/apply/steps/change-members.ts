@@ -15,7 +15,7 @@ import {
 
 /** The meta group may be busy with another change of its members. */
 const whileBusy: Patience = { withinMs: 5_000, everyMs: 1_000 };
-/** How long the servers may take to answer a ping, in ms. */
+/** How much later than the first one a server may answer a ping, in ms. */
 const pingMs = 700;
 
 /**
