@@ -60,5 +60,8 @@ describe("the record of a run's steps", () => {
     const tally = new Tally();
     tally.fail(as("delete-stub"), new RelightError("PLAN_OUTDATED", "it holds messages"), false);
     assert.deepEqual([tally.failures.length, tally.deviations.length], [0, 1]);
+    assert.equal(tally.again(), true, "a new plan may explain it");
+    tally.fail(as("delete-stub"), new RelightError("PLAN_OUTDATED", "it holds messages"), false);
+    assert.deepEqual([tally.again(), tally.deviations.length], [false, 1]);
   });
 });

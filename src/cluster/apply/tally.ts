@@ -16,8 +16,12 @@ const ofOneStream: ReadonlySet<PlanStep["kind"]> = new Set([
   "back-up-first",
   "salvage",
 ]);
-/** Errors that may not occur on a second attempt: a server died during the step, or did not answer in time. */
+/**
+ * Errors that may not occur on a second attempt, which has a new plan: a server died during the step, did not answer in
+ * time, or answered for an old copy.
+ */
 const passing: ReadonlySet<ErrorCode> = new Set([
+  "PLAN_OUTDATED",
   "TIMEOUT",
   "CONNECTION_LOST",
   "JETSTREAM_UNAVAILABLE",

@@ -1,7 +1,7 @@
 /** Troubles that must not keep a lost stream from coming back, nor keep the operator waiting. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { showEvent, stepsDone } from "../../../../test/support/cluster-harness/recovery-outcome.ts";
+import { assertRecovered, showEvent, stepsDone } from "../../../../test/support/cluster-harness/recovery-outcome.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { RecoveryCluster } from "../../../../test/support/recovery-cluster.ts";
 import { createStream } from "../../../../test/support/stream-setup.ts";
@@ -53,6 +53,26 @@ describe("a recovery that is held up", () => {
       assert.equal(await messagesOf(on, "ONE"), 400);
     });
   }
+
+  it("CP-68: plans again if the old copy answers once in the place of the stub", async ({ mock }) => {
+    await using on = await RecoveryCluster.start({ version: "2.15", size: 4 });
+    await on.fillOneOn("n4", "ONE");
+    await on.goodDay();
+    const old = await on.session.api.streamInfo("ONE");
+    await on.cluster.node("n4").kill();
+    await on.reconnect();
+    await on.elected();
+    let deletions = 0;
+    const onEvent = (event: RecoveryEvent): void => {
+      showEvent(event);
+      if (event.kind !== "step-begun" || event.step.kind !== "delete-stub" || deletions++ > 0) return;
+      mock.method(on.session.api, "request", async () => old, { times: 1 });
+    };
+    const outcome = await on.recover({ gone: ["n4"] }, { backups: [on.at("all")] }, { onEvent });
+    assert.equal(outcome.steps[1]?.error?.code, "PLAN_OUTDATED");
+    assertRecovered(outcome);
+    assert.equal(await messagesOf(on, "ONE"), 400);
+  });
 
   it("CP-37: with one server left, brings every stream back and says how many new servers are needed", async () => {
     await using on = await RecoveryCluster.start({ version: "2.15", size: 3 });
