@@ -6,6 +6,7 @@ import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { flipByte } from "../../../../test/support/cluster-harness/flip-byte.ts";
 import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery-scene.ts";
+import { waitTimeoutMs } from "../../../../test/support/eventually.ts";
 import { fillStream } from "../../../../test/support/fill.ts";
 import { jsRequest } from "../../../../test/support/js-request.ts";
 import { changeStream } from "../../change/change-stream.ts";
@@ -47,6 +48,10 @@ async function replace(scene: RecoveryScene, server: string): Promise<void> {
     dryRun: false,
     tool: "relight test",
   });
+  // The leaders of 2.9 may step down until their next snapshot: see docs/limits.md.
+  if (scene.cluster.version.startsWith("2.9.") && outcome.record?.error?.code === "STEP_UNVERIFIED") {
+    return await scene.cluster.ready(waitTimeoutMs);
+  }
   assert.equal(outcome.status, "done", JSON.stringify(outcome));
 }
 
