@@ -124,5 +124,18 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
       assert.equal(info.cluster?.replicas?.length, 1);
       assert.equal(info.state.messages, 400);
     });
+
+    it("refuses without a meta leader, also by force, because nobody lists the members", async () => {
+      const answer = await at.system.request("$SYS.REQ.SERVER.PING.JSZ", '{"leader_only":true}', {
+        timeout: waitTimeoutMs,
+      });
+      const leader = answer.json<{ server: { name: string } }>().server.name;
+      const running = at.cluster.servers.filter((node) => node.running);
+      const survivor = running.find(({ name }) => name !== leader);
+      for (const node of running) if (node !== survivor) await node.terminate("SIGKILL");
+      await at.reconnect();
+      const outcome = await remove(leader, { force: true });
+      assert.deepEqual([outcome.status, outcome.forced], ["refused", false], JSON.stringify(outcome));
+    });
   });
 }

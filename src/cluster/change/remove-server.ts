@@ -81,7 +81,9 @@ export async function removeServer(
     ...more,
   });
   if (server === null) throw unknown(word, planned);
-  if (!server.member) return outcome("nothing", `${server.name} is not a member of the meta group.`);
+  if (step === null && blockers.length === 0) {
+    return outcome("nothing", `${server.name} is not a member of the meta group.`);
+  }
   if (step === null || (blockers.length > 0 && !forced)) {
     return outcome("refused", `${server.name} was not removed, and nothing was changed: ${blockers[0]?.text}.`);
   }

@@ -5,6 +5,7 @@ import { candidates } from "../plan/candidates.ts";
 import type { Blocker, ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { PlanRequest } from "../plan/plan-request.ts";
 import { viewOf } from "../plan/view.ts";
+import { isKnown } from "../state/known.ts";
 import { isMeant } from "../state/peer-id.ts";
 
 /** What the plan says about the removal of one server. */
@@ -12,7 +13,7 @@ export interface ServerRemoval {
   readonly server: ServerHealth | null;
   /** null: the plan has no such step. */
   readonly step: PlanStep | null;
-  /** Why it should not be removed now. Empty: it can be. */
+  /** Why it should not be removed now. Empty: it can be, or without a step, it is no member. */
   readonly blockers: readonly Blocker[];
   /** Some of the blockers cannot be overridden by the operator. */
   readonly absolute: boolean;
@@ -32,7 +33,9 @@ const absoluteCodes: ReadonlySet<string> = new Set(["answers", "no-step", "two-l
 export function judgeServerRemoval(word: string, request: PlanRequest, plan: ClusterPlan): ServerRemoval {
   const view = viewOf(request);
   const server = [...view.servers.values()].find((one) => isMeant(word, one)) ?? null;
-  if (server === null || !server.member)
+  const { meta } = request.clusterState.later;
+  // Only a leader lists the members. Without that list, any server may be one.
+  if (server === null || (isKnown(meta) && isKnown(meta.peers) && !server.member))
     return { server, step: null, blockers: [], absolute: false, fates: [], lost: [] };
   const step = plan.steps.find(({ id }) => id === `peer-remove:${server.name}`) ?? null;
   const blockers = step === null ? whyNoStep(server, plan) : whyNotYet(step, plan);
