@@ -28,9 +28,17 @@ export const ApiErrorCode = {
   peerRemapFailed: 10075,
   memberChangeInProgress: 10202,
   noLimitsForReplicas: 10120,
+  moreReplicasThanStream: 10126,
   wrongLastSequence: 10071,
   duplicateInFlight: 10158,
   subjectNotReady: 10163,
   subjectInFlight: 10164,
   tooManyRequests: 10167,
 } as const;
+
+/** The server has not stored a published message, and may take it in a moment. */
+export const busyCodes: readonly unknown[] = [
+  ApiErrorCode.subjectNotReady,
+  ApiErrorCode.subjectInFlight,
+  ApiErrorCode.tooManyRequests,
+];

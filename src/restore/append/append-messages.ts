@@ -96,7 +96,7 @@ async function appendWhatIsLeft(
   const receipts = await Receipts.open(session, config, account, sequences.count);
   const nothing: Appended = { created, at: [], originals: [] };
   let [stored, after] = [nothing, info.state.last_seq];
-  await receipts.write({ ...stored, after, isFirst: true });
+  await receipts.write(context, { ...stored, after, isFirst: true });
   // No other run gets further than its last window now, and the server drops those messages if this run sends them too.
   earlier.forget();
   const known = await earlier.of(context, info);
@@ -112,7 +112,7 @@ async function appendWhatIsLeft(
     // On a slow link every step is late, so one counts that is about as quick as the one before.
     for (let [allowedMs, tookMs] = [0, freshMs / 2]; tookMs > allowedMs; ) {
       const from = clock.now();
-      await receipts.write({ ...stored, after });
+      await receipts.write(context, { ...stored, after });
       [allowedMs, tookMs] = [2 * tookMs, clock.now() - from];
     }
     const passed = BigInt(Math.round(clock.now() - began)) * 1_000_000n;
@@ -124,7 +124,7 @@ async function appendWhatIsLeft(
     after = Math.max(after, ...places);
     back += messages.length;
   }
-  await receipts.write(stored);
+  await receipts.write(context, stored);
   onBack(back);
 }
 

@@ -3,14 +3,16 @@ import { ignoring, RelightError } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { messagesOf } from "../../formats/message-batches.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
-import { requestError } from "../../jetstream/api-error.ts";
-import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
+import { hasErrCode, requestError } from "../../jetstream/api-error.ts";
+import { ApiErrorCode, busyCodes } from "../../jetstream/api-error-codes.ts";
 import type { AccountInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { ackIn } from "../../jetstream/permission-denied.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { timings } from "../../jetstream/timings.ts";
 import { type Appended, joinAppended } from "../../repository/restores/appended.ts";
 import type { Context } from "../../system/context.ts";
+import { retry } from "../../system/until.ts";
 import { limitsFor } from "../plan/account-limits.ts";
 import { rawHeaders } from "../publish/message-publisher.ts";
 import { findLed } from "../swap/find-led.ts";
@@ -145,7 +147,12 @@ export class Receipts {
    * The first step takes the append over from any other run. Throws LOCKED if another one has done that since,
    * RESTORE_FAILED if the server refuses the step, and what a request throws.
    */
-  async write(step: Step): Promise<void> {
+  write(context: Context, step: Step): Promise<void> {
+    // A cluster cannot compare the sequence while it replicates another step.
+    return retry(context, timings.replication, () => this.#publish(step), hasErrCode(...busyCodes));
+  }
+
+  async #publish(step: Step): Promise<void> {
     const { connection, timeoutMs: timeout } = this.#session.api;
     const subject = subjectsOf(this.#stream).step;
     const expecting = `NATS/1.0\r\nNats-Expected-Last-Subject-Sequence: ${this.#lastStep}\r\n\r\n`;

@@ -1,7 +1,7 @@
 import type { BucketKind } from "../../archive/read/bucket-content.ts";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { requestError } from "../../jetstream/api-error.ts";
-import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
+import { ApiErrorCode, busyCodes } from "../../jetstream/api-error-codes.ts";
 import type { ApiErrorBody, StreamInfo } from "../../jetstream/api-types.ts";
 import { getMessage } from "../../jetstream/capture/read-by-message-get.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
@@ -20,12 +20,6 @@ export type NotWritten = Omit<LeftKey, "key"> | undefined;
 export const failed = (reason: string): NotWritten => ({ outcome: "failed", reason });
 export const changedMeanwhile: NotWritten = { outcome: "changed", reason: "it was changed after the plan was made" };
 
-/** The server has not stored the write, and may take it in a moment. */
-const busy: readonly unknown[] = [
-  ApiErrorCode.subjectNotReady,
-  ApiErrorCode.subjectInFlight,
-  ApiErrorCode.tooManyRequests,
-];
 const noAnswer = ["TIMEOUT", "JETSTREAM_UNAVAILABLE", "CONNECTION_LOST", "STREAM_OFFLINE"] as const;
 
 export interface Writing {
@@ -68,7 +62,7 @@ export class BucketWriter {
       if (error?.err_code === ApiErrorCode.wrongLastSequence) {
         return mayBeStored && (await this.#isLast(subject, payload)) ? undefined : changedMeanwhile;
       }
-      if (!error || !busy.includes(error.err_code)) return refusalOf(error);
+      if (!error || !busyCodes.includes(error.err_code)) return refusalOf(error);
       isBusy = true;
       throw new RelightError("TIMEOUT", `the server stays busy: ${error.description}`);
     };

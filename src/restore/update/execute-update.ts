@@ -1,11 +1,13 @@
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
+import { hasErrCode } from "../../jetstream/api-error.ts";
+import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { comparedConsumer, comparedStream, differingFields } from "../../jetstream/compared-config.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { type Context, uncancelled } from "../../system/context.ts";
-import { until } from "../../system/until.ts";
+import { retry, until } from "../../system/until.ts";
 import type { UpdatePlan } from "./update-plan.ts";
 
 /**
@@ -37,7 +39,8 @@ export async function executeUpdate(
     }
     for (const { name, action, config: consumer } of plan.consumers) {
       const request = { stream_name: stream, config: consumer };
-      await api.request(`CONSUMER.DURABLE.CREATE.${stream}.${name}`, request).catch(ignoreTimeout);
+      const send = (): Promise<unknown> => api.request(`CONSUMER.DURABLE.CREATE.${stream}.${name}`, request);
+      await retry(uncancelled(context), timings.replication, send, lacksReplicas).catch(ignoreTimeout);
       done.push(`consumer "${name}" (${action === "create" ? "created" : "edited"})`);
     }
     if (last) await api.updateStream(config).catch(ignoreTimeout);
@@ -74,6 +77,9 @@ function configBeforeConsumers(before: StreamConfig, after: StreamConfig): Strea
     consumer_limits: tighter ? before.consumer_limits : after.consumer_limits,
   };
 }
+
+/** 2.15 confirms more replicas for a stream before it has added them. Until then, no consumer can get them. */
+const lacksReplicas = hasErrCode(ApiErrorCode.moreReplicasThanStream);
 
 /** A timeout is no failure: the result is read back later. */
 const ignoreTimeout = ignoring("TIMEOUT");

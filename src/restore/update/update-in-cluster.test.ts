@@ -98,3 +98,16 @@ for (const version of versions) {
     });
   });
 }
+
+it("gives a stream and its consumer more replicas in one update, on 2.15", async () => {
+  await using story = await StoryCluster.start("2.15");
+  const { api } = story.session;
+  await createStream(api.connection, { name: "A", subjects: ["a.*"] }, { replicas: 1 });
+  await createConsumer(api.connection, "A", { durable_name: "c", num_replicas: 1 });
+  const config = { ...(await api.streamInfo("A")).config, num_replicas: 3 };
+  const { consumers } = await api.consumers("A");
+  const wanted = consumers.map((one) => ({ ...one, config: { ...one.config, num_replicas: 3 } }));
+  const [result] = await updateStreams(story.session, [{ config, consumers: () => wanted }], { dryRun: false });
+  assert.equal(result?.status, "updated", result?.error?.message);
+  await eventually(async () => assert.equal((await api.consumers("A")).consumers[0]?.cluster?.replicas?.length, 2));
+});
