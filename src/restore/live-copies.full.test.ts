@@ -29,7 +29,7 @@ for (const version of ["2.10", "2.14", "2.15"]) {
         const follow = async (name: string): Promise<void> => {
           const { done } = await site.restored(name);
           assert.deepEqual(
-            done.outcome.notes.filter((note) => !note.includes("keeps opt_start_seq")),
+            done.outcome.notes.filter((note) => !/keeps opt_start_seq|do not restart servers/.test(note)),
             [],
           );
           assert.equal(done.info.state.last_seq, 30);

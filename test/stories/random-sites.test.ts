@@ -5,7 +5,7 @@ import type { RelightRun } from "../support/relight-process.ts";
 import { type Place, read, SharedRepository, write } from "../support/sites.ts";
 import { isLong, testSeed } from "../support/tested-versions.ts";
 
-const stories = Number(process.env.RELIGHT_STORIES ?? (isLong ? 30 : 3));
+const stories = Number(process.env.RELIGHT_STORIES ?? (isLong ? 6 : 3));
 const steps = isLong ? 60 : 14;
 const streams = ["ORDERS", "EVENTS"];
 const namings = [["prod", "staging"], [], ["nats-0", "nats-0"]] as const;

@@ -89,7 +89,8 @@ export interface LockedDay {
 /** Collects the garbage first. */
 export function heapBytes(): number {
   setFlagsFromString("--expose-gc");
-  (runInNewContext("gc") as () => void)();
+  // The test runner gives the collector another name.
+  (runInNewContext("globalThis.hiddenGc ?? gc") as () => void)();
   return process.memoryUsage().heapUsed;
 }
 

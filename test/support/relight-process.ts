@@ -34,9 +34,11 @@ const quiet = "--disable-warning=ExperimentalWarning";
 /** The path of the one file, which `npm run test:full -- --binary` tests in place of the scripts. */
 export const testedBinary = process.env.RELIGHT_TEST_BINARY;
 
-/** The program and its first arguments, for tests that start `relight` themselves. */
+/** The program and its first arguments, for tests that start `relight` themselves. `entry` may be another version. */
 export const relightCommand = (entry = relightEntry()): readonly [program: string, ...args: string[]] =>
-  testedBinary === undefined ? [process.execPath, quiet, entry] : [testedBinary];
+  testedBinary !== undefined && [builtRelight, fromSource].includes(entry)
+    ? [testedBinary]
+    : [process.execPath, quiet, entry];
 
 /** Starts `relight` with arguments. `home` is a temporary directory, so that only contexts in there are found. */
 export function startRelight(

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import type { Tolerances } from "../../../test/support/compare-streams.ts";
 import { answerMs, jsRequest } from "../../../test/support/js-request.ts";
 import { addStream, awaitMessages, infoOf } from "../../../test/support/site/fill-site.ts";
 import { fullAccounts, reserveQuotas } from "../../../test/support/site/full-accounts.ts";
@@ -15,10 +16,13 @@ describe("the restore of a site with odd accounts", () => {
       await reserveQuotas(site);
       await story.backUp();
       const before = await readSite(site);
+      // Up to 2.12, the floor of a consumer that has not begun moves past the messages that the limit has removed.
+      const tolerate = (stream: string): Tolerances =>
+        version < "2.14" && stream.endsWith("/B_FILLED") ? { consumerState: ["ack_floor.stream_seq"] } : {};
       for (const flags of [[], ["--if-exists", "merge"]]) {
         await site.wipe();
         await story.restore(0, "--yes", ...flags);
-        assert.deepEqual(compareSites(before, await readSite(site)), []);
+        assert.deepEqual(compareSites(before, await readSite(site), tolerate), []);
       }
     });
   }

@@ -31,7 +31,7 @@ const truth = {
 describe("false alarms", () => {
   it("are those that no late backup and no replaced stream justifies", () => {
     const right = [
-      raised("no-backup", 112),
+      raised("no-backup", 110),
       raised("no-backup", 131),
       // The last backup came just before the store failed.
       raised("no-backup", 208),

@@ -33,6 +33,7 @@ export function falseAlarms(
     const times = known.flatMap(({ takenAt }) => {
       return [...takenAt].flatMap(([name, time]) => (stream === null || stream === name ? time : []));
     });
-    return at - Math.max(...times) <= loseAtMostMs;
+    // An alarm is dated to the very moment at which the target was missed.
+    return at - Math.max(...times) < loseAtMostMs;
   });
 }

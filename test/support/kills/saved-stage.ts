@@ -1,5 +1,6 @@
 import { mkdir, readdir, readFile, stat, utimes, writeFile } from "node:fs/promises";
 import { dirname, join, relative } from "node:path";
+import { fileURLToPath } from "node:url";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { hostMark } from "../../../src/system/files/dead-leftovers.ts";
 import { type Setting, Stage } from "./stage.ts";
@@ -71,7 +72,8 @@ export async function layOutStage(file: string): Promise<LaidOutStage> {
   await stage.launch();
   stack.move();
   const variables = {
-    NODE_OPTIONS: `--import=${new URL("shift-clock.mjs", import.meta.url)}`,
+    // The one file ignores --import.
+    NODE_OPTIONS: `--require=${JSON.stringify(fileURLToPath(new URL("shift-clock.mjs", import.meta.url)))}`,
     RELIGHT_TEST_SHIFT_MS: String(shiftMs),
   };
   return {

@@ -1,4 +1,4 @@
-// Loaded with --import. Moves this process's clock and the times of all files back by RELIGHT_TEST_SHIFT_MS, so that
+// Loaded with --require. Moves this process's clock and the times of all files back by RELIGHT_TEST_SHIFT_MS, so that
 // a command finds a sample as young as it once was. Many notes count for only a day.
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
