@@ -29,7 +29,7 @@ describe("the files for all systems", () => {
 
   it("have checksums, which another build repeats", async () => {
     const sums = (await read("SHA256SUMS")).toString();
-    const files = ["LICENSES.txt", ...names].sort();
+    const files = ["LICENSES.txt", "relight.cdx.json", ...names].sort();
     assert.equal(
       sums,
       (await Promise.all(files.map(async (name) => `${sha256(await read(name))}  ${name}\n`))).join(""),
