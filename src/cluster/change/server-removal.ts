@@ -13,7 +13,7 @@ export interface ServerRemoval {
   readonly server: ServerHealth | null;
   /** null: the plan has no such step. */
   readonly step: PlanStep | null;
-  /** Why it should not be removed now. Empty: it can be, or without a step, it is no member. */
+  /** Why it should not be removed now. Empty if it can be removed, or is not a member. */
   readonly blockers: readonly Blocker[];
   /** Some of the blockers cannot be overridden by the operator. */
   readonly absolute: boolean;

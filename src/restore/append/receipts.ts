@@ -145,7 +145,7 @@ export class Receipts {
 
   /**
    * The first step takes the append over from any other run. Throws LOCKED if another one has done that since,
-   * RESTORE_FAILED if the server refuses the step, and what a request throws.
+   * RESTORE_FAILED if the server refuses the step, CANCELLED, and what a request throws.
    */
   write(context: Context, step: Step): Promise<void> {
     // A cluster cannot compare the sequence while it replicates another step.

@@ -78,7 +78,7 @@ function configBeforeConsumers(before: StreamConfig, after: StreamConfig): Strea
   };
 }
 
-/** 2.15 confirms more replicas for a stream before it has added them. Until then, no consumer can get them. */
+/** 2.15 confirms an update before the stream has its new replicas. Meanwhile it refuses them to consumers. */
 const lacksReplicas = hasErrCode(ApiErrorCode.moreReplicasThanStream);
 
 /** A timeout is no failure: the result is read back later. */
