@@ -44,6 +44,8 @@ export interface UsableBackup {
   readonly role?: "single" | "superseded";
   /** The stream was there when a repository last backed up its account. Together these backups list the account. */
   readonly isListed?: boolean;
+  /** The run that asks for the plan has made it, before a risky step. */
+  readonly isOfThisRun?: boolean;
 }
 
 export interface BackedUpConsumer {

@@ -61,6 +61,8 @@ export const consumerRisk = ({ rules }: View, wanted: number | null): string =>
 /** Backs up a stream before a step that it may not survive. Null: it has a fresh backup, or none can be made. */
 export function backUpStep(view: View, stream: StreamHealth, why: string): PlanStep | null {
   if (isLeftToRepository(view, stream.account)) return null;
+  // No backup catches up with publishers that never pause, so one in each run has to do.
+  if (view.backups.get(stream.name)?.some((one) => one.isOfThisRun && one.account === stream.account)) return null;
   const { thresholds, now } = view.request;
   const { backup } = coverageOf(view, stream.account, stream.name);
   const lastSeq = stream.state?.lastSeq ?? stream.replicas[0]?.state.lastSeq ?? null;

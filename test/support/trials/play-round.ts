@@ -160,6 +160,7 @@ class Operator {
       same = summaryOf(this.said.at(-1)) === before ? same + 1 : 0;
     }
     const lacks = (await this.#lacks()).flatMap(([{ plan }, lack]) => (lack ? [`${idOf(plan)} ${lack}`] : []));
+    for (const line of (this.said.at(-1)?.text ?? "").trimEnd().split("\n")) this.#scene.teller.tell(`| ${line}`);
     this.faults.push(
       `No run ended with exit code 0${lacks.length === 0 ? ", although nothing is missing" : `: ${lacks.join("; ")}`}`,
     );

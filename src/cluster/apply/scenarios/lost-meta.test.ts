@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { assertRecovered, stepsDone } from "../../../../test/support/cluster-harness/recovery-outcome.ts";
 import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery-scene.ts";
 import { scenarioVersions } from "../../../../test/support/cluster-harness/scenario-versions.ts";
+import { jsRequest } from "../../../../test/support/js-request.ts";
 import { readStream } from "../../../../test/support/read-stream.ts";
 import { readBackup } from "../../../archive/read-backup.ts";
 import { restoreStreams } from "../../../restore/restore-streams.ts";
@@ -40,6 +41,19 @@ for (const version of scenarioVersions(["2.15"], ["2.15"])) {
       while ((await scene.homes("THREE")).length < 3) await sleep(200);
       await scene.assertSame("THREE");
       await scene.assertSame("ONE");
+    });
+
+    it("the quorum is also lowered while a publisher never pauses", async (t) => {
+      await using scene = await RecoveryScene.start({ version });
+      const { dead } = await loseTwo(scene);
+      const nc = await scene.connect();
+      const publishing = setInterval(() => nc.isClosed() || nc.publish("one.busy"), 10);
+      t.after(() => clearInterval(publishing));
+      const outcome = await scene.recover({ gone: dead, withoutSpare: true });
+      assertRecovered(outcome);
+      assert.ok(stepsDone(outcome).includes("back-up-first:APP/ONE"));
+      assert.ok(await jsRequest(nc, "STREAM.MSG.GET.ONE", { last_by_subj: "one.busy" }));
+      await scene.assertSame("THREE");
     });
   });
 }

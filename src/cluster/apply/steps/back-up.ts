@@ -54,6 +54,7 @@ function made({ step }: StepContext, path: string, manifest: Manifest): CarriedO
         consumers: consumersOf(withUnarchived(manifest.content, manifest)),
         settings: null,
         proven: true,
+        isOfThisRun: true,
       },
     ],
   };
