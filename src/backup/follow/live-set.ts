@@ -125,7 +125,8 @@ export class LiveSet {
     };
     this.#came = this.#came.above(through);
     this.#segments = segments.filter(({ last }) => last >= (there.first || through + 1));
-    this.isBehind = false;
+    // What was not read counts as gone. Only another look shows whether it is.
+    this.isBehind = Boolean(unread?.count);
     return { through, gone };
   }
 }

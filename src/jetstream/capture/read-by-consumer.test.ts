@@ -5,6 +5,7 @@ import { readBatch } from "../../../test/support/entry-batch.ts";
 import { MessageTable } from "../../../test/support/message-table.ts";
 import { readStream } from "../../../test/support/read-stream.ts";
 import { StoryServer } from "../../../test/support/story-server.ts";
+import { RelightError } from "../../errors.ts";
 import type { Session } from "../session.ts";
 import { type Captured, captureStream } from "./capture-stream.ts";
 
@@ -28,10 +29,10 @@ describe("a capture over a connection of its own", () => {
   after(() => story?.[Symbol.asyncDispose]());
 
   /** Reads the stream, and compares all messages. `single`: those that did not come in a batch. */
-  async function capture({
-    api,
-    dedicate,
-  }: Session): Promise<{ readonly captured: Captured; readonly single: number }> {
+  async function capture(
+    { api, dedicate }: Session,
+    onBatch?: () => void,
+  ): Promise<{ readonly captured: Captured; readonly single: number }> {
     const found = new MessageTable();
     const push = (sequence: number, time: bigint, subject: string, head: Uint8Array, payload: Uint8Array): void =>
       found.push(sequence, time, subject, head, payload);
@@ -45,6 +46,7 @@ describe("a capture over a connection of its own", () => {
           push(sequence, time, Buffer.from(subject).toString(), head, payload);
         },
         batch: (batch) => {
+          onBatch?.();
           for (const { sequence, time, subject, headers: head, payload } of readBatch(batch)) {
             push(sequence, time, subject, Buffer.from(head, "latin1"), Buffer.from(payload, "latin1"));
           }
@@ -62,6 +64,21 @@ describe("a capture over a connection of its own", () => {
   it("has every message as it is, and takes them in batches", async () => {
     const { captured, single } = await capture(story.session);
     assert.deepEqual([captured.interruptions, single], [[], 0]);
+  });
+
+  it("has no message twice if the answer about its consumer does not come in time", async (t) => {
+    const { api } = story.session;
+    const request = api.request.bind(api);
+    let created = 0;
+    const hasArrived = Promise.withResolvers<void>();
+    t.mock.method(api, "request", async (...asked: Parameters<typeof request>) => {
+      const answer = await request(...asked);
+      if (!asked[0].startsWith("CONSUMER.CREATE") || created++ > 0) return answer;
+      await hasArrived.promise;
+      throw new RelightError("TIMEOUT", "no answer");
+    });
+    await capture(story.session, hasArrived.resolve);
+    assert.ok(created > 0);
   });
 
   it("goes on where it was when the connection breaks", async () => {

@@ -50,7 +50,11 @@ export async function readByConsumer(range: CaptureRange): Promise<CaptureEnd> {
   try {
     // The server has to know the subscription before another connection creates the consumer.
     if (own) await own.rtt();
-    const made = await createConsumer(range, inbox);
+    // Deliveries can overtake the answer. From then on, only the reading knows what the sink has got.
+    const made = await createConsumer(range, inbox).catch((error: unknown) => {
+      if (!reading.hasBegun) throw error;
+    });
+    if (!made || reading.hasBegun) return await reading.ended();
     if (made instanceof RelightError) return unsuitable(range.from, made);
     if (made.num_pending === 0 && !range.isEndless) return { outcome: "done", next: range.through + 1 };
     return await reading.ended();
@@ -116,6 +120,10 @@ class OrderedReading {
     // Prevents an unhandled rejection if it fails before anyone awaits it.
     this.#end.promise.catch(() => {});
     this.#silence = new Silence(range.silenceMs, (tooLong) => this.#check(tooLong), range);
+  }
+
+  get hasBegun(): boolean {
+    return this.#delivery > 1;
   }
 
   ended(): Promise<CaptureEnd> {

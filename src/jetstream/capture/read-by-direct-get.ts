@@ -70,6 +70,7 @@ async function readBatch(range: CaptureRange, reading: Reading): Promise<BatchEn
         hasEnded = end !== undefined;
         if (end) done.resolve(end);
       } catch (cause) {
+        hasEnded = true;
         done.reject(cause);
       }
     },
