@@ -40,6 +40,36 @@ describe("the base of a moment", { concurrency: true }, () => {
     }
   }
 
+  for (const [change, expected] of [
+    ["a message", 52],
+    ["a deletion", 50],
+  ] as const) {
+    it(`FO-21: is continued by ${change} that the follower has dated before it, also after a later loss`, async () => {
+      await using story = await RepositoryStory.start("2.15");
+      const { nc, session } = story.server;
+      await createStream(nc, { name: "S", subjects: ["S.>"] });
+      await story.publish("S", 50);
+      let confirmed = 0;
+      await using following = await Following.start(story.repository, session, {
+        onConfirmed: async ([stream]) => {
+          confirmed = Date.parse(stream?.at ?? "");
+        },
+      });
+      await story.publish("S", 1);
+      await following.caughtUp("S");
+      await story.backUp(await withClock(story, 2_500));
+      await (change === "a message" ? story.publish("S", 1) : deleteMessage(nc, "S", 7, false));
+      const outlived = Date.now() + 4_000;
+      await eventually(() => assert.ok(confirmed > outlived));
+      const at = new Date(await story.moment());
+      await session.api.deleteStream("S");
+      await following.interrupted("S");
+      await following.stop();
+      for (const time of [at, undefined])
+        assert.equal((await momentOf(story.repository, "S", time)).messages.length, expected);
+    });
+  }
+
   for (const firstAheadMs of [-120_000, -200_000]) {
     it(`FO-21: is found although the backups disagree about the store's clock; the first: ${firstAheadMs} ms`, async () => {
       await using story = await RepositoryStory.start("2.15");

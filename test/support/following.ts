@@ -10,7 +10,7 @@ import { streamSource } from "../../src/source/repository-source.ts";
 import { selectStreams } from "../../src/source/select-streams.ts";
 import { eventually } from "./eventually.ts";
 
-type Chosen = Pick<FollowerOptions, "expectPurges">;
+type Chosen = Pick<FollowerOptions, "expectPurges" | "onConfirmed">;
 
 /** A follower whose snapshots the test makes. */
 export class Following implements AsyncDisposable {

@@ -260,7 +260,7 @@ export class FollowedStream {
       gone: new SequenceRanges(),
       exactThrough: this.#live.exactThrough,
     };
-    const end: ChainEnd = context.wentBack ? { reason, wentBack: true } : { reason };
+    const end: ChainEnd = { reason, confirmedAt: this.confirmed.at, ...(context.wentBack ? { wentBack: true } : {}) };
     this.#add(cut, { seen: through > this.#live.through ? seen : undefined, end });
     this.close(reason);
   }

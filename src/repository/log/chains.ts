@@ -36,6 +36,9 @@ export function continuation(base: Base, chain: readonly Change[]): Continuation
 const startsBefore = ({ record, takenAt }: Base, { number, previous, after }: Change): boolean =>
   after <= record.through && Date.parse(previous) + (number === 0 ? 0 : marginMs) <= Date.parse(takenAt);
 
+/** A bucket tells its time in whole seconds. */
+const storeTickMs = 1_000;
+
 /** Tells the states of a chain that continue a backup. `start`: the first change that the backup needs. */
 function newerThan(
   { record, takenAt }: Base,
@@ -43,7 +46,10 @@ function newerThan(
   chain: readonly Change[],
 ): (state: SeenChange) => boolean {
   const [loss] = record.before;
-  const hasEnded = chain.at(-1)?.end !== undefined;
+  const ending = chain.at(-1)?.end;
+  // What ends a chain after the backup must not change which of its states continue that backup.
+  const outlives = !ending || Date.parse(ending.confirmedAt ?? "") > Date.parse(takenAt) + storeTickMs;
+  const serverMs = Date.parse(record.serverTime ?? "");
   const isAcrossLoss = loss !== undefined && ((start ?? chain[0])?.previous ?? "") <= loss.takenAt;
   const then = parseRfc3339(record.state.last_ts) ?? 0n;
   return ({ chain: id, number, created, seen, end }) => {
@@ -55,10 +61,10 @@ function newerThan(
     if (loss?.followed?.chain === id && (number <= loss.followed.number || !loss.isContinued || end)) return false;
     const lateMs = Date.parse(seen.at) - Date.parse(takenAt);
     // A backup may see a loss where the follower sees none. The leader has then confirmed the chain after the backup.
-    if (isAcrossLoss)
-      return record.serverTime ? lateMs > 0 && seen.to > Date.parse(record.serverTime) && !end : lateMs > marginMs;
+    if (isAcrossLoss) return record.serverTime ? lateMs > 0 && seen.to > serverMs && !end : lateMs > marginMs;
+    const hasLess = seen.to > serverMs && seen.state.messages < record.state.messages;
     // After a rollback, the higher sequence is the older one.
-    return lateMs > 0 || (!hasEnded && lateMs > -marginMs && seen.through > record.through);
+    return lateMs > 0 || (outlives && lateMs > -marginMs && (seen.through > record.through || hasLess));
   };
 }
 

@@ -29,6 +29,8 @@ export interface ChainEnd {
   readonly reason: string;
   /** The server has certainly lost messages of the chain, and uses their sequences again. */
   readonly wentBack?: true | undefined;
+  /** When the leader last confirmed the chain, by the store's clock; RFC 3339. Earlier releases did not write it. */
+  readonly confirmedAt?: string | undefined;
 }
 
 /** One step in the history of a stream: see docs/design/following.md. */
