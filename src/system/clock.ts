@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** Time, for code whose tests move it instead of waiting. All values are in milliseconds. */
+/** Time, for code whose tests move it instead of waiting. All values are in ms, and a negative wait counts as 0. */
 export interface Clock {
   /** The time since 1970. It jumps when somebody sets the host's clock. */
   now(): number;
@@ -22,9 +22,9 @@ export interface TimerOptions {
 export const systemClock: Clock = {
   now: () => Date.now(),
   monotonic: () => performance.now(),
-  sleep: (ms, signal) => sleep(ms, undefined, { signal }).catch(() => {}),
+  sleep: (ms, signal) => sleep(Math.max(0, ms), undefined, { signal }).catch(() => {}),
   after: (ms, act, options) => {
-    const timer = setTimeout(act, ms);
+    const timer = setTimeout(act, Math.max(0, ms));
     if (options?.inBackground) timer.unref();
     return () => clearTimeout(timer);
   },

@@ -96,7 +96,7 @@ class Watch implements AsyncDisposable {
         const connections = await this.#open();
         if (connections !== null) cutOff = await this.#probe(connections);
         const next = connections === null ? retryMs : this.#request.intervalMs;
-        await pause(this.#options, Math.max(0, began + next - this.#clock.monotonic()));
+        await pause(this.#options, began + next - this.#clock.monotonic());
       } catch (error) {
         if (!signal?.aborted) throw error;
       }

@@ -106,7 +106,7 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
   const earlier = await probeUntilMissed(options, { account: api, system: sessions.system }, victim);
   const missed = sinceKill();
   onEvent?.({ kind: "missed", server: victim, seconds: missed, waitMs: defaultGapMs });
-  await pause(options, Math.max(0, Date.parse(earlier.takenAt) + defaultGapMs - clockOf(options).now()));
+  await pause(options, Date.parse(earlier.takenAt) + defaultGapMs - clockOf(options).now());
 
   onEvent?.({ kind: "declared-gone", server: victim });
   const sinceDeclared = stopwatch(options);

@@ -54,7 +54,7 @@ export async function createStream(
   const isContinued = given.target.leftovers?.has(stream) ?? false;
   // A cluster that gives the killed transfer up would delete the next stream of that name.
   const passedMs = clockOf(context).monotonic() - job.lockedAt;
-  if (isContinued) await pause(context, Math.max(0, timings.cutOffRestoreUnseen.withinMs - passedMs));
+  if (isContinued) await pause(context, timings.cutOffRestoreUnseen.withinMs - passedMs);
   const mark = await markFor(session, given, pending);
   const content = new Creation(context, session, given, mark);
   const note = isAtomic(given)

@@ -80,7 +80,7 @@ export class StreamJournal {
     if (open.length > 0) {
       // A transfer that was complete when its process was killed may still become a stream.
       const passedMs = clockOf(this.#context).monotonic() - this.#openedAt;
-      await pause(this.#context, Math.max(0, timings.cutOffRestoreUnseen.withinMs - passedMs));
+      await pause(this.#context, timings.cutOffRestoreUnseen.withinMs - passedMs);
       await this.#findFinished(api, open);
     }
     await inParallel(begun, 16, async ({ line, since }) => {

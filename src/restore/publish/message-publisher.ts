@@ -146,7 +146,7 @@ export class MessagePublisher {
     const repeats = this.#clock.monotonic() - before < rememberedMs;
     if (repeats) {
       await this.drained();
-      await this.#clock.sleep(Math.max(0, before + forgottenMs - this.#clock.monotonic()));
+      await this.#clock.sleep(before + forgottenMs - this.#clock.monotonic());
     }
     this.#recentIds.delete(id);
     this.#recentIds.set(id, this.#clock.monotonic());
