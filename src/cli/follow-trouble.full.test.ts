@@ -187,10 +187,12 @@ describe("following in trouble", () => {
       await createStream(nc, { name: "LAST", subjects: ["LAST"] });
       await publishAll(nc, [{ subject: "S" }, { subject: "LAST" }]);
       const { code, stdout, stderr } = await follower.stop();
-      assert.match(stdout + stderr, /lacks the last changes of \$G\/BIG: /);
+      // The end has a time limit. A slow machine may not get to LAST, and must then say so.
+      const lacks = /lacks the last changes of \$G\/BIG( and \$G\/LAST)?: /.exec(stdout + stderr);
+      assert.ok(lacks, stdout + stderr);
       assert.equal(code, 3);
       await has("S", 22);
-      await has("LAST", 1);
+      if (!lacks[1]) await has("LAST", 1);
     });
   }
 });

@@ -146,7 +146,7 @@ export async function* playDays(
 }
 
 /**
- * No figure may be above those of the earlier days on two later days in a row. A single day can have a request more on a
+ * No figure may be above those of the earlier days on two later days in a row. Any day can have a request more on a
  * busy machine, and sizes vary a little with compression.
  */
 export function assertBounded(earlier: readonly LockedDay[], later: readonly LockedDay[]): void {
@@ -154,6 +154,6 @@ export function assertBounded(earlier: readonly LockedDay[], later: readonly Loc
   for (const figure of ["backupRequests", "upkeepRequests", "versions", "bytes"] as const) {
     const before = Math.max(...earlier.map((day) => day[figure]));
     const after = Math.max(...later.slice(1).map((day, at) => Math.min(day[figure], (later[at] as LockedDay)[figure])));
-    assert.ok(after <= 1.02 * before, `${figure}: ${before}, and later ${after}`);
+    assert.ok(after <= Math.ceil(1.02 * before), `${figure}: ${before}, and later ${after}`);
   }
 }

@@ -59,12 +59,12 @@ describe("following each kind of stream", () => {
         following.events.filter(({ kind }) => kind !== "following"),
         [],
       );
-      const polled = following.events.flatMap((one) =>
-        one.kind === "following" && !one.mayGetConsumer ? one.stream : [],
-      );
+      // Only the first promises count. Before 2.15, SLOT gets another one some time after its slot is taken.
+      const promises = following.events.filter((one) => one.kind === "following");
+      const polled = names.filter((name) => !promises.find(({ stream }) => stream === name)?.mayGetConsumer);
       // On an old single server, a consumer would get in the way of `consumer_limits`.
       const expected = version === "2.10" ? ["COUNT", "I", "Q", "SIZE", "SLOT"] : ["I", "Q"];
-      assert.deepEqual([...new Set(polled)].sort(), expected);
+      assert.deepEqual(polled.sort(), expected);
       assert.deepEqual((await following.snapshot()).snapshot.unexpected, []);
       assert.deepEqual(followed, await Array.fromAsync(names, (name) => momentOf(repository, name)));
     });
