@@ -51,6 +51,11 @@ export interface VersionRules {
   readonly stagesArchive: boolean;
   /** A copy reads an interest stream through a durable consumer, and so misses nothing while it is there (2.14). */
   readonly copiesByDurable: boolean;
+  /**
+   * A source repeats an unanswered request for its consumer after 30 s, even if it has got another one since. It then
+   * copies the same messages again (2.10; not 2.11.11).
+   */
+  readonly repeatsSourceRequests: boolean;
   /** A request can set a consumer to a sequence (2.14). */
   readonly resetsConsumers: boolean;
   /** Creates a stream although a minority of its servers is offline (2.12). */
@@ -97,6 +102,7 @@ export function versionRules(version: ServerVersion): VersionRules {
     reservesArchive: isAtLeast(version, 2, 11, 1) || (is210 && version.patch >= 27),
     stagesArchive: !isAtLeast(version, 2, 12, 6),
     copiesByDurable: isAtLeast(version, 2, 14),
+    repeatsSourceRequests: !isAtLeast(version, 2, 11, 11),
     resetsConsumers: isAtLeast(version, 2, 14),
     placesOnOfflineServers: isAtLeast(version, 2, 12),
     dropsRestoredConsumers: v2,

@@ -6,10 +6,14 @@ import { timings } from "../../jetstream/timings.ts";
 import { type Context, uncancelled } from "../../system/context.ts";
 import { type Patience, until } from "../../system/until.ts";
 import { copiesNow, copyName, type LiveCopy, unlessCancelled } from "../plan/live-copies.ts";
+import { mayRepeat } from "../plan/plan-copies.ts";
 import type { PlannedCopy, RestoreTarget } from "../plan/restore-plan.ts";
 
 /** How long to wait for a source's first message from the restored origin. */
 const firstMessage: Patience = { withinMs: 1_000, everyMs: 100 };
+
+const isOwn = (copy: PlannedCopy, live: LiveCopy): boolean =>
+  copyName(live) === copy.stream && sourceKey(live.source) === copy.source;
 
 /**
  * Sets `opt_start_seq` where the plan has one. Call it while the origin does not exist: no copy moves then. It changes
@@ -30,7 +34,8 @@ export function setCopyStarts(
 
 /**
  * Makes copies ask the restored origin at once. By themselves they do so after 10 to 30 s, or up to 2 minutes if it was
- * gone for long. Nothing hurries a mirror with one replica. `before`: the copies as they were planned. Returns notes.
+ * gone for long. Nothing hurries a mirror with one replica. `before`: the copies as they were when the origin had
+ * just gone. Returns notes.
  */
 export async function wakeCopies(
   context: Context,
@@ -41,11 +46,16 @@ export async function wakeCopies(
   const failed = ({ stream }: PlannedCopy, why: string): string =>
     `"${stream}" may take 2 minutes to continue, because it could not be reconnected: ${why}`;
   const waking = copies.filter(({ kind, reconnects }) => kind === "mirror" || reconnects);
+  const left: string[] = [];
   const notes = await eachStream({ api, before }, waking, failed, async (home, info, own) => {
     if (info.config.mirror) return await electAgain(uncancelled(context), home, info);
-    await reconnectSources(home, info.config, (source) => own.some((copy) => copy.source === sourceKey(source)));
+    const [first] = own as [PlannedCopy];
+    const live = before.find((one) => isOwn(first, one));
+    if (live && mayRepeat(live, api.serverVersion, Date.parse(info.ts ?? "") - Date.parse(live.info.ts ?? "")))
+      left.push(failed(first, "its server's version might then copy messages twice"));
+    else await reconnectSources(home, info.config, (source) => own.some((copy) => copy.source === sourceKey(source)));
   });
-  return [...notes, ...(await takeStartsBack(uncancelled(context), api, copies, before))];
+  return [...notes, ...left, ...(await takeStartsBack(uncancelled(context), api, copies, before))];
 }
 
 /**
@@ -58,8 +68,6 @@ async function takeStartsBack(
   copies: readonly PlannedCopy[],
   before: readonly LiveCopy[],
 ): Promise<string[]> {
-  const isOwn = (copy: PlannedCopy, live: LiveCopy): boolean =>
-    copyName(live) === copy.stream && sourceKey(live.source) === copy.source;
   const hasCopied = async (copy: PlannedCopy): Promise<boolean> => {
     const [now] = await copiesNow(
       api,

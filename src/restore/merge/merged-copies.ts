@@ -14,6 +14,7 @@ export class MergedCopies {
   readonly #api: JetStreamApi;
   #planned: PlannedMerge;
   #copies: readonly PlannedCopy[];
+  #whenGone: readonly LiveCopy[] | undefined;
   #notes: readonly string[] = [];
 
   constructor(api: JetStreamApi, planned: PlannedMerge) {
@@ -53,6 +54,7 @@ export class MergedCopies {
   /** Call it while the stream is deleted. `sent`: the plan of its restore. `lastSequence`: of the deleted stream. */
   async setStarts(sent: RestorePlan, lastSequence: number | undefined): Promise<void> {
     const copies = await copiesNow(this.#api, this.#planned.copies);
+    this.#whenGone ??= copies;
     this.#copies = planMergedCopies(this.#planned, copies, sent, lastSequence);
     this.#notes = await setCopyStarts(this.#api, this.#copies, copies);
   }
@@ -64,7 +66,10 @@ export class MergedCopies {
 
   /** Call it once the stream is open. Returns notes. */
   async wake(context: Context): Promise<string[]> {
-    return [...this.#notes, ...(await wakeCopies(context, this.#api, this.#copies, this.#planned.copies))];
+    return [
+      ...this.#notes,
+      ...(await wakeCopies(context, this.#api, this.#copies, this.#whenGone ?? this.#planned.copies)),
+    ];
   }
 }
 

@@ -34,6 +34,18 @@ export function highestSeen(copies: readonly LiveCopy[], existing: StreamInfo | 
 export const keepsCreated = ({ route, format }: RestorePlan, { clustered }: RestoreTarget): boolean =>
   !clustered && (route === "as-v1" || (route === "as-is" && format === "v1"));
 
+/** A source asks for a new consumer when its origin's heartbeats, one a second, have been missing for 10 s. */
+const unnoticedMs = 8_000;
+
+/**
+ * Whether a source may copy messages twice if it is reconnected after its origin was missing for so long. Only a single
+ * server answers each of its own requests for a missing stream. Pure.
+ */
+export const mayRepeat = ({ info, source, home }: LiveCopy, version: ServerVersion, missingMs: number): boolean =>
+  versionRules(home?.api.serverVersion ?? version).repeatsSourceRequests &&
+  Boolean(source.external || info.cluster?.name) &&
+  missingMs > unnoticedMs;
+
 /** Says where each copy continues, and what makes it continue there. Pure. */
 export function planCopies(stream: CopiedStream): PlannedCopy[] {
   return stream.copies.map((copy) => {
@@ -44,8 +56,9 @@ export function planCopies(stream: CopiedStream): PlannedCopy[] {
     const common = { stream: copyName(copy), kind, seen, isExact, ...(moved && { getsAgain: true }) };
     // The position of a durable consumer is restored with the origin, and its source allows no opt_start_seq.
     if (kind === "mirror" || source.consumer) return { ...common, continuesAt: seen + 1, reconnects: false };
+    const isRisky = mayRepeat(copy, stream.version, stream.existing ? 0 : Number.POSITIVE_INFINITY);
     // Only the server's memory has an inexact position. That is worth keeping while it is known to fit.
-    const reconnects = isAtLeast(stream.version, 2, 10) && reported === undefined;
+    const reconnects = isAtLeast(stream.version, 2, 10) && reported === undefined && !isRisky;
     const planned = { ...common, source: sourceKey(source), reconnects };
     if (!takesForNew(copy, reconnects, stream) && !(reconnects && !copy.last)) {
       return { ...planned, continuesAt: (reconnects ? copy.seen : seen) + 1 };
