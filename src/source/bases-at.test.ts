@@ -10,6 +10,9 @@ import { createStream, deleteMessage } from "../../test/support/stream-setup.ts"
 import { watchedStore } from "../../test/support/watched-store.ts";
 import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
 import type { Repository } from "../repository/repository.ts";
+import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import { basesAt } from "./bases-at.ts";
+import type { StreamState } from "./stream-state.ts";
 
 const withClock = (story: RepositoryStory, aheadMs: number): Promise<Repository> =>
   story.open({ ...watchedStore(story.store, (_, work) => work()), now: async () => new Date(Date.now() + aheadMs) });
@@ -69,6 +72,31 @@ describe("the base of a moment", { concurrency: true }, () => {
         assert.equal((await momentOf(story.repository, "S", time)).messages.length, expected);
     });
   }
+
+  it("FO-21: is found among backups that the store has dated 1 ms apart", async () => {
+    const iso = (ms: number): string => new Date(ms).toISOString();
+    // By the store's clock, and by the server's. The last answer was slow, so the search leaps too far back.
+    const entries = [
+      [1_000, 101_000],
+      [5_000, 105_000],
+      [5_001, 105_500],
+      [7_000, 107_000],
+      [9_000, 115_000],
+    ].map(([taken = 0, seen = 0]) => {
+      const named = { account: "A", stream: "S", takenAt: iso(taken) };
+      const record = { ...named, serverTime: iso(seen), state: { last_ts: iso(0) }, segments: [], before: [] };
+      return { ...named, record } as unknown as StreamEntry;
+    });
+    const repository = { readRecord: async (record: unknown) => record } as Repository;
+    const backupsAt = async (until: Date): Promise<Map<string, StreamState>> => {
+      const index = entries.findLastIndex(({ takenAt }) => takenAt <= until.toISOString());
+      const [entry, next] = [entries[index], entries[index + 1]];
+      return new Map(entry && [["A/S", entry.takenAt === until.toISOString() ? { entry } : { entry, next, until }]]);
+    };
+    const baseAt = async (ms: number): Promise<string | undefined> =>
+      (await basesAt(repository, new Date(ms), backupsAt)).states.get("A/S")?.entry.takenAt;
+    assert.deepEqual(await Promise.all([105_200, 106_000, 108_000].map(baseAt)), [5_000, 5_001, 7_000].map(iso));
+  });
 
   for (const firstAheadMs of [-120_000, -200_000]) {
     it(`FO-21: is found although the backups disagree about the store's clock; the first: ${firstAheadMs} ms`, async () => {

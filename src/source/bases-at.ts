@@ -39,8 +39,11 @@ export async function basesAt(repository: Repository, at: Date, backupsAt: Backu
   };
   const around: Search["around"] = async (ms, key) => {
     const state = (await allAround(ms)).get(key);
-    // The time of a backup gives that backup alone.
-    return state && (state.until ? { ...state, until: at } : await around(ms + 1, key));
+    if (!state || state.until) return state && { ...state, until: at };
+    // The time of a backup gives that backup alone. The next one can be just 1 ms later.
+    const after = await around(ms + 1, key);
+    const isNext = after && Date.parse(after.entry.takenAt) === ms + 1 && !state.entry.isSafety;
+    return isNext ? { entry: state.entry, next: after.entry, until: at } : after;
   };
   const search = { repository, at, around };
   const byStore = await backupsAt(at);
