@@ -38,8 +38,9 @@ async function damage(scene: RecoveryScene): Promise<LocalServer> {
   await server.restart();
   await scene.cluster.ready();
   await scene.load({ name: "LATER", num_replicas: 3 });
-  await scene.backUp();
+  // This also waits until each stream has a leader again.
   await scene.remember();
+  await scene.backUp();
   await server.kill();
   await flipByteOfMeta(server);
   return server;
