@@ -83,8 +83,12 @@ async function watcherGoesOn(setting: Setting): Promise<boolean> {
   using watcher = await RealClient.start("go watch", stage.url, "conf");
   for (let count = 1; count <= 20; count++) await bucket.put("a", `lost-${count}`);
   await expectAll(watcher, ["lost-20"]);
-  await jsRequest(stage.nc, "STREAM.DELETE.KV_conf");
-  await stage.expect(0, ...undo(setting, "conf"));
+  // It gives up if it looks for its bucket before that is back.
+  const said = await watcher.frozenDuring(async () => {
+    await jsRequest(stage.nc, "STREAM.DELETE.KV_conf");
+    return await stage.expect(0, ...undo(setting, "conf"));
+  });
+  assert.match(said, /restart its watchers/);
   await eventually(() => bucket.put("b", "afterwards"));
   await expectAll(watcher, ["afterwards"]);
   return true;

@@ -96,10 +96,12 @@ function roomLines({ config }: RestorePlan, { roomBytes, isClustered }: MergePla
 function generalWarnings({ stream }: RestorePlan, { deletedSingly, found, way }: MergePlan): string[] {
   const { messages } = deletedSingly;
   const deleted = `${countText(messages, "message")} (${sequencesText(deletedSingly)}) ${messages === 1 ? "was" : "were"}`;
-  const restart = "restart ordered consumers and watchers: one that was ahead of the backup skips new messages";
+  const restart = isBucketName(stream)
+    ? "restart its watchers: those of nats.go end when their bucket is missing for some seconds"
+    : "restart ordered consumers and watchers: one that was ahead of the backup skips new messages";
   return [
     ...(messages > 0 ? [`${deleted} deleted one by one or by subject, perhaps on purpose`] : []),
-    ...(way === "swap" && found !== "continued" && !isBucketName(stream) ? [restart] : []),
+    ...(way === "swap" && found !== "continued" ? [restart] : []),
   ];
 }
 

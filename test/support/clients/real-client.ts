@@ -71,6 +71,12 @@ export class RealClient implements Disposable {
     return this.#said;
   }
 
+  /** The program stands still during `work`, so it does not matter how long that takes. */
+  async frozenDuring<Result>(work: () => Promise<Result>): Promise<Result> {
+    this.#child.kill("SIGSTOP");
+    return await work().finally(() => this.#child.kill("SIGCONT"));
+  }
+
   [Symbol.dispose](): void {
     this.#child.kill("SIGKILL");
   }
