@@ -38,6 +38,10 @@ export class Application implements AsyncDisposable {
       new Publisher(on, { name, subjectOf, retries: round.retries });
     this.#first = publisher("old", nc);
     this.publishers = [publisher("p", nc), publisher("q", other)];
+    // On a slow machine, they would fill a limited stream before its undo, which is then rightly refused.
+    const { max_msgs, max_bytes, max_msgs_per_subject } = round.config;
+    if (!isKeys && (max_msgs || max_bytes || max_msgs_per_subject))
+      for (const one of this.publishers) one.pauseMs = 250;
     this.workers = round.workers.map((plan, at) => new Worker(at % 2 ? nc : other, this.stream, plan));
   }
 
