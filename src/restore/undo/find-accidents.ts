@@ -38,7 +38,7 @@ import { currentDate } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { stateOfNote } from "../journal/repository-journal.ts";
 import { findLed, reportedConsumers } from "../swap/find-led.ts";
-import { type LaterStream, laterIn, lossBetween } from "./loss-between.ts";
+import { isOvertaken, type LaterStream, laterIn, lossBetween } from "./loss-between.ts";
 import { LossesInLog, type Span } from "./losses-in-log.ts";
 
 /** `purged` also stands for deleted messages. `went-back`: the stream lost its last messages, as after a crash. */
@@ -136,7 +136,7 @@ export class Accidents {
     const info = await findLed(this.#session, last.stream);
     const found = await this.#of(last, info);
     if (found.length > 0) return found;
-    const small = (await this.#sinceBackup(last, info, true)) ?? (await this.#search(last));
+    const small = (await this.#sinceBackup(last, info, true)) ?? (await this.#search(last, info));
     return small ? [small] : [];
   }
 
@@ -174,7 +174,7 @@ export class Accidents {
     if (retention === "limits") return [];
     const info = last.record.followed && (await findLed(this.#session, last.stream));
     const recent = info && (await this.#sinceBackup(last, info, false));
-    const found = isBetweenBackups(recent, last) ? recent : await this.#search(last, searchedForMany);
+    const found = isBetweenBackups(recent, last) ? recent : await this.#search(last, info, searchedForMany);
     return found?.kind === "purged" ? found.states : [];
   }
 
@@ -199,14 +199,9 @@ export class Accidents {
   ): Promise<FoundAccident | undefined> {
     if (!info) return accident("vanished", last, await this.#lastStates(last));
     const known = await this.#repository.readRecord(last.record);
-    const now = (): string => currentDate().toISOString();
     const isQueue = removesAcknowledged(info.config);
-    const exact = await exactState(this.#session, { info, takenAt: now() }, { known, now });
-    // After the messages: each that is gone by then has been delivered by now.
-    const consumers = isQueue ? await reportedConsumers(this.#session, info) : [];
     const restored = this.#restores.findLast((one) => keyOf(one) === keyOf(last));
-    const isRestored = Date.parse(restored?.after.created ?? "") === Date.parse(info.created);
-    const later = { info: exact?.info ?? info, live: exact?.live, consumers, at: now(), isRestored };
+    const later = await this.#look(last, known, info);
     // After an append, the stream still lacks the old sequences.
     const isAppended = restored?.action === "append" && isUndone(this.#since(last), last);
     const kind =
@@ -221,6 +216,17 @@ export class Accidents {
       return undefined;
     // The follower has gone on after such a loss, so its last state does not show it.
     return await this.#within({ ...(await this.#snapshotOf(last)), later }, true);
+  }
+
+  /** The live stream. `known`: the record of its last backup. */
+  async #look(last: StreamEntry, known: StreamRecord, info: StreamInfo): Promise<LaterStream> {
+    const now = (): string => currentDate().toISOString();
+    const exact = await exactState(this.#session, { info, takenAt: now() }, { known, now });
+    // After the messages: each that is gone by then has been delivered by now.
+    const consumers = removesAcknowledged(info.config) ? await reportedConsumers(this.#session, info) : [];
+    const restored = this.#restores.findLast((one) => keyOf(one) === keyOf(last));
+    const isRestored = Date.parse(restored?.after.created ?? "") === Date.parse(info.created);
+    return { info: exact?.info ?? info, live: exact?.live, consumers, at: now(), isRestored };
   }
 
   /** A follower has the deletions too, so they are counted from the backup that it builds on. */
@@ -309,9 +315,15 @@ export class Accidents {
   }
 
   /** A backup does not report the purge of a work queue, a small loss, or one that it was told to expect. */
-  async #search(last: StreamEntry, snapshots = searched): Promise<FoundAccident | undefined> {
+  async #search(
+    last: StreamEntry,
+    info: StreamInfo | undefined,
+    snapshots = searched,
+  ): Promise<FoundAccident | undefined> {
     const restored = this.#restores.findLast((one) => keyOf(one) === keyOf(last))?.at ?? "";
     let later = await this.#snapshotOf(last);
+    // The look at the stream that follows `later`.
+    let next = info && isOvertaken(later.record) ? await this.#look(last, later.record, info) : undefined;
     const names = (await this.#repository.snapshots()).filter(({ shard }) => isInShard(last, shard));
     for (const name of names.slice(-snapshots).reverse()) {
       const entry = (await readUndamaged(this.#repository, name))?.streams.find((one) => keyOf(one) === keyOf(last));
@@ -325,7 +337,9 @@ export class Accidents {
         later: laterIn(later.record),
         segments: later.record.segments,
       });
-      if (found) return found;
+      const wasConsumed = found && next && isOvertaken(later.record) && !lossBetween(record, next, true);
+      if (found && !wasConsumed) return found;
+      next = laterIn(later.record);
       later = { entry, record };
     }
     return undefined;

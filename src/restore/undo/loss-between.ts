@@ -1,6 +1,7 @@
 import { compareStates, type LossKind } from "../../backup/loss/compare-states.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { unseenAfter, wereConsumed } from "../merge/were-consumed.ts";
 
@@ -27,6 +28,13 @@ export const laterIn = ({ config, created, state, live, consumers, takenAt }: St
   at: takenAt,
   isRestored: false,
 });
+
+/**
+ * Whether messages left a queue after a backup had read its consumers. Only a later look shows whether those got them.
+ * Pure.
+ */
+export const isOvertaken = ({ config, consumers, live }: StreamRecord): boolean =>
+  removesAcknowledged(config) && consumers.some((one) => one.num_pending > live.above(one.delivered.stream_seq).count);
 
 /**
  * What a stream has lost since a backup, as far as states show it. `evenSmall`: also a few messages, which a backup
