@@ -86,11 +86,10 @@ export class ClusterObserver {
    */
   async clusterState(gapMs = defaultGapMs): Promise<ClusterState> {
     const first = this.#history.first ?? (await this.probe());
-    const wait = Date.parse(first.takenAt) + gapMs - clockOf(this.#options).now();
-    if (wait > 0) {
-      this.#options.onEvent?.({ kind: "looking", waitMs: wait });
-      await pause(this.#options, wait);
-    }
+    const leftMs = (): number => Date.parse(first.takenAt) + gapMs - clockOf(this.#options).now();
+    if (leftMs() > 0) this.#options.onEvent?.({ kind: "looking", waitMs: leftMs() });
+    // A timer can end 1 ms early. The first probe would then be too young to count.
+    while (leftMs() > 0) await pause(this.#options, leftMs());
     return this.#history.clusterState(await this.probe(), gapMs);
   }
 }

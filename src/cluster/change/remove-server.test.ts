@@ -55,7 +55,7 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
     async function removeSettled(server: string): Promise<ChangeOutcome> {
       for (const until = Date.now() + waitTimeoutMs; ; ) {
         const outcome = await remove(server);
-        if (!/leader|not seen in both/.test(JSON.stringify(outcome.blockers)) || Date.now() > until) return outcome;
+        if (!/leader/.test(JSON.stringify(outcome.blockers)) || Date.now() > until) return outcome;
       }
     }
     const codes = ({ blockers }: ChangeOutcome): readonly string[] => [...new Set(blockers.map(({ code }) => code))];

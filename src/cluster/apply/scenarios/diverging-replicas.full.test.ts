@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { flipByte } from "../../../../test/support/cluster-harness/flip-byte.ts";
 import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery-scene.ts";
-import { eventually, waitTimeoutMs } from "../../../../test/support/eventually.ts";
+import { waitTimeoutMs } from "../../../../test/support/eventually.ts";
 import { fillStream } from "../../../../test/support/fill.ts";
 import { jsRequest } from "../../../../test/support/js-request.ts";
 import { changeStream } from "../../change/change-stream.ts";
@@ -39,19 +39,14 @@ async function verify(
 /** `relight stream cluster peer-remove THREE <server>`, without --force. */
 async function replace(scene: RecoveryScene, server: string): Promise<void> {
   await using connections = await scene.open();
-  const outcome = await eventually(async () => {
-    const tried = await changeStream({
-      change: { verb: "peer-remove", stream: "THREE", server },
-      account: connections.session,
-      system: connections.system,
-      ledger: scene.ledger,
-      force: false,
-      dryRun: false,
-      tool: "relight test",
-    });
-    // On a busy machine, the servers can miss a probe. Nothing is changed then.
-    assert.ok(!tried.blockers.some(({ code }) => code === "meta-leader"), tried.summary);
-    return tried;
+  const outcome = await changeStream({
+    change: { verb: "peer-remove", stream: "THREE", server },
+    account: connections.session,
+    system: connections.system,
+    ledger: scene.ledger,
+    force: false,
+    dryRun: false,
+    tool: "relight test",
   });
   // The leaders of 2.9 may step down until their next snapshot: see docs/limits.md.
   if (scene.cluster.version.startsWith("2.9.") && outcome.record?.error?.code === "STEP_UNVERIFIED") {
