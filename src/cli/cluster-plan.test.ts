@@ -162,9 +162,10 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
       ]);
       assert.equal(wait.code, 0, wait.stdout);
       assert.match(wait.stdout, /^WAITING {2}Nothing to do but wait\.$/m);
+      // The wait for a slow election can come first.
       assert.match(
         wait.stdout,
-        new RegExp(`^1\\. WAITING {2}wait ${victim}, until [-0-9]+ [:0-9]+ UTC \\(in \\d+ min`, "m"),
+        new RegExp(`^[12]\\. WAITING {2}wait ${victim}, until [-0-9]+ [:0-9]+ UTC \\(in \\d+ min`, "m"),
       );
       assert.match(wait.stdout, /^ +Risk: +until then these do not work: APP\/ONE$/m);
       assert.match(wait.stdout, /^This is a plan only: nothing was done\. To do it: relight cluster apply/m);
