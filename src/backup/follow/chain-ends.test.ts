@@ -9,6 +9,7 @@ import { createStream, deleteMessage, purgeStream } from "../../../test/support/
 import { watchedStore } from "../../../test/support/watched-store.ts";
 import { verifyRepository } from "../../repository/verify/verify-repository.ts";
 import { Accidents } from "../../restore/undo/find-accidents.ts";
+import { nameAccounts } from "../repository/named-accounts.ts";
 
 /** With a limit for each subject, it has a consumer from the start. */
 const config = { name: "S", subjects: ["S.>"], max_msgs_per_subject: 1_000 };
@@ -106,6 +107,22 @@ it("FO-4: a backup that has listed a stream after a rollback reports it, althoug
   assert.equal((await story.backUp()).losses.length, 1);
 });
 
+/** Reads the stream now, under a time that is 4 s ahead. Returns a function that lets the backup end. */
+async function beginLaterDatedBackup(story: RepositoryStory): Promise<() => ReturnType<RepositoryStory["backUp"]>> {
+  const [hasRead, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const slow = watchedStore(story.store, async ({ kind, name }, work) => {
+    if (kind === "put" && name.startsWith("packs/")) await Promise.all([hasRead.resolve(), mayEnd.promise]);
+    return await work();
+  });
+  // A store tells whole seconds, and a server may answer an earlier question later.
+  const backup = story.backUp(await story.open({ ...slow, now: async () => new Date(Date.now() + 4_000) }));
+  await hasRead.promise;
+  return () => {
+    mayEnd.resolve();
+    return backup;
+  };
+}
+
 describe("a backup beside a follower", { concurrency: true }, () => {
   it("FO-20: does not cut it off by a loss that the follower has gone on after", async () => {
     await using story = await RepositoryStory.start("2.15");
@@ -127,23 +144,44 @@ describe("a backup beside a follower", { concurrency: true }, () => {
 
   it("FO-20: does not cut it off if it has a later time than the follower's start, and fewer messages", async () => {
     await using story = await RepositoryStory.start("2.15");
-    const { repository, server, store } = story;
+    const { repository, server } = story;
     await createStream(server.nc, config);
     await story.publish("S", 10);
-    const [hasRead, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-    const slow = watchedStore(store, async ({ kind, name }, work) => {
-      if (kind === "put" && name.startsWith("packs/")) await Promise.all([hasRead.resolve(), mayEnd.promise]);
-      return await work();
-    });
-    // The two read the store's clock at different times, and it tells whole seconds.
-    const plain = story.backUp(await story.open({ ...slow, now: async () => new Date(Date.now() + 4_000) }));
-    await hasRead.promise;
+    const finish = await beginLaterDatedBackup(story);
     await story.publish("S", 10);
     await using following = await Following.start(repository, server.session);
-    mayEnd.resolve();
-    await plain;
+    await finish();
     await story.publish("S", 5);
     await following.caughtUp("S");
     assert.deepEqual((await verifyRepository(repository, { share: 1 })).damages, []);
   });
+
+  for (const order of ["before", "after"]) {
+    it(`FO-20: does not hide the start of a quiet chain, if the follower learns of it ${order} that`, async () => {
+      await using story = await RepositoryStory.start("2.15");
+      const { repository, server } = story;
+      await createStream(server.nc, config);
+      await story.publish("S", 3);
+      await using following = await Following.start(repository, server.session);
+      const early = performance.now();
+      await server.session.api.deleteStream("S");
+      await following.interrupted("S");
+      await createStream(server.nc, config);
+      await story.publish("S", 10);
+      const began = performance.now();
+      const finish = await beginLaterDatedBackup(story);
+      await story.publish("S", 10);
+      const more = await story.backUp();
+      const fewer = await finish();
+      assert.equal((await momentOf(repository, "S")).messages.length, 10);
+      const backups = [[fewer, early] as const, [more, began] as const];
+      const named = await nameAccounts([server.session]);
+      for (const [backup, at] of order === "before" ? backups : backups.toReversed())
+        await following.follower.learn(backup, named, at);
+      await following.caughtUp("S");
+      const { messages } = await momentOf(repository, "S");
+      assert.equal(messages.length, 20);
+      assert.deepEqual((await verifyRepository(repository, { share: 1 })).damages, []);
+    });
+  }
 });

@@ -78,6 +78,8 @@ export class FollowedStream {
   activity = { at: Number.NEGATIVE_INFINITY, messages: 0 };
   /** The time of the newest backup that a loss has pinned. */
   readonly pinnedAt: string | undefined;
+  /** Of the follower's backups of this stream, the one that readers take for the last. */
+  lastBackup: Pick<StreamEntry, "takenAt" | "lastSequence">;
   /** Why the chain has ended. */
   end: string | undefined;
 
@@ -87,6 +89,7 @@ export class FollowedStream {
     this.#clock = clockOf(context);
     this.#account = entry.account;
     this.#at = entry.takenAt;
+    this.lastBackup = { takenAt: entry.takenAt, lastSequence: entry.lastSequence };
     this.#serverAheadMs = Date.parse(record.serverTime ?? record.takenAt) - Date.parse(record.takenAt);
     this.#writtenBefore = Date.parse(record.serverTime ?? record.takenAt) + 1;
     this.info = { config, state, created };
@@ -123,6 +126,17 @@ export class FollowedStream {
   #lookAgain(): void {
     this.#live.doubt();
     this.wake();
+  }
+
+  /** Takes any other backup of the stream, also one that has run beside the chain's start. */
+  meet({ takenAt, lastSequence }: FollowedStream["lastBackup"]): void {
+    if (takenAt >= this.lastBackup.takenAt) this.lastBackup = { takenAt, lastSequence };
+    if (this.#isStartHidden) this.wake();
+  }
+
+  /** A backup with a later time has fewer messages. Only a state in the log leads readers to the chain's start. */
+  get #isStartHidden(): boolean {
+    return this.#chain.number === 0 && this.lastBackup.lastSequence < this.#live.through;
   }
 
   /** A later backup has confirmed the stream. */
@@ -203,7 +217,7 @@ export class FollowedStream {
     const consumers = this.consumers.write(news);
     const config = JSON.stringify(info.config);
     const hasMoved = through > before || messages.gone.count > 0;
-    const isNew = hasMoved || Object.keys(consumers).length > 0 || config !== this.#config;
+    const isNew = hasMoved || Object.keys(consumers).length > 0 || config !== this.#config || this.#isStartHidden;
     if (isNew || (through === info.state.last_seq && !this.#hasSameCounts(info))) {
       const at = takenAt > this.#at ? takenAt : new Date(Date.parse(this.#at) + 1).toISOString();
       const since = this.#sameUntil ?? from - (Date.parse(at) - Date.parse(this.#at));

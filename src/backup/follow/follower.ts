@@ -241,6 +241,7 @@ export class Follower {
       const account = this.#accounts.get(entry.account);
       const old = account?.streams.get(entry.stream);
       const known = old && this.#chains.get(old);
+      old?.meet(entry);
       // A run that began before a chain's end may have seen neither that chain nor what ended it.
       if (!account || (old?.end && !((known?.storedAt ?? began) < began))) return;
       // A later backup has overtaken this one.
@@ -250,7 +251,8 @@ export class Follower {
       const record = await this.#repository.readRecord(entry.record).catch((error: unknown) => {
         if (!isDamage(error)) throw error;
       });
-      if (!record || account.streams.get(entry.stream) !== old) return;
+      const current = account.streams.get(entry.stream);
+      if (!record || current !== old) return current?.meet(entry);
       if (old && known && !old.end) {
         const isDoubted = how === "whole" && unexpected.some(({ code }) => code === "differed");
         known.place = entry.record;
@@ -258,6 +260,7 @@ export class Follower {
         old.close("a backup has replaced its start");
       } else if (old && known?.storedAt === undefined) return;
       const stream = new FollowedStream(this.#context, entry, record);
+      if (old) stream.meet(old.lastBackup);
       account.add(stream, began);
       if (account.reconnectedAt > began) stream.feed.doubt();
       this.#chains.set(stream, { place: entry.record, began });
