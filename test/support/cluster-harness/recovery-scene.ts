@@ -21,9 +21,9 @@ import type { Tolerances } from "../compare-streams.ts";
 import { eventually } from "../eventually.ts";
 import { jsRequest } from "../js-request.ts";
 import { openTestSession } from "../open-test-session.ts";
-import { readStream, type StreamContents } from "../read-stream.ts";
+import type { StreamContents } from "../read-stream.ts";
 import type { OpenConfig } from "../stream-info.ts";
-import { assertSameStream } from "./assert-same-stream.ts";
+import { assertSameStream, readSettledStream } from "./assert-same-stream.ts";
 import { type ClusterConnections, connectToCluster } from "./cluster-connections.ts";
 import { loadStream } from "./load-stream.ts";
 import { showEvent } from "./recovery-outcome.ts";
@@ -121,7 +121,7 @@ export class RecoveryScene implements AsyncDisposable {
   async remember(): Promise<void> {
     const nc = await this.connect();
     const { streams } = await eventually(() => jsRequest<{ streams?: readonly string[] }>(nc, "STREAM.NAMES"));
-    for (const name of streams ?? []) this.#before.set(name, await readStream(nc, name));
+    for (const name of streams ?? []) this.#before.set(name, await readSettledStream(nc, name));
     await using connections = await this.open();
     await eventually(async () => {
       const clusterState = await readClusterState({
