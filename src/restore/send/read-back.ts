@@ -7,7 +7,7 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { onceKnown } from "../../jetstream/once-known.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { type Context, uncancelled } from "../../system/context.ts";
+import { type Context, clockOf, uncancelled } from "../../system/context.ts";
 import { type Patience, until } from "../../system/until.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { awaitConsumers } from "./await-consumers.ts";
@@ -35,6 +35,8 @@ export async function proveRestored(
 const probing: Patience = { withinMs: Number.POSITIVE_INFINITY, everyMs: 20, longestPauseMs: 250 };
 /** The limit is no time, because one probe takes seconds while a consumer has no leader. */
 const mostProbes = 24;
+/** If the meta leader misses a restored consumer, its server asks again every 5 s. This allows for three more tries. */
+const assignMs = 17_000;
 
 async function readBack(context: Context, session: Session, { plan, facts }: PreparedRestore): Promise<ReadBack> {
   const { api } = session;
@@ -49,7 +51,14 @@ async function readBack(context: Context, session: Session, { plan, facts }: Pre
   if (plan.action === "merge" && api.connection.info?.cluster)
     await awaitLeaders(api, plan.stream, plan.expected.consumers, context);
   let probes = 0;
-  const isLast = ({ outcome }: ReadBack): boolean => outcome.mismatches.length === 0 || ++probes === mostProbes;
+  const clock = clockOf(context);
+  const assignedBy = clock.monotonic() + assignMs;
+  const mayBeAssigned = ({ info, outcome }: ReadBack): boolean =>
+    Boolean(info.cluster?.name) &&
+    clock.monotonic() < assignedBy &&
+    outcome.consumers.some((one) => one.outcome === "missing");
+  const isLast = (found: ReadBack): boolean =>
+    found.outcome.mismatches.length === 0 || (++probes >= mostProbes && !mayBeAssigned(found));
   let { info, outcome } = await until(context, probing, probe, isLast);
   if (outcome.arrived > 0) {
     const before = plan.expected.streamLastSequence;

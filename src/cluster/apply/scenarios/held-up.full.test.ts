@@ -54,6 +54,26 @@ describe("a recovery that is held up", () => {
     });
   }
 
+  it("waits for a restored consumer that the cluster assigns only at its third try", async ({ mock }) => {
+    await using on = await RecoveryCluster.start({ version: "2.15", size: 4 });
+    await on.fillOneOn("n4", "ONE");
+    await on.goodDay();
+    await on.cluster.wipe("n4");
+    await on.reconnect();
+    await on.elected();
+    const { api } = on.session;
+    const consumers = api.consumers.bind(api);
+    let firstSeen: number | undefined;
+    mock.method(api, "consumers", async (stream: string) => {
+      const list = await consumers(stream);
+      if (list.consumers.length > 0) firstSeen ??= Date.now();
+      return firstSeen && Date.now() < firstSeen + 10_000 ? { ...list, consumers: [] } : list;
+    });
+    const outcome = await on.recover({ gone: ["n4"] }, { backups: [on.at("all")] }, { onEvent: showEvent });
+    assert.ok(firstSeen, "the restore has not listed the consumers");
+    assert.deepEqual(outcome.failed, [], outcome.summary);
+  });
+
   it("CP-68: plans again if the old copy answers once in the place of the stub", async ({ mock }) => {
     await using on = await RecoveryCluster.start({ version: "2.15", size: 4 });
     await on.fillOneOn("n4", "ONE");
