@@ -58,9 +58,14 @@ describe("the package, as npm installs it", { concurrency: true }, () => {
     return project;
   }
 
-  /** Tests the command, one of its workers, and all imports. `directory` contains node_modules. */
-  async function assertWorks(directory: string, command = join(directory, "node_modules", ".bin", "relight")) {
+  /** Tests the command and one of its workers. */
+  async function assertRuns(command: string): Promise<void> {
     assert.match((await run(command, ["archive", "verify", archive])).stdout, /^✓ .*: \d+ messages/);
+  }
+
+  /** Also tests all imports. `directory` contains node_modules. */
+  async function assertWorks(directory: string, command = join(directory, "node_modules", ".bin", "relight")) {
+    await assertRuns(command);
     writeFileSync(join(directory, "program.mjs"), program);
     const { stdout } = await run(process.execPath, ["program.mjs"], { cwd: directory });
     assert.equal(stdout, "function function\nREPOSITORY_NOT_FOUND\n");
@@ -97,13 +102,16 @@ describe("the package, as npm installs it", { concurrency: true }, () => {
       await assertWorks(await install("git", await makeRepository("repository")));
     });
 
-    it("works from a git URL for everybody, also over an older one", async () => {
+    it("works from a git URL for everybody, and with all dependencies if it is packed first", async () => {
       const prefix = join(scratch, "git-prefix");
       const url = await makeRepository("global-repository");
-      for (const name of ["git-global", "git-again"]) {
-        await install(name, "--global", "--prefix", prefix, url);
-        await assertWorks(join(prefix, "lib"), join(prefix, "bin", "relight"));
-      }
+      // This way npm moves the directory while it unpacks the dependencies, so these may be incomplete.
+      const project = await install("git-global", "--global", "--prefix", prefix, url);
+      await assertRuns(join(prefix, "bin", "relight"));
+      await run("npm", ["pack", "--prefer-offline", url], { cwd: project });
+      await run("npm", ["uninstall", "--global", "--prefix", prefix, "relight"], { cwd: project });
+      await install("git-packed", "--global", "--prefix", prefix, join(project, basename(tarball)));
+      await assertWorks(join(prefix, "lib"), join(prefix, "bin", "relight"));
     });
   }
 
