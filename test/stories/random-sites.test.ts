@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
+import { after, describe, it } from "node:test";
 import { seededRandom } from "../support/kernel-samples.ts";
 import type { RelightRun } from "../support/relight-process.ts";
 import { type Place, read, SharedRepository, write } from "../support/sites.ts";
@@ -126,16 +126,17 @@ async function tell(seed: number, log: string[]): Promise<{ readonly followed: n
 }
 
 describe("two sites with random backups, restores and accidents", () => {
-  it("ST-40: no advice brings a message into the other site, and neither is ever taken for a new one", async (test) => {
-    let followed = 0;
-    for (let seed = testSeed; seed < testSeed + stories; seed++) {
+  let followed = 0;
+  after(() => assert.ok(followed > 0, "no story has followed any advice"));
+
+  // Each story has its own time limit, because together they can take an hour on a busy machine.
+  for (let seed = testSeed; seed < testSeed + stories; seed++) {
+    it(`ST-40: no advice brings a message into the other site, and neither is ever taken for a new one; seed ${seed}`, async () => {
       const log: string[] = [];
       const told = await tell(seed, log).catch((error: unknown) => {
-        throw new Error(`seed ${seed}\n${log.join("\n")}`, { cause: error });
+        throw new Error(log.join("\n"), { cause: error });
       });
       followed += told.followed;
-    }
-    test.diagnostic(`${stories} of ${stories} stories, ${followed} commands of advice followed`);
-    assert.ok(followed > 0);
-  });
+    });
+  }
 });
