@@ -168,10 +168,12 @@ describe("a backup beside a follower", { concurrency: true }, () => {
       await following.interrupted("S");
       await createStream(server.nc, config);
       await story.publish("S", 10);
-      const began = performance.now();
+      const [began, startTime] = [performance.now(), new Date()];
       const finish = await beginLaterDatedBackup(story);
       await story.publish("S", 10);
-      const more = await story.backUp();
+      // A slow machine must not give this backup the later time.
+      const earlier = { ...watchedStore(story.store, (_, work) => work()), now: async () => startTime };
+      const more = await story.backUp(await story.open(earlier));
       const fewer = await finish();
       assert.equal((await momentOf(repository, "S")).messages.length, 10);
       const backups = [[fewer, early] as const, [more, began] as const];
