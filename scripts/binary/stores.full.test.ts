@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { describe, it } from "node:test";
+import { before, describe, it } from "node:test";
 import { emulators } from "../../test/support/clouds/emulators.ts";
+import { installAzurite, installFakeGcs } from "../../test/support/clouds/install-emulators.ts";
 import { useNoRealCloud } from "../../test/support/clouds/no-real-cloud.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
 import { UnrulyS3 } from "../../test/support/unruly-s3.ts";
@@ -23,6 +24,9 @@ const backsUpAndRestores = (...place: readonly string[]): Promise<void> =>
   });
 
 describe("the clients of the clouds in the one file", () => {
+  // The first test keeps all later child processes on loopback, where npm finds no registry.
+  before(() => Promise.all([installAzurite(), installFakeGcs()]));
+
   it("work with S3", async () => {
     useNoRealCloud();
     await using s3 = await UnrulyS3.start();
