@@ -203,6 +203,18 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
           .map((line) => `${file}: ${line.trim()}`),
       );
 
+  it("ST-15: lets only retention, a person's commands and the removal of half-written objects delete backups", () => {
+    const users = new Set(linesWith(/\.deleting\b/).map((line) => line.split(":")[0]));
+    assert.deepEqual([...users].sort(), [
+      "maintenance/sites/change-site.ts",
+      "repository/repository.ts",
+      "repository/retention/forget.ts",
+      "repository/retention/holds.ts",
+      "repository/retention/prune.ts",
+      "repository/runs/truncated-objects.ts",
+    ]);
+  });
+
   it("puts values into suggested commands only with shellCommand or suggested", () => {
     const command =
       /(?<!(?:shellCommand|suggested)`)\b(?:relight|nats)(?: [a-z-]+)+ [^ `"(]*\$\{(?!shellCommand|suggested)/;

@@ -225,6 +225,11 @@ const entries = {
     meaning: "No key of the repository opens with this password or identity, or the key may not read messages.",
     hint: "Check --password-file, --identity and RELIGHT_PASSWORD. relight key list shows the keys.",
   },
+  NOT_ENCRYPTED: {
+    exit: ExitCode.wrongKey,
+    meaning: "A key is given, but the repository is not encrypted. Nothing was stored in it.",
+    hint: "Find out whether somebody has replaced the repository. To store messages unencrypted, give no key.",
+  },
   REPOSITORY_DAMAGED: {
     exit: ExitCode.damaged,
     meaning: "Something in the repository is missing or is not what was written.",
@@ -260,6 +265,11 @@ const entries = {
     meaning:
       "The servers are another site than the one that was named, or that the backups are from. Nothing was changed.",
     hint: hintWith`Check the address of the servers. To see the sites: ${suggested`relight site ls`}`,
+  },
+  SITE_UNDECIDED: {
+    exit: ExitCode.diverged,
+    meaning: "Two sets of servers claim to be one site, and the command would have to choose. Nothing was changed.",
+    hint: hintWith`See the question, and the commands that answer it: ${suggested`relight site ls`}`,
   },
   SITE_CHANGED: {
     exit: ExitCode.failed,

@@ -13,6 +13,7 @@ export interface AgentHost {
   readonly openStore: (settings: RepositorySettings) => Promise<Store>;
   /**
    * Asks for a password where none is given and somebody is there to type it. `wrap` sees all requests to the store.
+   * Throws NOT_ENCRYPTED if the settings name a key that the repository does not need.
    */
   readonly openRepository: (settings: RepositorySettings, wrap?: (store: Store) => Store) => Promise<Repository>;
   /**
@@ -20,6 +21,8 @@ export interface AgentHost {
    * throws.
    */
   readonly preparePage: (settings: AgentSettings) => Promise<PreparedPage>;
+  /** Whether a variable gives a key. It may be meant for another repository, so it does not demand encryption. */
+  readonly hasKeyInEnvironment?: boolean;
   /** Relight's name and version, for manifests and reports. */
   readonly tool: string;
 }

@@ -1,5 +1,5 @@
 import type { AccountSource } from "../backup/repository/accounts-of-run.ts";
-import { newSiteHint, newSiteOf, newSiteText, partedText } from "../backup/site/first-backup.ts";
+import { newSiteHint, newSiteOf, newSiteText } from "../backup/site/first-backup.ts";
 import { stayWithSite } from "../backup/site/stay-with-site.ts";
 import { ignoring, isRelightError, type RelightError } from "../errors.ts";
 import { hintText } from "../hints/hint.ts";
@@ -59,10 +59,10 @@ export class AgentSite {
       },
     );
     if (found === undefined) return undefined;
-    const { site, sites, servers = [], refuted = [], parted } = found;
-    if (parted?.snapshots) report("warning", inOneLine(partedText(parted)));
+    const { site, sites, servers = [], refuted = [] } = found;
     const news = servers.length > 0 ? await newSiteOf(whole, { site, sites, servers, refuted }) : undefined;
-    if (news) report("warning", inOneLine(newSiteText(news)), hintText(newSiteHint(news) ?? ""));
+    // A question raises an alarm, which says the same.
+    if (news && !site.question) report("warning", inOneLine(newSiteText(news)), hintText(newSiteHint(news) ?? ""));
     const others = (await sitesWithBackups(whole, sites)).filter(({ number }) => number !== site.number);
     if (others.length > 0) report("settings", `site: ${site.name}`);
     return new AgentSite(context, settings, listeners, {
@@ -76,11 +76,11 @@ export class AgentSite {
     try {
       await stayWithSite({ ...this.#context, signal }, this.unleased, servers, {
         name: this.#settings.siteName,
+        purpose: "agent",
         dryRun,
       });
     } catch (error) {
-      if (isRelightError(error, "SITE_CHANGED") || (dryRun && isRelightError(error, "SITE_MISMATCH")))
-        this.#listeners.onChange(error);
+      if (isRelightError(error, "SITE_CHANGED")) this.#listeners.onChange(error);
       throw error;
     }
   }

@@ -4,10 +4,10 @@ import { type FoundSite, identifySite, type SiteRequest } from "../backup/site/i
 import { asRelightError, ignoring, isRelightError, RelightError } from "../errors.ts";
 import { connectAccounts, connectSite } from "../jetstream/accounts/connect-accounts.ts";
 import { inEachAccount } from "../jetstream/accounts/in-each-account.ts";
-import { addressOf, shareAddress } from "../jetstream/seen-server.ts";
+import { addressOf } from "../jetstream/seen-server.ts";
 import { isUnseen, type KnownSite, serversOf } from "../repository/known-site.ts";
 import type { Repository } from "../repository/repository.ts";
-import { sitesWithBackups, unclearSite } from "../repository/sites/pick-sites.ts";
+import { sitesAt, sitesWithBackups, unclearSite } from "../repository/sites/pick-sites.ts";
 import { newSite, readSites, withSites, writeSite } from "../repository/sites/site-list.ts";
 import { type Context, currentDate } from "../system/context.ts";
 import { ResourceStack } from "../system/resource-stack.ts";
@@ -58,23 +58,26 @@ export const identifyConfigured = (
 
 /**
  * The site that an agent begins with. An agent must also run while its servers are down, to raise the alarm. Its name
- * or its address then decide until they answer. Throws SITE_MISMATCH, SITE_UNCLEAR, CANCELLED and the store's errors.
+ * or its address then decide until they answer. Throws WRONG_KEY, CANCELLED and the store's errors.
  */
 export async function siteAtStart(
   context: Context,
   repository: Repository,
   connections: Connections,
   name: string | undefined,
-): Promise<Pick<FoundSite, "site" | "sites" | "parted"> & Partial<FoundSite>> {
-  const found = await identifyConfigured(context, repository, connections, { name }).catch(asRelightError);
+): Promise<Pick<FoundSite, "site" | "sites"> & Partial<FoundSite>> {
+  const found = await identifyConfigured(context, repository, connections, { name, purpose: "agent" }).catch(
+    asRelightError,
+  );
   if (!(found instanceof RelightError)) return found;
-  if (isRelightError(found, "SITE_MISMATCH", "SITE_UNCLEAR", "WRONG_KEY", "INTERNAL")) throw found;
+  if (isRelightError(found, "WRONG_KEY", "INTERNAL")) throw found;
   context.signal?.throwIfAborted();
-  const servers = [{ id: "", addresses: configuredAddresses(connections) }];
+  const addresses = configuredAddresses(connections);
+  const servers = [{ id: "", addresses }];
   return await withSites(repository, async (sites) => {
     const open = sites.filter(({ ended, stays }) => !ended && stays.length > 0);
     const fitting = open.filter((site) => name === undefined || !site.isNamed);
-    const there = fitting.filter((site) => shareAddress(serversOf(site), servers));
+    const there = sitesAt(fitting, addresses);
     const site =
       open.find((one) => one.name === name) ??
       there.find((one) => !isUnseen(one)) ??
@@ -103,7 +106,7 @@ export async function siteOfFile(
   const sites = await sitesWithBackups(repository, known);
   const areMany = sites.length > 1;
   const addresses = configuredAddresses(connections);
-  const there = known.filter((site) => !site.ended && shareAddress(serversOf(site), [{ id: "", addresses }]));
+  const there = sitesAt(known, addresses);
   const backedUp = there.filter((site) => sites.includes(site));
   const [only, second] = backedUp.length > 0 ? backedUp : there;
   if (only && !second) return { site: only, areMany: areMany || !sites.includes(only) };

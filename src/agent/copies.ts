@@ -1,6 +1,5 @@
 import { asRelightError, RelightError } from "../errors.ts";
-import { siteInCopy } from "../maintenance/copy/copy-sites.ts";
-import { copySnapshots } from "../maintenance/copy/copy-snapshots.ts";
+import { copySite } from "../maintenance/copy/copy-sites.ts";
 import { copyReport, reportOf } from "../maintenance/overview/facts.ts";
 import type { Repository } from "../repository/repository.ts";
 import { retryIfForgotten } from "../repository/snapshots/find-snapshot.ts";
@@ -38,9 +37,8 @@ export class Copies {
       const whole = this.#opened.get(name) ?? (await openCopy(repository, settings, openRepository));
       this.#opened.set(name, whole);
       await whole.checkPlace();
-      const target = await siteInCopy(repository, whole);
       // The repository's own retention goes on meanwhile.
-      const { results } = await retryIfForgotten(() => copySnapshots(repository, target, { policy, tool, signal }));
+      const { results, target } = await retryIfForgotten(() => copySite(repository, whole, { policy, tool, signal }));
       const damaged = results.flatMap(({ id, status }) => (status === "failed" ? [id] : []));
       const copied = results.length - damaged.length;
       const isThin = ageOf(last.retainedAt ?? "", view.now) < retainEveryMs;

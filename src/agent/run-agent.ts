@@ -3,7 +3,9 @@ import { unexplained } from "../backup/follow/lagging-streams.ts";
 import type { Stall } from "../backup/follow/watchdog.ts";
 import { type Whereabouts, withWhereabouts } from "../hints/suggested-commands.ts";
 import { noFacts, type RepositoryFacts } from "../maintenance/overview/facts.ts";
+import { namesKey } from "../repository/not-encrypted.ts";
 import { strictestLossMs } from "../repository/reports/targets.ts";
+import type { Repository } from "../repository/repository.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { shardText } from "../repository/snapshots/shard.ts";
 import { ageOf } from "../repository/snapshots/times.ts";
@@ -16,7 +18,7 @@ import { type AgentHost, openConfigured } from "./agent-host.ts";
 import { agentLeases, holderText } from "./agent-lease.ts";
 import { AgentSite } from "./agent-site.ts";
 import { agentWhereabouts } from "./agent-whereabouts.ts";
-import type { AgentSettings } from "./configuration/settings.ts";
+import type { AgentSettings, RepositorySettings } from "./configuration/settings.ts";
 import { Metrics } from "./http/metrics.ts";
 import { serveStatus } from "./http/status-server.ts";
 import type { AgentContext, AgentEvent, JobContext, Report } from "./job-context.ts";
@@ -86,9 +88,11 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
     );
   };
   let announced: StartAlarm | undefined;
-  const usedPort = await waitAtStart(running, await host.openStore(settings.repository), {
+  const opened = await host.openStore(settings.repository);
+  const usedPort = await waitAtStart(running, opened, {
     listen: settings.listen,
     page: prepared,
+    needsKey: namesKey(settings.repository),
     report,
     alarmAt: (port) => {
       announced = announce(port);
@@ -96,15 +100,17 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
     },
   });
   if (signal.aborted) return;
-  let unguarded: Store | undefined;
-  const whole = await openConfigured(host, settings.repository, (store) => {
-    unguarded = store;
-    return guardedStore(store, confirm);
-  });
-  await rememberPlace(whole.store);
-  // Unlike all other writes, those of the lease and the list of sites cannot wait for it.
-  const store = unguarded ?? whole.store;
-  const site = await AgentSite.find(running, whole.through(store), settings, {
+  const unencrypted = new Set<string>();
+  const open = async (place: RepositorySettings, wrap: (store: Store) => Store): Promise<Repository> => {
+    const opened = await openConfigured(host, place, wrap);
+    if (host.hasKeyInEnvironment && opened.config.encryption === "none") unencrypted.add(opened.store.address);
+    return opened;
+  };
+  // Unlike all other writes, those of the lease and the list of sites cannot wait for the lease.
+  let store = opened;
+  const whole = await open(settings.repository, (unguarded) => (store = unguarded));
+  await rememberPlace(store);
+  const site = await AgentSite.find(running, whole, settings, {
     report,
     onChange: (why) => changed.abort(why),
   });
@@ -113,7 +119,7 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
   if (site.isOneOfMany) siteName = name;
   // What a person does on the page needs no lease, like a command. So it also works on an agent that stands by.
   const { unleased } = site;
-  const repository = unleased.through(whole.store);
+  const repository = unleased.through(guardedStore(store, confirm));
   const { shard } = settings;
   const { own, whole: leading } = agentLeases(unleased.store, shard, report);
   lease = own;
@@ -167,7 +173,7 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
       report("settings", `another agent does the ${what}: ${holderText(other)}`);
     await workUnderLease(of, { signal: end, clock, onWait }, async (held) => {
       report("working", `this shard does the ${what} for all shards`);
-      const openRepository: JobContext["openRepository"] = (other) => openConfigured(host, other, guard);
+      const openRepository: JobContext["openRepository"] = (other) => open(other, guard);
       const guarded = repository.through(guard(store));
       await shard.lead({ ...context, signal: held, repository: guarded, confirm: of.confirm, openRepository });
     });
@@ -194,10 +200,11 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
         tool: host.tool,
         report,
         origin,
+        unencrypted,
         confirm,
         confirmSite: (servers, signal) => site.confirm(servers, { signal }),
         end: running.end,
-        openRepository: (other) => openConfigured(host, other, (store) => guardedStore(store, confirm)),
+        openRepository: (other) => open(other, (store) => guardedStore(store, confirm)),
         onDone: (job, seconds, ok) => metrics.done(job, seconds, ok),
       };
       scheduler = new Scheduler(context);

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { asRelightError, type ErrorCode, RelightError } from "../errors.ts";
+import { notEncrypted } from "../repository/not-encrypted.ts";
 import { lostRepository, Repository } from "../repository/repository.ts";
 import type { Store } from "../repository/store/store.ts";
 import { type Context, clockOf } from "../system/context.ts";
@@ -13,17 +14,20 @@ const answerMs = 10_000;
 const againMs = 5_000;
 
 /** Faults of the store, which may end without a change to the configuration. */
-const passing: readonly ErrorCode[] = ["STORE_FAILED", "STORE_DENIED", "FILE_SYSTEM", "TIMEOUT"];
+const passing: readonly ErrorCode[] = ["STORE_FAILED", "STORE_DENIED", "FILE_SYSTEM", "TIMEOUT", "NOT_ENCRYPTED"];
 
 /**
  * Yields the store's fault every few seconds, and ends when the store answers or the signal is aborted. A wrong address
  * counts as an answer: opening the repository then throws the error for it.
  */
-export async function* storeFaults(context: Context, store: Store): AsyncGenerator<RelightError> {
+export async function* storeFaults(context: Context, store: Store, needsKey = false): AsyncGenerator<RelightError> {
   const { signal } = context;
   let fault: RelightError | undefined;
   while (!signal?.aborted) {
-    const reading = Repository.readConfig(store).then(() => undefined, asRelightError);
+    const reading = Repository.readConfig(store).then(
+      ({ encryption }) => (needsKey && encryption === "none" ? notEncrypted(store) : undefined),
+      asRelightError,
+    );
     while (!(await endsWithin(reading, answerMs, context))) {
       if (signal?.aborted) return;
       yield fault ?? silentStore(store);

@@ -12,6 +12,8 @@ interface Start {
   readonly listen: AgentSettings["listen"];
   readonly page: PreparedPage;
   readonly report: Report;
+  /** The file names a key, so the agent also waits while the repository is an unencrypted one. */
+  readonly needsKey: boolean;
   /** Called once the agent listens. */
   readonly alarmAt: (port: number) => StartAlarm;
 }
@@ -22,7 +24,7 @@ interface Start {
  */
 export async function waitAtStart(context: AgentContext, store: Store, start: Start): Promise<number | undefined> {
   const { listen, page, report, alarmAt } = start;
-  const faults = storeFaults(context, store);
+  const faults = storeFaults(context, store, start.needsKey);
   const first = await faults.next();
   if (first.done) return undefined;
   let fault: RelightError = first.value;

@@ -4,8 +4,9 @@ import { tool } from "./version.ts";
 
 export const agentHost: AgentHost = {
   tool,
+  hasKeyInEnvironment: Boolean(process.env.RELIGHT_PASSWORD),
   openStore: storeOf,
-  openRepository: (settings, wrap) => openWhole(settings, { wrap }),
+  openRepository: (settings, wrap) => openWhole(settings, { wrap, isForBackups: true }),
   preparePage: async (settings) => {
     const { prepareAgentPage } = await import("../web/server/agent-page.ts");
     return await prepareAgentPage(settings, tool);

@@ -1,13 +1,14 @@
 import type { AccountSource } from "../backup/repository/accounts-of-run.ts";
-import { type NewSite, newSiteOf } from "../backup/site/first-backup.ts";
+import { movedText, newSiteOf } from "../backup/site/first-backup.ts";
 import { identifySite } from "../backup/site/identify-site.ts";
 import type { OfSite, Repository } from "../repository/repository.ts";
 import { sitesWithBackups } from "../repository/sites/pick-sites.ts";
+import { doubtAbout, openQuestions } from "../repository/sites/site-questions.ts";
 import type { ChosenSites } from "../restore/choose/choose-sites.ts";
 import type { Context } from "../system/context.ts";
 import { enterSite } from "./options/open-sites.ts";
 import { type SiteChoiceFlags, siteNameOf } from "./options/site-choice.ts";
-import { printParted, printRoute } from "./output/site-notices.ts";
+import { printClaims, printRoute, type SiteNotices } from "./output/site-notices.ts";
 
 type Flags = SiteChoiceFlags & { readonly dryRun?: boolean | undefined; readonly json?: boolean | undefined };
 
@@ -17,12 +18,18 @@ export async function siteOfServers(
   whole: Repository,
   servers: AccountSource,
   flags: Flags,
-): Promise<{ readonly repository: OfSite; readonly news: NewSite | undefined }> {
+): Promise<{ readonly repository: OfSite; readonly notices: SiteNotices }> {
   const found = await identifySite(context, whole, servers, { name: siteNameOf(flags), dryRun: flags.dryRun });
-  printParted(flags.dryRun ? undefined : found.parted);
+  const { site, sites } = found;
   const news = await newSiteOf(whole, found);
+  const notices = {
+    news,
+    questions: openQuestions(sites, site),
+    isInDoubt: doubtAbout(sites, site) !== undefined,
+    moved: movedText(found),
+  };
   const areMany = news !== undefined || (await sitesWithBackups(whole, found.sites)).length > 1;
-  return { repository: await enterSite(whole.ofSite(found.site), areMany), news };
+  return { repository: await enterSite(whole.ofSite(found.site), areMany), notices };
 }
 
 /** The sites of a restore or an undo. It says which they are. Throws what `chooseSites` throws. */
@@ -36,8 +43,8 @@ export async function sitesOfRestore(
   const { toSite, dryRun, siteSigns } = flags;
   const request = { site: siteNameOf(flags), snapshot: siteSigns?.snapshot, toSite, dryRun };
   const chosen = await chooseSites(context, whole, servers, request);
-  printParted(dryRun ? undefined : chosen.parted);
   if (chosen.route && !flags.json) printRoute(chosen.route);
+  printClaims(chosen.route?.questions ?? []);
   await enterSite(chosen.repository, false);
   return chosen;
 }

@@ -57,6 +57,7 @@ describe("--dry-run", () => {
       "key rotate": [],
       copy: ["--to", other.address, "--to-identity", story.path("identity")],
       hold: ["latest", "--site", "site-1"],
+      "site keep": ["site-1"],
       "site move": ["site-1", ...server],
       "site rename": ["site-1", "prod"],
       "site remove": ["empty"],

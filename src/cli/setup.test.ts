@@ -37,6 +37,10 @@ describe("relight setup", () => {
     const undone = await runRelight(story.directory, ["undo", "ORDERS", "--yes"]);
     assert.ok(undone.stderr.includes(`from ${pathOf("relight.yaml")}`), undone.stderr);
     assert.equal((await story.session.api.streamInfo("ORDERS")).state.messages, 64);
+
+    assert.match(String(written["relight.yaml"]), /^site: \S+$/m);
+    await using other = await StoryServer.start("2.15");
+    assert.equal((await json(0, "backup", "--allow-empty", "-s", other.server.url)).new_site, true);
   });
 
   it("writes no file and makes no repository while an answer is wrong or missing", async () => {

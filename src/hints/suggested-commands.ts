@@ -37,6 +37,7 @@ export const writingCommands: readonly string[] = [
   "key add",
   "key remove",
   "key rotate",
+  "site keep",
   "site move",
   "site rename",
   "site remove",
@@ -60,6 +61,8 @@ const offline = [
   "drill restore",
   "thaw",
   "site ls",
+  "site keep",
+  "site rename",
 ];
 
 /** The commands that {@link withWhereabouts} completes, by the flags that they take. */
@@ -97,6 +100,8 @@ function completeCommand({ words, behind }: SuggestedCommand, whereabouts: Where
     }
     if (lacks("-r", "--repository")) typed.push(...repository);
   }
+  // A move to a site that has backups asks no server.
+  if (first === "site" && !lacks("--to")) return { words: [...words, ...suggested`${{ typed }}`.words], behind };
   if (isOneOf(completed.connection) && lacks("-s", "--server", "--context", "--creds", "--agent-config")) {
     typed.push(...connection);
   }

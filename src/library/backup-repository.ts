@@ -3,6 +3,7 @@ import { type ArchivedMessage, copiedMessages } from "../archive/read/message-so
 import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
 import { identifySite } from "../backup/site/identify-site.ts";
 import { RelightError } from "../errors.ts";
+import { hintText } from "../hints/hint.ts";
 import { openSettingsSession } from "../jetstream/connection/connect.ts";
 import {
   type ConnectionFlags,
@@ -10,11 +11,13 @@ import {
 } from "../jetstream/connection/resolve-connection-settings.ts";
 import type { Session } from "../jetstream/session.ts";
 import { isSiteName } from "../repository/known-site.ts";
+import { notEncrypted } from "../repository/not-encrypted.ts";
 import type { Unlock } from "../repository/packs/keys.ts";
 import { Repository } from "../repository/repository.ts";
 import { type ForgetPolicy, forgetSnapshots } from "../repository/retention/forget.ts";
 import { defaultGraceMs, pruneSites } from "../repository/retention/prune.ts";
 import { pickSite, pickSites } from "../repository/sites/pick-sites.ts";
+import { doubtAbout, questionHint, questionText } from "../repository/sites/site-questions.ts";
 import type { StreamEntry, Unexpected } from "../repository/snapshots/snapshot.ts";
 import { storeAsOf } from "../repository/store/store-as-of.ts";
 import { openStore, type StoreSettings } from "../repository/store/store-kinds.ts";
@@ -56,6 +59,8 @@ export interface BackupRun {
   readonly snapshot: string;
   /** The site that the servers are. */
   readonly site: string;
+  /** Set if two sets of servers claim one site. The backup is stored, and a person has to decide. */
+  readonly undecided?: { readonly text: string; readonly hint: string } | undefined;
   /** How many bytes the backup added to the repository. */
   readonly addedBytes: number;
   /** Streams that failed, vanished, or diverged from their last backup. Their earlier backups are kept. */
@@ -89,8 +94,10 @@ export interface RestoreOptions extends ReadOptions {
 export class BackupRepository {
   readonly #repository: Repository;
   readonly #site: string | undefined;
+  readonly #hasKey: boolean;
 
-  constructor(repository: Repository, site?: string) {
+  constructor(repository: Repository, site?: string, hasKey = false) {
+    this.#hasKey = hasKey;
     this.#repository = repository;
     this.#site = site;
   }
@@ -107,19 +114,30 @@ export class BackupRepository {
   /**
    * Backs up streams of an account. A failed stream is listed in `unexpected`, and does not stop the others.
    *
-   * Throws CONNECT_FAILED, AUTH_FAILED, NO_STREAMS, SITE_MISMATCH, CANCELLED and the store's errors.
+   * Throws CONNECT_FAILED, AUTH_FAILED, NO_STREAMS, SITE_MISMATCH, CANCELLED and the store's errors. Throws
+   * NOT_ENCRYPTED if the repository was opened with a key that it does not need.
    */
   async backup(server: ConnectionFlags, options: BackupOptions = {}): Promise<BackupRun> {
+    if (this.#hasKey && this.#repository.config.encryption === "none") throw notEncrypted(this.#repository.store);
     await using session = await connectTo(server, options.signal);
-    const { site } = await identifySite(options, this.#repository, session, { name: this.#site });
+    const { site, sites } = await identifySite(options, this.#repository, session, { name: this.#site });
     const { snapshot, repack } = await backupToRepository(this.#repository.ofSite(site), session, { ...options, tool });
     const { id, addedBytes, unexpected } = snapshot;
-    return { snapshot: id, site: site.name, addedBytes, unexpected, notRepacked: repack.left };
+    const claim = doubtAbout(sites, site);
+    const undecided = claim && { text: questionText(claim), hint: hintText(questionHint(claim)) };
+    return {
+      snapshot: id,
+      site: site.name,
+      addedBytes,
+      unexpected,
+      notRepacked: repack.left,
+      ...(undecided && { undecided }),
+    };
   }
 
   /** The backup runs, oldest first. */
   async snapshots(): Promise<readonly { readonly id: string; readonly time: Date }[]> {
-    const names = (await Array.fromAsync(await this.#sites(), (site) => site.snapshots())).flat();
+    const names = (await Array.fromAsync(await this.#sites(), (site) => site.withSetAside.snapshots())).flat();
     return names.map(({ id, time }) => ({ id, time })).sort((a, b) => Number(a.time) - Number(b.time));
   }
 
@@ -163,7 +181,8 @@ export class BackupRepository {
     const { at = "latest", streams = [], as, signal, onWarning } = options;
     await using session = await connectTo(server, signal);
     const request = { site: this.#site, snapshot: momentOf(at).snapshot };
-    const { repository } = await chooseSites({ signal }, this.#repository, session, request);
+    const { repository, route } = await chooseSites({ signal }, this.#repository, session, request);
+    for (const claim of route?.questions ?? []) onWarning?.({ stream: "", text: questionText(claim) });
     const chosen = await chooseBackups(repository, session, { ...momentOf(at), purpose: "restore", streams });
     const { states } = chosen;
     if (as !== undefined && states.length !== 1) {
@@ -230,7 +249,7 @@ export async function openRepository(place: string, options: OpenOptions = {}): 
     });
   }
   const repository = await Repository.open(options.asOf ? storeAsOf(store, options.asOf) : store, options);
-  return new BackupRepository(repository, options.site);
+  return new BackupRepository(repository, options.site, Boolean(options.password || options.identities?.length));
 }
 
 /** The tool name that is recorded in snapshots. */

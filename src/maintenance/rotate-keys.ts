@@ -73,5 +73,6 @@ export async function removeKey(
 /** Call it before a key is removed. All sites share the keys. Throws what `refuseLosingKeys` throws. */
 async function refuseLosingAnyKeys(repository: Repository): Promise<void> {
   await refuseLosingKeys(repository);
-  for (const site of (await readSites(repository)).slice(1)) await refuseLosingKeys(repository.ofSite(site));
+  for (const site of (await readSites(repository)).slice(1))
+    await refuseLosingKeys(repository.ofSite(site).withSetAside);
 }

@@ -1,4 +1,4 @@
-import type { SeenServer } from "../jetstream/seen-server.ts";
+import { type SeenServer, shareProcess } from "../jetstream/seen-server.ts";
 import type { SitePlace } from "./store/site-store.ts";
 
 /** One site of a repository. See docs/design/sites.md. */
@@ -16,6 +16,30 @@ export interface KnownSite extends SitePlace {
   readonly left?: readonly SeenServer[] | undefined;
   /** `moved-in`: another site has taken its servers. `removed`: somebody has deleted its backups. */
   readonly ended?: "moved-in" | "removed" | undefined;
+  /** What a person has to decide about its servers. */
+  readonly question?: Question | undefined;
+  /** A person has said that it is a site of its own. */
+  readonly isConfirmed?: true | undefined;
+  /** A person has dismissed its claim to another site, and it has had no backup since. */
+  readonly isDormant?: true | undefined;
+}
+
+export interface Question {
+  /**
+   * `claim`: its servers look like another site, or were given that site's name. `new`: an agent has begun to back them
+   * up as this site. `name`: an agent's file calls them otherwise.
+   */
+  readonly kind: "claim" | "new" | "name";
+  /** RFC 3339. */
+  readonly since: string;
+  /** The id of the site that they claim to be, or may have replaced. */
+  readonly site?: string | undefined;
+  /** Set if they were that site until this time, and other servers have been backed up as it since; RFC 3339. */
+  readonly displacedAt?: string | undefined;
+  /** They have not even been restarted since, so those others did not replace lost servers. */
+  readonly hasRunAllAlong?: true | undefined;
+  /** The name in the agent's file. */
+  readonly name?: string | undefined;
 }
 
 /** A time in which a site was on the same servers. A restart begins a new one, because it looks like other servers. */
@@ -25,8 +49,6 @@ export interface Stay {
   readonly servers: readonly SeenServer[];
   /** A restore was the first to meet these servers, so they may hold a mere copy of the site. */
   readonly isRestored?: true | undefined;
-  /** Set if the site got its name from somebody who meant these servers. */
-  readonly formerName?: string | undefined;
   /** Only snapshots tell of it, and no backup has continued them yet. */
   readonly isGuessed?: true | undefined;
 }
@@ -34,6 +56,14 @@ export interface Stay {
 /** All servers that a site was found on, the latest first. Pure. */
 export const serversOf = ({ stays }: Pick<KnownSite, "stays">): readonly SeenServer[] =>
   stays.toReversed().flatMap(({ servers }) => servers);
+
+/** The servers that a site was found on last. Pure. */
+export const currentServers = ({ stays }: Pick<KnownSite, "stays">): readonly SeenServer[] =>
+  stays.at(-1)?.servers ?? [];
+
+/** Whether a site was last found on one of these very processes. Pure. */
+export const isStillThere = (site: Pick<KnownSite, "stays">, live: readonly SeenServer[]): boolean =>
+  shareProcess(currentServers(site), live);
 
 /** A name stands in commands, and must not be taken for a flag. */
 export const isSiteName = (name: string): boolean => /^\w[\w.-]{0,62}$/.test(name);

@@ -18,8 +18,10 @@ import { withSegments } from "./snapshots/record-index.ts";
 import { decodeSnapshot, encodeSnapshot, type Snapshot } from "./snapshots/snapshot.ts";
 import { decodeRecord, type StreamRecord } from "./snapshots/stream-record.ts";
 import { Timeline } from "./snapshots/timeline.ts";
+import { addOnlyStore } from "./store/add-only-store.ts";
 import { claimPlace, refuseUsedPlace } from "./store/claim-place.ts";
 import { listOwn } from "./store/object-names.ts";
+import { isSetAside } from "./store/set-aside.ts";
 import { siteStore } from "./store/site-store.ts";
 import type { Store } from "./store/store.ts";
 import { emptiedHint } from "./store/store-as-of.ts";
@@ -41,7 +43,9 @@ export type OfSite = Repository & { readonly site: KnownSite };
 
 /** An open repository. See docs/design/repository.md. */
 export class Repository implements Catalogue {
+  /** It deletes no snapshot, hold or pack. */
   readonly store: Store;
+  readonly deleting: Pick<Store, "delete">;
   readonly config: Config;
   readonly hash: KeyedHash;
   readonly keyRing: KeyRing;
@@ -59,7 +63,8 @@ export class Repository implements Catalogue {
     this.#whole = whole;
     this.site = site;
     this.target = target ?? this;
-    this.store = store;
+    this.store = addOnlyStore(store);
+    this.deleting = store;
     this.config = config;
     this.keyRing = keyRing;
     this.timeline = new Timeline(this, new Date(config.created));
@@ -126,8 +131,19 @@ export class Repository implements Catalogue {
 
   /** The repository as one site sees it. `target`: see {@link target}. */
   ofSite(site: KnownSite, target?: KnownSite): OfSite {
-    const other = target && target.number !== site.number ? this.ofSite(target) : undefined;
+    const isSameView = target?.number === site.number && target.setAside?.length === site.setAside?.length;
+    const other = target && !isSameView ? this.ofSite(target) : undefined;
     return new Repository(this.#whole, this.config, this.keyRing, site, other) as OfSite;
+  }
+
+  get withSetAside(): Repository {
+    return this.site?.setAside ? this.ofSite({ ...this.site, setAside: undefined }) : this;
+  }
+
+  /** The snapshots that a decision has taken out of the site's history, oldest first. */
+  async setAsideSnapshots(): Promise<readonly SnapshotName[]> {
+    const spans = this.site?.setAside;
+    return spans ? (await this.withSetAside.snapshots()).filter(({ name }) => isSetAside(spans, name)) : [];
   }
 
   /** False for a key that can only write and list backups. */

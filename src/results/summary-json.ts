@@ -9,6 +9,7 @@ import type { StoreReport } from "../maintenance/check/try-store.ts";
 import type { StreamDifference } from "../maintenance/inspect/diff-streams.ts";
 import type { DrilledStream, RestoreDrillReport } from "../maintenance/overview/restore-drill-report.ts";
 import type { Removal } from "../maintenance/sites/change-site.ts";
+import type { KeptSite } from "../maintenance/sites/keep-site.ts";
 import type { SiteRow } from "../maintenance/sites/list-sites.ts";
 import type { MovedSite } from "../maintenance/sites/move-site.ts";
 import type { PruneResult } from "../repository/retention/prune.ts";
@@ -81,14 +82,15 @@ interface Summaries {
   "archive verify": { readonly backups: number; readonly damaged: number };
   /** `id` is null in a dry run. */
   init: DryRun & { readonly repository: string; readonly id: string | null };
-  backup: NamesJson & {
-    /** The site that the servers are. */
-    readonly site?: string | undefined;
-    /** True for the first backup of a further site. */
-    readonly new_site?: boolean | undefined;
-    readonly streams: readonly RunResultJson[];
-    readonly unexpected: readonly Unexpected[];
-  } & (
+  backup: NamesJson &
+    QuestionsJson & {
+      /** The site that the servers are. */
+      readonly site?: string | undefined;
+      /** True for the first backup of a further site. */
+      readonly new_site?: boolean | undefined;
+      readonly streams: readonly RunResultJson[];
+      readonly unexpected: readonly Unexpected[];
+    } & (
       | ({
           readonly snapshot: string;
           readonly added_bytes: number;
@@ -107,6 +109,8 @@ interface Summaries {
       readonly snapshots: readonly (Pick<Snapshot, "id" | "finished" | "unexpected"> & {
         /** The site that it is from. */
         readonly site?: string | undefined;
+        /** True if it is of other servers, and no part of the site's history. Its id restores it. */
+        readonly set_aside?: boolean | undefined;
         /** Such as "2/4", if it has only the streams of that shard. */
         readonly shard?: string | undefined;
         readonly streams: number;
@@ -159,7 +163,7 @@ interface Summaries {
     readonly lost: LostJson;
     readonly warnings: WarningsJson;
   };
-  "site ls": {
+  "site ls": QuestionsJson & {
     /** Oldest first. */
     readonly sites: readonly (Omit<SiteRow, "lastBackup" | "servers"> & {
       /** The time of its last snapshot; null: it has none. */
@@ -168,7 +172,13 @@ interface Summaries {
       readonly servers: readonly Pick<SeenServer, "name" | "cluster" | "addresses">[];
     })[];
   };
-  "site move": DryRun & MovedSite & { readonly site: string };
+  "site move": DryRun &
+    Omit<MovedSite, "setAside"> & {
+      readonly site: string;
+      /** How many snapshots of other servers it has taken out of the site's history. */
+      readonly set_aside?: number | undefined;
+    };
+  "site keep": DryRun & KeptSite & { readonly site: string };
   "site rename": DryRun & { readonly site: string };
   "site remove": DryRun & Removal & { readonly site: string };
   "key add": DryRun & { readonly id: string | null };
@@ -331,4 +341,19 @@ export function failureJson(command: string, error: RelightError): FailureJson {
 interface OldKeyVersions {
   /** The removed keys whose files the bucket keeps as old versions. Null if this user may not list those. */
   readonly old_versions?: readonly string[] | null | undefined;
+}
+
+export interface QuestionsJson {
+  /** What a person has to decide. Left out if there is nothing. */
+  readonly site_questions?:
+    | readonly {
+        /** "claim": the servers of `site` may be `other_site`. "new", "name": see docs/sites.md. */
+        readonly kind: "claim" | "new" | "name";
+        readonly site: string;
+        readonly other_site?: string | undefined;
+        readonly text: string;
+        /** The commands that answer it. */
+        readonly hint: string;
+      }[]
+    | undefined;
 }

@@ -121,7 +121,7 @@ describe("RP-97: a safety snapshot", () => {
     for (const scene of [first, second]) await save(scene);
     for (const name of (await repository.snapshots()).slice(-2)) {
       const { streams, ...snapshot } = await repository.readSnapshot(name);
-      await repository.store.delete(name.name);
+      await repository.deleting.delete(name.name);
       await repository.writeSnapshot({ ...snapshot, streams: streams.map((one) => ({ ...one, isSafety: undefined })) });
     }
     const reopened = await Repository.open(repository.store, {});

@@ -5,7 +5,7 @@ import { AgentProcess } from "../support/agent-process.ts";
 import { type Place, SharedRepository, write } from "../support/sites.ts";
 
 describe("agents of two sites with the same names", () => {
-  it("ST-30: the second one gets its own site, long before the first one's next backup", async () => {
+  it("ST-30: the second one gets its own site at once, and asks whether it is one", async () => {
     await using shared = await SharedRepository.start();
     const [eu, us] = [await shared.place("nats-0"), await shared.place("nats-0")];
     const start = (name: string, { url }: Place): AgentProcess =>
@@ -22,12 +22,10 @@ describe("agents of two sites with the same names", () => {
     // So far it looks like the first site after a total loss.
     await write(us.url, ["payment"], "PAYMENTS");
     await using second = start("us", us);
-    await second.says("waiting");
     await second.says("backup");
     assert.deepEqual(await shared.stored("nats-0-2", "latest", "PAYMENTS"), ["payment"]);
-    assert.deepEqual(
-      [...first.lines, ...second.lines].filter(({ type }) => type === "alarm"),
-      [],
-    );
+    await second.says("alarm", /two claims to site nats-0/);
+    await shared.ends(0, undefined, "site keep nats-0");
+    await second.says("alarm-ended", /two claims/);
   });
 });

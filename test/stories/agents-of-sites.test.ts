@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { cp, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { commandsIn } from "../../src/hints/read-hint.ts";
 import { AgentProcess } from "../support/agent-process.ts";
 import { eventually } from "../support/eventually.ts";
-import { type RelightRun, runRelight, startRelight, summaryOf } from "../support/relight-process.ts";
+import { pasteIntoShell, type RelightRun, runRelight, startRelight, summaryOf } from "../support/relight-process.ts";
 import { numbered, type Place, SharedRepository, write } from "../support/sites.ts";
 
 const settingsOf = (
@@ -45,7 +46,7 @@ describe("agents of two sites in one repository", () => {
       runRelight(shared.directory, ["agent", "--check", "--config", fileOf(shared, name)]);
     assert.match((await check("us")).stdout, /us would be a new site beside eu/);
     await writeFile(fileOf(shared, "wrong"), settingsOf(shared, us, "site: eu").join("\n"));
-    assert.match((await check("wrong")).stdout, /FAILED +site: server us at .* is not site eu/);
+    assert.match((await check("wrong")).stdout, /FAILED +site: there are two claims to site eu/);
 
     await using second = new AgentProcess(
       shared.directory,
@@ -69,6 +70,48 @@ describe("agents of two sites in one repository", () => {
       first.lines.filter(({ type, text }) => type === "alarm" && text.includes("PAYMENTS")),
       [],
     );
+  });
+
+  it("ST-33: servers that seem to be a new site are backed up, and have an alarm until a person answers", async () => {
+    await using shared = await SharedRepository.start();
+    const [old, fresh] = [await shared.place("prod"), await shared.place("rescue")];
+    await write(old.url, ["order"]);
+    await shared.backUp(old);
+    await write(fresh.url, ["payment"], "PAYMENTS");
+    await using agent = new AgentProcess(shared.directory, fileOf(shared, "prod"), settingsOf(shared, fresh));
+    const { hint = "" } = await agent.says("alarm", /as site rescue, and not as prod/);
+    await agent.says("backup");
+    assert.equal((await status(shared, "prod")).code, 1);
+    assert.equal((await pasteIntoShell(shared.directory, commandsIn(hint)[1] ?? "", {})).code, 0);
+    await agent.says("alarm", /ORDERS/);
+    const { sites } = await shared.json<"status">(undefined, "status");
+    assert.deepEqual(sites, [
+      { site: "prod", state: "wrong" },
+      { site: "rescue", state: "safe" },
+    ]);
+  });
+
+  it("ST-33: the agent of an old host backs it up apart, and both agents have the one alarm", async () => {
+    await using shared = await SharedRepository.start();
+    const [east, west] = [await shared.place("east"), await shared.place("west")];
+    await write(east.url, ["order"]);
+    await shared.backUp(east, "--site prod");
+    await shared.ends(0, west, "restore latest");
+    await write(west.url, ["later order"]);
+    const start = (name: string, place: Place): AgentProcess =>
+      new AgentProcess(shared.directory, fileOf(shared, name), settingsOf(shared, place, "site: prod"));
+    await using current = start("west", west);
+    await current.says("backup");
+    await east.restart();
+    await using old = start("east", east);
+    await old.says("backup");
+    const alarms = await Promise.all([current, old].map((agent) => agent.says("alarm", /two claims to site prod/)));
+    assert.equal(alarms[0]?.text, alarms[1]?.text);
+    assert.equal((await shared.ends(1, undefined, "status")).match(/two claims/g)?.length, 1);
+    await shared.ends(0, undefined, "site keep prod");
+    await current.says("alarm-ended", /two claims/);
+    await old.says("alarm", /file says "site: prod", but server east at .* is site east/);
+    assert.deepEqual(await shared.stored("prod"), ["order", "later order"]);
   });
 
   it("ST-31: one whose servers are down at its start does not take the other site for its own", async () => {
@@ -115,6 +158,7 @@ describe("agents of two sites in one repository", () => {
       await staging[Symbol.asyncDispose]();
       await prod.restart({ name: "staging", emptyDisk: true }, () => cp(staging.disk, prod.disk, { recursive: true }));
       await agent.says("warning", /is site staging, and not prod, so the agent begins anew/);
+      await agent.says("alarm", /server staging at .* as site staging/);
       await eventually(() => assert.match(printed, /is site staging, and not prod, so following begins anew/));
       await eventually(async () => assert.deepEqual(await shared.stored("staging"), ["TEST"]), 500);
     } finally {

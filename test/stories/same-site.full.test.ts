@@ -37,6 +37,8 @@ describe("a cluster stays the same site", () => {
       }
       await using fresh = await LocalCluster.start({ version, prefix: "new" });
       await write(fresh.url, ["after the loss"], "ORDERS", 3);
+      assert.equal(await shared.backUp(fresh.servers[0]), "relight-2 claims relight");
+      await shared.ends(0, fresh.servers[2], "site move relight");
       assert.equal(await shared.backUp(fresh.servers[0]), "relight: created-anew");
       await shared.ends(0, fresh.servers[1], "undo ORDERS --yes");
       for (const server of fresh.servers) assert.equal(await shared.backUp(server), "relight");

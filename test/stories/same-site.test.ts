@@ -3,16 +3,18 @@ import { cp, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { backupToRepository } from "../../src/backup/repository/backup-to-repository.ts";
-import { identifySite } from "../../src/backup/site/identify-site.ts";
 import { LocalCluster } from "../../src/drill/servers/local-cluster.ts";
+import { moveSite } from "../../src/maintenance/sites/move-site.ts";
 import { readOnlyStore } from "../../src/repository/store/guarded-store.ts";
 import { eventually } from "../support/eventually.ts";
+import { startGateways } from "../support/gateways.ts";
+import { jsRequest } from "../support/js-request.ts";
 import { openTestSession } from "../support/open-test-session.ts";
 import { summaryOf } from "../support/relight-process.ts";
 import { addStream } from "../support/site/fill-site.ts";
 import { commandsIn } from "../support/site/site-commands.ts";
 import { TestSite } from "../support/site/test-site.ts";
-import { type Change, numbered, read, SharedRepository, write } from "../support/sites.ts";
+import { type Change, numbered, read, SharedRepository, withConnection, write } from "../support/sites.ts";
 import { testedVersions, widens } from "../support/tested-versions.ts";
 
 const real = numbered("real", 20);
@@ -40,7 +42,7 @@ describe("a site stays the same", () => {
   }
 
   const totalLosses: readonly (readonly [string, string | undefined, Change])[] = [
-    ["under the old name", "prod", { newAddress: true }],
+    ["under the old name at the old address", "prod", {}],
     ["at the old address under another name", "prod", { name: "rebuilt" }],
     ["at the old address without a name", undefined, {}],
   ];
@@ -60,6 +62,63 @@ describe("a site stays the same", () => {
     });
   }
 
+  it("ST-11: through a total loss under the old name elsewhere, once a restore or a person has said so", async () => {
+    await using shared = await SharedRepository.start();
+    const place = await shared.place("prod");
+    await write(place.url, real);
+    await shared.backUp(place);
+    await place.restart({ newAddress: true, emptyDisk: true });
+    await shared.ends(0, place, "restore latest");
+    assert.match(await shared.ends(0, place, "backup"), /Site prod is now server prod at .*\nIt was server prod at /);
+    assert.deepEqual(await shared.sitesOfSnapshots(), ["prod", "prod"]);
+
+    await place.restart({ newAddress: true, emptyDisk: true });
+    await write(place.url, ["after the loss"]);
+    assert.match(await shared.backUp(place), /^prod-\d claims prod$/);
+    assert.match(await shared.ends(16, place, "undo ORDERS --yes"), /an undo needs a decision/);
+    await shared.ends(0, place, "site move prod");
+    assert.equal(await shared.backUp(place), "prod: created-anew");
+    await shared.ends(0, place, "undo ORDERS --yes");
+    assert.deepEqual(await read(place.url), [...real, "after the loss"]);
+  });
+
+  for (const flags of ["", "--site prod"]) {
+    it(`ST-16: if a restart changes the times of creation, ${flags ? "with" : "without"} a name`, async () => {
+      await using shared = await SharedRepository.start();
+      const place = await shared.place("prod", "2.10");
+      const streams = ["ORDERS", ...numbered("JOBS", 9).map((name) => name.replace(" ", ""))];
+      await write(place.url, real);
+      for (const name of streams.slice(1)) {
+        await write(place.url, ["job"], name);
+        await place.api(`STREAM.PURGE.${name}`);
+      }
+      const createdOf = async (): Promise<unknown> =>
+        Reflect.get((await place.api("STREAM.INFO.ORDERS")) ?? {}, "created");
+      const created = await createdOf();
+      for (const _restart of [1, 2]) {
+        assert.equal(await shared.backUp(place, flags), "prod");
+        await place.restart({ newAddress: true });
+        for (const name of streams) await place.api(`STREAM.UPDATE.${name}`, { name, subjects: [name] });
+      }
+      assert.notEqual(await createdOf(), created);
+      await place.api("STREAM.PURGE.ORDERS", { keep: 2 });
+      assert.equal(await shared.backUp(place, flags), "prod: messages-lost");
+    });
+  }
+
+  it("ST-16: through each cluster behind a gateway, also after a loss", async () => {
+    await using shared = await SharedRepository.start();
+    await using clusters = await startGateways();
+    const { east, west } = clusters;
+    await eventually(() => write(east.url, [], "ORDERS"));
+    await write(east.url, real);
+    await write(east.url, ["other"], "OTHER");
+    assert.equal(await shared.backUp(east), "east");
+    await withConnection(east.url, (nc) => jsRequest(nc, "STREAM.DELETE.OTHER"));
+    assert.equal(await shared.backUp(west), "east: vanished");
+    for (const cluster of [east, west, east]) assert.equal(await shared.backUp(cluster), "east");
+  });
+
   it("ST-10: if its disk moves to a server with another name and address", async () => {
     await using shared = await SharedRepository.start();
     const place = await shared.place("old");
@@ -67,7 +126,7 @@ describe("a site stays the same", () => {
     await shared.backUp(place);
     await place.restart({ name: "new", newAddress: true });
     assert.equal(await shared.backUp(place), "old");
-    await place.restart({ emptyDisk: true, newAddress: true });
+    await place.restart({ emptyDisk: true });
     assert.equal(await shared.backUp(place), "old: vanished");
   });
 
@@ -88,6 +147,8 @@ describe("a site stays the same", () => {
     await write(place.url, numbered("meanwhile", 30));
     assert.equal(await shared.backUp(place), "prod: created-anew");
     await putBack();
+    assert.equal(await shared.backUp(place), "prod-2 claims prod");
+    await shared.ends(0, place, "site move prod");
     assert.match(await shared.backUp(place), /^prod: (?:created-anew|went-back)$/);
   });
 
@@ -143,14 +204,14 @@ describe("a site stays the same", () => {
     await write(other.url, ["TEST"]);
     assert.equal(await shared.backUp(place), "n1");
     assert.equal(await shared.backUp(place, "--site prod"), "prod");
-    assert.match(
-      await shared.ends(1, other, "backup --site prod"),
-      /is not site prod: its streams have another history/,
-    );
+    assert.match(await shared.ends(16, other, "backup --site prod --dry-run"), /two claims to site prod/);
+    assert.match(await shared.ends(1, place, "backup --site production"), /relight site rename prod production /);
     assert.match(await shared.ends(2, other, "site move prod"), /had other streams while prod was backed up/);
     await using session = await openTestSession(other.url);
     const readOnly = await shared.open().then((whole) => whole.through(readOnlyStore(whole.store)));
-    await assert.rejects(identifySite({}, readOnly, session, { name: "prod", isMove: true }), { code: "STORE_DENIED" });
+    await assert.rejects(moveSite({}, readOnly, { name: "prod", to: session, dryRun: false, agree: async () => {} }), {
+      code: "STORE_DENIED",
+    });
     await place.restart({ name: "n3", newAddress: true, emptyDisk: true });
     assert.equal(await shared.backUp(place, "--site prod"), "prod: vanished");
   });
@@ -177,10 +238,11 @@ describe("a site stays the same", () => {
       await using session = await openTestSession(url);
       await backupToRepository(await shared.open(), session, { tool: "an earlier release" });
     }
+    assert.equal(await shared.backUp(prod), "prod-2 claims prod");
+    await shared.ends(0, prod, "site move prod");
     assert.equal(await shared.backUp(prod), "prod");
     assert.match(await shared.ends(0, prod, "undo"), /No stream has lost anything/);
-    assert.equal(await shared.backUp(staging), "staging");
-    assert.deepEqual(await shared.sitesOfSnapshots(), ["prod", "staging", "prod", "staging"]);
+    assert.equal(await shared.backUp(staging), "new staging");
   });
 
   it("ST-14: if its notes are damaged or lost", async () => {
@@ -208,8 +270,10 @@ describe("a site stays the same", () => {
     const site = await shared.backUp(cluster.servers[0]);
     await shared.ends(0, twin.servers[1], "restore latest");
     await write(twin.url, ["TEST"]);
-    await shared.backUp(twin.servers[1]);
     await write(cluster.url, ["real 21"]);
+    assert.equal(await shared.backUp(cluster.servers[1]), site);
+    assert.equal(await shared.backUp(twin.servers[1]), `${site}-2 claims ${site}`);
+    await shared.ends(0, cluster.servers[2], `site move ${site}`);
     for (const server of cluster.servers) assert.equal(await shared.backUp(server), site);
     assert.equal(await shared.backUp(twin.servers[2]), `${site}-2`);
     const added = await cluster.add();

@@ -1,48 +1,24 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { backupToRepository } from "../../src/backup/repository/backup-to-repository.ts";
-import { identifySite } from "../../src/backup/site/identify-site.ts";
-import { RelightError } from "../../src/errors.ts";
-import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
-import { guardedStore } from "../../src/repository/store/guarded-store.ts";
-import { openTestSession } from "../support/open-test-session.ts";
-import { refusingStore } from "../support/refusing-store.ts";
 import { runRelight } from "../support/relight-process.ts";
 import { addStream } from "../support/site/fill-site.ts";
 import { commandsIn } from "../support/site/site-commands.ts";
 import { TestSite } from "../support/site/test-site.ts";
 import { numbered, type Place, read, SharedRepository, write } from "../support/sites.ts";
+import { switchedAddress } from "../support/switched-address.ts";
 import { widens } from "../support/tested-versions.ts";
 
 const real = numbered("real", 20);
 const test = numbered("TEST", 5);
 
-/** Staging begins after the backup of production, so its first backup looks just like a total loss. */
-async function mistaken(shared: SharedRepository): Promise<Record<"prod" | "staging", Place>> {
+/** Staging begins after the backup of production, so its first backup looks just like a total loss elsewhere. */
+async function twins(shared: SharedRepository): Promise<Record<"prod" | "staging", Place>> {
   const [prod, staging] = [await shared.place("nats-0"), await shared.place("nats-0")];
   await write(prod.url, real);
   await write(prod.url, ["paid"], "PAYMENTS");
   await shared.backUp(prod);
   await write(staging.url, test);
-  assert.match(await shared.backUp(staging), /^nats-0: vanished, /);
   return { prod, staging };
-}
-
-async function assertApart(
-  shared: SharedRepository,
-  { prod, staging }: Record<"prod" | "staging", Place>,
-): Promise<void> {
-  const { snapshots, unreleased_losses: losses } = await shared.json<"snapshots">(undefined, "snapshots");
-  assert.deepEqual(losses, []);
-  assert.deepEqual(
-    snapshots.slice(0, 2).map(({ site }) => site),
-    ["nats-0", "nats-0-2"],
-  );
-  assert.deepEqual(await shared.stored("nats-0", snapshots[1]?.finished), real);
-  assert.deepEqual(await shared.stored("nats-0-2"), test);
-  assert.equal(await shared.backUp(staging), "nats-0-2");
-  assert.equal(await shared.backUp(prod), "nats-0");
-  await shared.ends(0, undefined, "verify --read-data");
 }
 
 describe("sites whose names do not tell them apart", () => {
@@ -66,15 +42,48 @@ describe("sites whose names do not tell them apart", () => {
     });
   }
 
+  it("ST-21: a twin is backed up apart from its first backup on, and no undo mixes the two", async () => {
+    await using shared = await SharedRepository.start();
+    const { prod, staging } = await twins(shared);
+    assert.match(
+      await shared.ends(16, staging, "backup"),
+      /relight site keep nats-0 .*relight site move nats-0 --to nats-0-2 /,
+    );
+    await shared.ends(16, staging, "undo ORDERS --yes");
+    assert.match(await shared.ends(0, prod, "backup"), /two claims to site nats-0/);
+    assert.match(await shared.ends(0, undefined, "ls latest"), /ORDERS +20 /);
+    await shared.ends(1, undefined, "status");
+    await shared.ends(0, undefined, "site keep nats-0");
+    await shared.ends(0, undefined, "status");
+    for (const place of [prod, staging]) await place.restart();
+    assert.deepEqual([await shared.backUp(prod), await shared.backUp(staging)], ["nats-0", "nats-0-2"]);
+    assert.deepEqual([await shared.stored("nats-0"), await shared.stored("nats-0-2")], [real, test]);
+  });
+
   for (const restarts of [false, true]) {
-    it(`ST-21: two histories that take turns are two sites${restarts ? ", also after a restart" : ""}`, async () => {
+    it(`ST-21: a twin at the same address is found out when production is back${restarts ? ", also after a restart" : ""}`, async () => {
       await using shared = await SharedRepository.start();
-      const places = await mistaken(shared);
-      if (restarts) await places.prod.restart();
-      // The advice of the mistaken backup does no harm.
-      assert.match(await shared.ends(0, places.prod, "undo ORDERS --yes"), /Two sites have taken turns/);
-      assert.deepEqual(await read(places.prod.url), real);
-      await assertApart(shared, places);
+      const [prod, staging] = [await shared.place("nats-0"), await shared.place("nats-0")];
+      let behind = prod;
+      await using service = await switchedAddress(() => behind.url);
+      await write(prod.url, real);
+      await shared.backUp(service);
+      await write(staging.url, test);
+      behind = staging;
+      assert.match(await shared.backUp(service), /^nats-0: /);
+      if (restarts) await prod.restart();
+      behind = prod;
+      assert.match(await shared.ends(16, service, "undo ORDERS --yes"), /two claims/);
+      assert.equal(await shared.backUp(service), "nats-0-2 claims nats-0");
+      behind = staging;
+      await shared.ends(16, service, "backup");
+      await shared.ends(16, service, "undo ORDERS --yes");
+      assert.match(await shared.ends(0, undefined, "site move nats-0 --to nats-0-2"), /Set aside.*: 2 snapshots/);
+      assert.deepEqual(await shared.stored("nats-0"), real);
+      assert.match(await shared.backUp(service), /^new nats-0-\d$/);
+      behind = prod;
+      assert.equal(await shared.backUp(service), "nats-0");
+      assert.deepEqual([await read(prod.url), await read(staging.url)], [real, test]);
     });
   }
 
@@ -86,43 +95,18 @@ describe("sites whose names do not tell them apart", () => {
     await relight(0, "backup", prod.flags);
     await addStream(staging, "TRIAL/ORDERS", 5);
     await relight(16, "backup", staging.flags);
-    assert.match((await relight(0, "backup", prod.flags)).stderr, /Two sites have taken turns/);
+    assert.match((await relight(0, "backup", prod.flags)).stderr, /two claims to site n1/);
+    await relight(0, "site", "keep", "n1");
     await relight(0, "backup", staging.flags);
     await relight(0, "verify", "--read-data");
 
     await prod.wipe();
-    await relight(2, "restore", "latest", "--yes", prod.flags);
     const { stdout } = await relight(0, "restore", "latest", "--yes", "--site", "n1", prod.flags);
     assert.match(stdout, /Restored 1 account and 1 stream with 20 messages/);
     assert.doesNotMatch(stdout, /TRIAL/);
     await staging.wipe();
     const other = await relight(0, "restore", "latest", "--yes", "--site", "n1-2", staging.flags);
     assert.match(other.stdout, /Restored 1 account and 1 stream with 5 messages/);
-  });
-
-  it("ST-22: they are parted after a kill at any write, and on a store that deletes nothing", async () => {
-    await using shared = await SharedRepository.start();
-    const places = await mistaken(shared);
-    await using session = await openTestSession(places.prod.url);
-    const whole = await shared.open();
-    const locked = refusingStore(new DiskStore(shared.address));
-    let allowed = 0;
-    for (let isDone = false; !isDone; allowed++) {
-      let left = allowed;
-      const dying = guardedStore(locked, async () => {
-        if (left-- <= 0) throw new RelightError("CANCELLED", "killed");
-      });
-      isDone = await identifySite({}, whole.through(dying), session).then(
-        () => true,
-        () => false,
-      );
-      assert.ok(allowed < 40);
-    }
-    assert.ok(allowed > 3);
-    const { site } = await identifySite({}, whole.through(locked), session);
-    assert.match(site.aside?.names[0] ?? "", /^snapshots\/\d/);
-    assert.deepEqual((await backupToRepository(whole.through(locked).ofSite(site), session, { tool: "" })).losses, []);
-    await assertApart(shared, places);
   });
 
   const names = { "other names": ["prod", "staging"], "no names": [], "the same names": ["nats-0", "nats-0"] };
@@ -134,15 +118,15 @@ describe("sites whose names do not tell them apart", () => {
       const site = await shared.backUp(prod);
       await shared.ends(0, staging, "restore latest");
       await write(staging.url, test);
-      // Under the same names it may be production after a total loss, until production is seen again.
-      const isMistaken = first !== undefined && first === second;
-      assert.equal((await shared.backUp(staging)).startsWith("new "), !isMistaken);
       await write(prod.url, ["real 21"]);
       assert.equal(await shared.backUp(prod), site);
+      const isTwin = first !== undefined && first === second;
+      assert.match(await shared.backUp(staging), isTwin ? / claims / : /^new /);
+      await shared.ends(0, undefined, `site keep ${site}`);
       await staging.restart();
       const other = await shared.backUp(staging);
       assert.doesNotMatch(other, new RegExp(`^${site}$|[ :]`));
-      assert.deepEqual(await shared.sitesOfSnapshots(), [site, other, site, other]);
+      assert.deepEqual(await shared.sitesOfSnapshots(), [site, site, other, other]);
       assert.deepEqual(await shared.stored(site), [...real, "real 21"]);
       // Production is known to be alive, so nothing may put staging in its place unasked.
       assert.doesNotMatch(
@@ -162,7 +146,7 @@ describe("sites whose names do not tell them apart", () => {
     await prod.restart();
     await write(prod.url, ["real 21"]);
     assert.equal(await shared.backUp(prod), "nats-0");
-    assert.equal(await shared.backUp(staging), "new nats-0-2");
+    assert.equal(await shared.backUp(staging), "nats-0-2 claims nats-0");
     assert.equal(await shared.backUp(prod), "nats-0");
   });
 
@@ -179,6 +163,6 @@ describe("sites whose names do not tell them apart", () => {
     await write(staging.url, test);
     await write(prod.url, numbered("real", 40, 21));
     await shared.backUp(prod);
-    assert.equal(await shared.backUp(staging), "new nats-0-2");
+    assert.equal(await shared.backUp(staging), "nats-0-2 claims nats-0");
   });
 });

@@ -73,6 +73,9 @@ export class ModelCatalogue implements Catalogue {
     },
   };
 
+  readonly deleting = this.store;
+  readonly withSetAside: Catalogue = this;
+
   async packs(): Promise<readonly PackObject[]> {
     return (await this.store.list("packs/")).map((object) => ({ ...object, id: object.name.slice("packs/".length) }));
   }

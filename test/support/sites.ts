@@ -157,11 +157,13 @@ export class SharedRepository implements AsyncDisposable {
     return summaryOf(await this.run(at, `${words} --json`)) as unknown as Summary<Command>;
   }
 
-  /** Makes a backup, and tells it in one line: "prod", "new staging", "prod: vanished". */
+  /** Makes a backup, and tells it in one line: "prod", "new staging", "prod: vanished", "prod-2 claims prod". */
   async backUp(at: Where, flags = ""): Promise<string> {
     const summary = await this.json<"backup">(at, `backup --allow-empty${flags && ` ${flags}`}`);
     assert.ok(!("error" in summary), JSON.stringify(summary));
     const codes = summary.unexpected.map(({ code }) => code).join(", ");
+    const claim = summary.site_questions?.find(({ kind, site }) => kind === "claim" && site === summary.site);
+    if (claim) return `${claim.site} claims ${claim.other_site}`;
     return `${summary.new_site ? "new " : ""}${summary.site}${codes && `: ${codes}`}`;
   }
 

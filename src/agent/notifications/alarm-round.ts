@@ -5,6 +5,7 @@ import {
   type AlarmChanges,
   causedBy,
   failureOf,
+  isSeenByAgent,
   overdue,
   type RaisedAlarm,
 } from "../../maintenance/overview/alarm.ts";
@@ -129,9 +130,10 @@ export class AlarmRound {
     const before = this.#lasting ?? [];
     // The repository only knows what an agent saw of the cluster earlier.
     const ofCluster = this.#watch?.alarms(before.filter(({ kind }) => kind === "cluster")) ?? [];
-    const others = view.facts.newest.targets ? view.alarms.filter(({ kind }) => kind !== "cluster") : this.#unusable();
+    const others = view.facts.newest.targets ? view.alarms.filter((alarm) => !isSeenByAgent(alarm)) : this.#unusable();
     const named = ofCluster.map((alarm) => namedAlarm(alarm, view.facts.site?.names));
-    return markTogether(alarmChanges(before, [...others, ...named], view.now.toISOString()));
+    const unencrypted = [...(this.#context.unencrypted ?? [])].map(unencryptedAlarm);
+    return markTogether(alarmChanges(before, [...others, ...named, ...unencrypted], view.now.toISOString()));
   }
 
   /** Other alarms need the stored targets. This one is for an agent that can neither read nor store them. */
@@ -150,3 +152,13 @@ export class AlarmRound {
     return [{ id: "no-backup", kind: "no-backup", account: null, stream: null, until: null, ...words }];
   }
 }
+
+const unencryptedAlarm = (address: string): Alarm => ({
+  id: `unencrypted ${address}`,
+  kind: "unencrypted",
+  account: null,
+  stream: null,
+  until: null,
+  text: `${address} is not encrypted, although RELIGHT_PASSWORD gives a key: whoever reads it sees the messages`,
+  hint: "Find out whether somebody has replaced the repository. If it is meant to be unencrypted, start the agent without that variable.",
+});

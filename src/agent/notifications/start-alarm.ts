@@ -30,7 +30,9 @@ export class StartAlarm {
   /** Call it after each request for the lease, with its error if it failed. */
   see(error: RelightError | undefined): void {
     if (error === undefined) this.#dueAt = Number.POSITIVE_INFINITY;
-    const open = error && this.#clock.monotonic() >= this.#dueAt ? [alarmOf(error, this.#shard)] : [];
+    // No waiting mends a repository that somebody has replaced.
+    const isDue = this.#clock.monotonic() >= this.#dueAt || error?.code === "NOT_ENCRYPTED";
+    const open = error && isDue ? [alarmOf(error, this.#shard)] : [];
     const changes = alarmChanges(this.#lasting, open, new Date(this.#clock.now()).toISOString());
     this.#lasting = changes.lasting;
     this.#service.announce(changes);

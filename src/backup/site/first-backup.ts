@@ -1,15 +1,13 @@
 import { RelightError } from "../../errors.ts";
 import { type Hint, hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
-import { serversText } from "../../jetstream/seen-server.ts";
-import type { KnownSite } from "../../repository/known-site.ts";
+import { type SeenServer, serversText, shareAddress, sharePeer } from "../../jetstream/seen-server.ts";
+import { currentServers, type KnownSite } from "../../repository/known-site.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { sitesWithBackups } from "../../repository/sites/pick-sites.ts";
+import { isInService, sitesWithBackups } from "../../repository/sites/pick-sites.ts";
 import { hasBackups } from "../../repository/sites/site-list.ts";
 import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
-import { countText, shortNameList } from "../../text/text.ts";
-import type { FoundSite } from "./identify-site.ts";
-import type { Parted } from "./part-sites.ts";
+import { shortNameList } from "../../text/text.ts";
 
 /** A site without backups, in a repository that has those of others. */
 export interface NewSite {
@@ -21,15 +19,23 @@ export interface NewSite {
   readonly formerSite: string | undefined;
 }
 
+/** Servers, and the site that they are. */
+interface Found {
+  readonly site: KnownSite;
+  readonly servers: readonly SeenServer[];
+  readonly sites: readonly KnownSite[];
+  readonly refuted: readonly KnownSite[];
+}
+
 /** Undefined unless the next backup is the first of a further site. Throws the store's errors. */
-export async function newSiteOf(repository: Repository, found: FoundSite): Promise<NewSite | undefined> {
+export async function newSiteOf(repository: Repository, found: Found): Promise<NewSite | undefined> {
   const { site, sites, servers } = found;
   const rest = sites.filter(({ number }) => number !== site.number);
   if (rest.length === 0 || (await hasBackups(repository, site))) return undefined;
   const others = (await sitesWithBackups(repository, rest)).filter(({ ended, stays }) => !ended && stays.length > 0);
   if (others.length === 0) return undefined;
   const mayBe = await Array.fromAsync(others, (other) => mayHaveMoved(repository, other, found));
-  const possible = others.filter((_, at) => mayBe[at]);
+  const possible = others.filter((other, at) => mayBe[at] && isInService(other, sites));
   const restored = possible.filter(({ number }) => site.restoredFrom?.includes(number));
   // Whoever names a new site knows that it is one.
   const [former, second] = site.isNamed ? [] : restored.length > 0 ? restored : possible;
@@ -45,7 +51,7 @@ export async function newSiteOf(repository: Repository, found: FoundSite): Promi
 export async function mayHaveMoved(
   repository: Repository,
   other: KnownSite,
-  { site, refuted }: Pick<FoundSite, "site" | "refuted">,
+  { site, refuted }: Pick<Found, "site" | "refuted">,
 ): Promise<boolean> {
   if (refuted.some(({ number }) => number === other.number)) return false;
   const entries = await latestEntries(repository.ofSite(other));
@@ -61,8 +67,21 @@ export const newSiteHint = ({ formerSite }: NewSite): Hint | undefined =>
     ? undefined
     : hintWith`Only if these servers have replaced ${formerSite}: ${suggested`relight site move ${formerSite}`}`;
 
-export const partedText = ({ kept, other, snapshots }: Parted): string =>
-  `Two sites have taken turns under the name ${kept.name}.\nThe other one is now site ${other.name}, with ${countText(snapshots, "snapshot")}. ${kept.name} has lost nothing to it`;
+/** Set if the servers have taken a site over at another address. Its `latest` is theirs from now on. Pure. */
+export function movedText({
+  site,
+  servers,
+  before,
+}: Found & { readonly before: KnownSite | undefined }): string | undefined {
+  const former = before ? currentServers(before) : [];
+  const isSameStay = before?.stays.at(-1)?.since === site.stays.at(-1)?.since;
+  const isNearby =
+    former.every(({ addresses }) => addresses.length === 0) ||
+    shareAddress(former, servers) ||
+    sharePeer(former, servers);
+  if (isSameStay || isNearby || former[0]?.domain !== servers[0]?.domain) return undefined;
+  return `Site ${site.name} is now ${serversText(servers)}.\nIt was ${serversText(former)}.\nIf those servers are still the site, back them up now, and Relight asks which one is`;
+}
 
 /** For a command that needs backups of the servers. */
 export const noBackupsOf = (news: NewSite): RelightError =>

@@ -1,32 +1,39 @@
 import { isRelightError, RelightError } from "../../errors.ts";
-import { hintWith } from "../../hints/hint.ts";
-import { suggested } from "../../hints/shell-command.ts";
-import { compareNames, type SeenServer, serversText, shareAddress, shareProcess } from "../../jetstream/seen-server.ts";
-import { isUnseen, type KnownSite, type Stay, serversOf } from "../../repository/known-site.ts";
+import { type SeenServer, shareAddress } from "../../jetstream/seen-server.ts";
+import {
+  currentServers,
+  isStillThere,
+  isUnseen,
+  type KnownSite,
+  type Question,
+  type Stay,
+  serversOf,
+} from "../../repository/known-site.ts";
 import { ifWritable } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { dropIdleSites } from "../../repository/sites/drop-idle-sites.ts";
-import { unclearSite } from "../../repository/sites/pick-sites.ts";
-import { hasBackups, newSite, noteGuessedSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
+import { newSite, noteGuessedSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
 import { type Context, currentDate, unlessCancelled } from "../../system/context.ts";
-import { nameList } from "../../text/text.ts";
-import { deleteSetAside } from "./hand-over.ts";
-import { isStillThere, judgeSite, type LookAtData, withStay } from "./judge-site.ts";
+import { newSiteOf } from "./first-backup.ts";
 import { LiveSite, type SiteServers } from "./live-site.ts";
-import { hasLeft, type Match, matchSite, signOf } from "./match-site.ts";
-import { holdersOf, movedAway, takeServers } from "./move-site.ts";
-import { type Parted, partSites } from "./part-sites.ts";
-import { siteKinship } from "./site-kinship.ts";
+import { SiteMatcher } from "./match-site.ts";
+import { type Placement, placeServers, type Search } from "./place-servers.ts";
+import { isRelated } from "./site-kinship.ts";
+import { withStay } from "./stays.ts";
+import { takeServers } from "./take-servers.ts";
 
 export interface SiteRequest {
   /** What a person calls the servers. */
   readonly name?: string | undefined;
   /** The number of the site that counts if nothing tells several apart. */
   readonly preferred?: number | undefined;
-  /** Set if the site with this number is about to be restored onto the servers. */
+  /**
+   * Default: a backup. A restore makes no claim to a site. Nobody reads an agent's log, so an agent leaves a question
+   * where a backup prints a notice or fails for its name.
+   */
+  readonly purpose?: Search["purpose"] | undefined;
+  /** The number of the site whose backups the restore takes. */
   readonly restoredFrom?: number | undefined;
-  /** The person says that the named site has moved to these servers, whatever they look like. */
-  readonly isMove?: boolean | undefined;
   /** Nothing is stored. */
   readonly dryRun?: boolean | undefined;
 }
@@ -34,19 +41,17 @@ export interface SiteRequest {
 export interface FoundSite {
   readonly site: KnownSite;
   readonly servers: readonly SeenServer[];
-  /** All sites as they were before, also those that have ended. */
+  /** All sites as they are now, also those that have ended. */
   readonly sites: readonly KnownSite[];
-  /** The sites that the servers cannot be, although their names or their address fit. */
+  /** The sites that the servers had other streams than, or that have left them. */
   readonly refuted: readonly KnownSite[];
-  /** The sites that a move has taken the servers from. */
-  readonly holders?: readonly KnownSite[] | undefined;
-  /** Set if this call has found out that one site is two. */
-  readonly parted?: Parted | undefined;
+  /** The site as it was stored before. Undefined if it is new. */
+  readonly before: KnownSite | undefined;
 }
 
 /**
- * Finds out which site some servers are, or makes a new one, and notes the servers in the repository. Servers that were
- * seen last time cost no request to them. See docs/design/sites.md.
+ * Finds out which site some servers are, or makes a new one, and notes the servers in the repository. It changes only
+ * the notes of sites. Servers that were seen last time cost no request to them. See docs/design/sites.md.
  *
  * Throws SITE_MISMATCH if they cannot be the named site, SITE_UNCLEAR, what listing their streams throws, and the
  * store's errors.
@@ -58,205 +63,131 @@ export async function identifySite(
   request: SiteRequest = {},
 ): Promise<FoundSite> {
   await using live = new LiveSite(context, source);
-  if (live.servers.length === 0) throw new RelightError("CONNECTION_LOST", "the connection to the server is lost");
-  const found = withSites(repository, (sites) => new Search(context, repository, live, sites, request).run());
+  const { servers } = live;
+  if (servers.length === 0) throw new RelightError("CONNECTION_LOST", "the connection to the server is lost");
+  const { name, preferred, purpose = "backup" } = request;
+  const found = withSites(repository, async (sites) => {
+    const matcher = new SiteMatcher(context, repository, live);
+    const search = { repository, sites, servers, matcher, name, preferred, purpose };
+    try {
+      return await settle(search, await placeServers(search), request);
+    } catch (error) {
+      if (purpose !== "agent" || !isRelightError(error, "SITE_MISMATCH")) throw error;
+      return await settle(search, await placeServers({ ...search, name: undefined }), request, name);
+    }
+  });
   return await unlessCancelled(context, found);
 }
 
-class Search {
-  readonly #context: Context;
-  readonly #repository: Repository;
-  readonly #live: LiveSite;
-  readonly #sites: readonly KnownSite[];
-  readonly #request: SiteRequest;
-  /** Set if the streams could not be listed. The names then decide, for this once. */
-  #failure: RelightError | undefined;
+/** Adds the servers to their site, and stores that if it is news. `wrongName`: what an agent's file calls them. */
+async function settle(
+  search: Search,
+  placement: Placement,
+  request: SiteRequest,
+  wrongName?: string,
+): Promise<FoundSite> {
+  const { repository, sites, servers, matcher } = search;
+  const isRestore = search.purpose === "restore";
+  const { own, name, replaced } = placement;
+  const { restoredFrom, dryRun = false } = request;
+  // Only the streams could have told, but a restore must not wait for servers that are not well yet.
+  const failure = isRestore ? undefined : matcher.failure;
+  if (failure && (!own || placement.claim)) throw failure;
+  const before = own?.site;
+  const base = before ?? (await blankSite(search, name));
+  const since = isStillThere(base, servers) ? "" : await timeOfStay(repository, base, dryRun);
+  const isRestored = isRestore && !(own?.kinship && isRelated(own.kinship));
+  const stay: Stay = { since, servers, isRestored: isRestored || undefined };
+  const isCopy = restoredFrom !== undefined && restoredFrom !== base.number;
+  let site: KnownSite = {
+    ...base,
+    name: name ?? base.name,
+    isNamed: name === undefined ? base.isNamed : true,
+    isDormant: isRestore ? base.isDormant : undefined,
+    stays: withStay(base.stays, stay, own?.kinship),
+    restoredFrom: isCopy ? [...new Set([...(base.restoredFrom ?? []), restoredFrom])] : base.restoredFrom,
+  };
+  const found = (): FoundSite => {
+    const rest = sites.filter(({ number }) => number !== site.number && number !== replaced?.number);
+    const all = [...rest, site].sort((a, b) => a.number - b.number);
+    return { site, servers, sites: all, refuted: matcher.refuted, before };
+  };
+  // A restore onto new servers claims nothing. One that meets the site's earlier servers has found two claims.
+  if (!isRestore || placement.claim?.displacedAt)
+    site = { ...site, question: await questionOf(repository, found(), placement, request, wrongName) };
+  const isNews = JSON.stringify(site) !== JSON.stringify(before) || site.version === 0;
+  if (!isNews || dryRun || failure) return found();
+  const store = async (): Promise<void> => {
+    await noteGuessedSites(repository, sites, site);
+    if (replaced) await takeServers(repository, site, replaced);
+    site = await writeSite(repository, site);
+    await dropUnseen(search, site);
+    if (before === undefined) await dropIdleSites(repository, sites);
+  };
+  // A site that has its place is backed up even if it cannot be noted.
+  await (before === undefined && site.number > 1 ? store() : ifWritable(store()));
+  return found();
+}
 
-  constructor(
-    context: Context,
-    repository: Repository,
-    live: LiveSite,
-    sites: readonly KnownSite[],
-    request: SiteRequest,
-  ) {
-    this.#context = context;
-    this.#repository = repository;
-    this.#live = live;
-    this.#sites = sites;
-    this.#request = request;
+/** What a person has to say about the servers. A claim outweighs the other questions, and only a person ends it. */
+async function questionOf(
+  repository: Repository,
+  found: FoundSite,
+  { claim, name, lookalike }: Placement,
+  { purpose, preferred }: SiteRequest,
+  wrongName: string | undefined,
+): Promise<Question | undefined> {
+  const { site, sites, servers, before } = found;
+  const since = currentDate().toISOString();
+  if (claim) {
+    const { displacedAt, hasRunAllAlong } = claim;
+    return { kind: "claim", since, site: claim.site.id, displacedAt, hasRunAllAlong };
   }
+  const { question } = site;
+  // To give servers a name of their own says that they are a site of their own.
+  const isAnswered = name !== undefined && name !== before?.name && !question?.displacedAt;
+  if (question?.kind === "claim" && !isAnswered) return question;
+  if (wrongName !== undefined)
+    return question?.name === wrongName ? question : { kind: "name", since, name: wrongName };
+  const open = isAnswered || (question?.kind === "name" && purpose === "agent") ? undefined : question;
+  if (open || purpose !== "agent") return open;
+  if (lookalike) return { kind: "new", since, site: lookalike.id };
+  if (name !== undefined) return undefined;
+  // The agent has protected another site so far, or its address has led to one.
+  const isNewAddress = before !== undefined && !shareAddress(serversOf(before), servers);
+  const former = sites
+    .filter((one) => one.id !== site.id && !one.ended && !isUnseen(one))
+    .find((one) => one.number === preferred || (isNewAddress && shareAddress(currentServers(one), servers)));
+  if (former) return { kind: "new", since, site: former.id };
+  const news = site.isConfirmed ? undefined : await newSiteOf(repository, found);
+  return news && { kind: "new", since, site: sites.find((one) => one.name === news.formerSite && !one.ended)?.id };
+}
 
-  async run(): Promise<FoundSite> {
-    const { name } = this.#request;
-    const named = this.#sites.find((site) => site.name === name && site.ended !== "removed" && isKnown(site));
-    return named ? await this.#asNamed(named) : await this.#byEvidence();
-  }
+/** A site for new servers. An agent that began while they were down may have made it already. */
+async function blankSite({ repository, sites, servers }: Search, name: string | undefined): Promise<KnownSite> {
+  const [first] = servers;
+  const unseen = sites.filter((site) => isUnseen(site) && !site.ended && (!site.isNamed || site.name === name));
+  const waiting = unseen.find((site) => site.name === name || shareAddress(serversOf(site), servers));
+  const { number, version, id } = waiting ?? (sites.length === 1 ? unseen[0] : undefined) ?? {};
+  const others = sites.filter((site) => site.number !== number);
+  const fresh = await newSite(repository, others, name ?? first?.cluster ?? first?.name, number);
+  return { ...fresh, version: version ?? fresh.version, id: id ?? fresh.id };
+}
 
-  async #asNamed(named: KnownSite): Promise<FoundSite> {
-    const { servers } = this.#live;
-    const { isMove, dryRun } = this.#request;
-    const site: KnownSite = { ...named, isNamed: true };
-    if (isStillThere(site, servers) && !site.ended) return await this.#settle(named, site);
-    const holders = holdersOf(this.#sites, site, servers);
-    const match = { site, by: signOf(site, servers), ...(await judgeSite(site, servers, this.#look(site))) };
-    // Servers that have only got a restore are nobody's yet.
-    const areTaken = await Array.fromAsync(
-      holders,
-      async (one) => one.isNamed || (await hasBackups(this.#repository, one)),
-    );
-    const holder = holders.find((_, at) => areTaken[at]);
-    if (!isMove && (holder || !match.isSite || site.ended || hasLeft(site, servers))) {
-      throw mismatch(site, servers, holder);
-    }
-    await takeServers(this.#repository, site, dryRun ? [] : holders);
-    // Without a move the old servers still count, so that they come into their own again if they go on.
-    if (!isMove) return await this.#accept(named, match);
-    return { ...(await this.#settle(named, movedAway(site, servers))), holders, refuted: match.isSite ? [] : [named] };
-  }
-
-  async #byEvidence(): Promise<FoundSite> {
-    const { servers } = this.#live;
-    const { name, preferred } = this.#request;
-    const { best, refuted } = await matchSite(this.#sites.filter(isKnown), servers, (site) => this.#look(site));
-    const fitting = name === undefined ? best : await this.#mayTakeName(best);
-    const match = await this.#oneOf(fitting, preferred);
-    const found = match ?? refuted.find(({ mistaken }) => mistaken.length > 0);
-    if (found) return await this.#accept(found.site, found);
-    // Only the data could have told.
-    if (this.#failure) throw this.#failure;
-    const [first] = servers;
-    const unseen = this.#sites.filter((site) => isUnseen(site) && !site.ended && (!site.isNamed || site.name === name));
-    const waiting = unseen.find((site) => site.name === name || shareAddress(serversOf(site), servers));
-    const { number, version, id } = waiting ?? (this.#sites.length === 1 ? unseen[0] : undefined) ?? {};
-    const others = this.#sites.filter((site) => site.number !== number);
-    const fresh = await newSite(this.#repository, others, name ?? first?.cluster ?? first?.name, number);
-    const site = {
-      ...fresh,
-      version: version ?? fresh.version,
-      id: id ?? fresh.id,
-      isNamed: name ? (true as const) : undefined,
-    };
-    return { ...(await this.#settle(undefined, site)), refuted: refuted.map((one) => one.site) };
-  }
-
-  /** A new name goes to a site only if that has none yet, and is surely on these servers. */
-  async #mayTakeName(matches: readonly Match[]): Promise<readonly Match[]> {
-    const may = await Array.fromAsync(matches, async ({ site, by, kinship }) => {
-      if (site.isNamed) return false;
-      if (by === "process" || !(await hasBackups(this.#repository, site))) return true;
-      return kinship?.kind !== "nothing" && compareNames(serversOf(site), this.#live.servers) !== "different";
-    });
-    return matches.filter((_, at) => may[at]);
-  }
-
-  async #oneOf(matches: readonly Match[], preferred: number | undefined): Promise<Match | undefined> {
-    if (matches.length < 2) return matches[0];
-    const has = await Array.fromAsync(matches, ({ site }) => hasBackups(this.#repository, site));
-    const backedUp = matches.filter((_, at) => has[at]);
-    const one =
-      matches.find(({ site }) => site.number === preferred) ?? (backedUp.length < 2 && (backedUp[0] ?? matches[0]));
-    if (one) return one;
-    const sites = backedUp.map(({ site }) => site);
-    throw unclearSite(`these servers may be any of the sites ${nameList(sites.map(({ name }) => name))}`, sites);
-  }
-
-  /** `stored`: the site of the match as it is in the repository. */
-  async #accept(stored: KnownSite, match: Match): Promise<FoundSite> {
-    const { name, dryRun = false } = this.#request;
-    const { mistaken, isSite, kinship } = match;
-    let [last, site]: [KnownSite, KnownSite] = [stored, match.site];
-    let parted: Parted | undefined;
-    if (mistaken.length > 0) {
-      const request = { sites: this.#sites, site, mistaken, dryRun };
-      parted = await partSites(this.#context, this.#repository, request);
-      last = site = isSite ? parted.kept : parted.other;
-    }
-    const isRenamed = name !== undefined && name !== site.name;
-    const formerName = isRenamed ? site.name : undefined;
-    if (isRenamed) site = { ...site, name, isNamed: true };
-    return { ...(await this.#settle(last, site, { kinship, formerName })), parted };
-  }
-
-  /** Adds the servers to the site, and stores that if it is news. `last`: the site as it is stored. */
-  async #settle(
-    last: KnownSite | undefined,
-    given: KnownSite,
-    { kinship, formerName }: Pick<Match, "kinship"> & Pick<Stay, "formerName"> = {},
-  ): Promise<FoundSite> {
-    const { servers } = this.#live;
-    const { restoredFrom, isMove, dryRun } = this.#request;
-    const isCopy = restoredFrom !== undefined && restoredFrom !== given.number;
-    const isEmpty = kinship === undefined || kinship.kind === "nothing";
-    const since = isStillThere(given, servers) ? "" : await this.#now(given);
-    const now: Stay = {
-      since,
-      servers,
-      formerName,
-      isRestored: isEmpty && restoredFrom !== undefined ? true : undefined,
-    };
-    let site: KnownSite = {
-      ...given,
-      stays: withStay(given.stays, now, kinship),
-      restoredFrom: isCopy ? [...new Set([...(given.restoredFrom ?? []), restoredFrom])] : given.restoredFrom,
-    };
-    const isNews = JSON.stringify(site) !== JSON.stringify(last) || site.version === 0;
-    if (isNews && !dryRun && !this.#failure) {
-      const store = async (): Promise<void> => {
-        await noteGuessedSites(this.#repository, this.#sites, site);
-        site = await writeSite(this.#repository, { ...site, aside: await deleteSetAside(this.#repository, site) });
-        await this.#dropUnseen(site);
-        if (last === undefined) await dropIdleSites(this.#repository, this.#sites);
-      };
-      // A site that has its place is backed up even if it cannot be noted. A move is nothing but its note.
-      if (isMove || (last === undefined && site.number > 1)) await store();
-      else await ifWritable(store());
-    }
-    return { site, servers, sites: this.#sites, refuted: [] };
-  }
-
-  /** An agent that began while these servers were down has made a site for them. */
-  async #dropUnseen(site: KnownSite): Promise<void> {
-    for (const other of this.#sites.filter((one) => isUnseen(one) && !one.ended && one.number !== site.number)) {
-      const isMeant = other.isNamed ? other.name === site.name : shareAddress(serversOf(other), this.#live.servers);
-      if (isMeant) await writeSite(this.#repository, { ...other, ended: "removed" });
-    }
-  }
-
-  /** After every snapshot of the site, as a run's time is. */
-  async #now(site: KnownSite): Promise<string> {
-    if (this.#request.dryRun) return currentDate().toISOString();
-    const own = this.#repository.ofSite(site);
-    let now = currentDate();
-    await ifWritable(own.store.now().then((time) => (now = time)));
-    const last = (await own.snapshots({ newest: true })).at(-1)?.time.getTime() ?? 0;
-    return new Date(Math.max(now.getTime(), last + 1)).toISOString();
-  }
-
-  #look(site: KnownSite): LookAtData {
-    return async (until) => {
-      try {
-        return await siteKinship(this.#context, this.#repository.ofSite(site), this.#live, until);
-      } catch (error) {
-        if (!isRelightError(error) || this.#context.signal?.aborted || error.code === "WRONG_KEY") throw error;
-        // Neither a restore nor a move may wait for servers that are not well yet.
-        if (this.#request.restoredFrom === undefined && !this.#request.isMove) this.#failure = error;
-        return { kind: "nothing" };
-      }
-    };
+/** Ends the site that an agent has made for these servers while they were down. */
+async function dropUnseen({ repository, sites, servers }: Search, site: KnownSite): Promise<void> {
+  for (const other of sites.filter((one) => isUnseen(one) && !one.ended && one.number !== site.number)) {
+    const isMeant = other.isNamed ? other.name === site.name : shareAddress(serversOf(other), servers);
+    if (isMeant) await writeSite(repository, { ...other, ended: "removed" });
   }
 }
 
-/** False for the first site of an empty repository, and for one whose servers nobody has reached yet. */
-const isKnown = (site: KnownSite): boolean => (site.stays.length > 0 || site.version > 0) && !isUnseen(site);
-
-function mismatch(site: KnownSite, live: readonly SeenServer[], holder: KnownSite | undefined): RelightError {
-  const why = holder
-    ? `it is site ${holder.name}`
-    : shareProcess(site.left ?? [], live) || site.ended
-      ? "that site has moved away from there"
-      : "its streams have another history";
-  return new RelightError("SITE_MISMATCH", `${serversText(live)} is not site ${site.name}: ${why}`, {
-    context: { site: site.name, found: holder?.name },
-    hint: hintWith`Check the address, and the name of the site. If ${site.name} has really moved there, say so: ${suggested`relight site move ${site.name}`}`,
-  });
+/** By the store's clock, and after every snapshot of the site, as a run's time is. Throws the store's errors. */
+export async function timeOfStay(repository: Repository, site: KnownSite, dryRun = false): Promise<string> {
+  let now = currentDate();
+  if (dryRun) return now.toISOString();
+  const own = repository.ofSite(site);
+  await ifWritable(own.store.now().then((time) => (now = time)));
+  const last = (await own.snapshots({ newest: true })).at(-1)?.time.getTime() ?? 0;
+  return new Date(Math.max(now.getTime(), last + 1)).toISOString();
 }

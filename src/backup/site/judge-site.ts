@@ -6,121 +6,128 @@ import {
   sharePeer,
   shareProcess,
 } from "../../jetstream/seen-server.ts";
-import { isUnseen, type KnownSite, type Stay, serversOf } from "../../repository/known-site.ts";
-import type { Kinship } from "./stream-kinship.ts";
-
-/** Whether servers are a site. */
-export interface Verdict {
-  readonly isSite: boolean;
-  /** Undefined if the servers' ids were enough. */
-  readonly kinship?: Kinship | undefined;
-  /** Stays that were taken for this site's, and are another one's. Unless `isSite`, they are those of the servers. */
-  readonly mistaken: readonly Stay[];
-}
-
-/** Compares the live streams with the site's last backups up to a time. */
-export type LookAtData = (until?: Date) => Promise<Kinship>;
+import { isStillThere, type KnownSite, type Question, type Stay, serversOf } from "../../repository/known-site.ts";
+import { isContrary, isRelated, type Kinship } from "./site-kinship.ts";
 
 type Servers = readonly SeenServer[];
 
-/** Whether the site was last found on one of these very processes. Pure. */
-export const isStillThere = ({ stays }: KnownSite, live: Servers): boolean =>
-  shareProcess(stays.at(-1)?.servers ?? [], live);
+/** What servers are to a site. */
+export interface Verdict extends Pick<Question, "displacedAt" | "hasRunAllAlong"> {
+  /** `claim`: they may be the site, but so may others. `left`: a person has said that they no longer are. */
+  readonly kind: "site" | "claim" | "left" | "other";
+  /** Undefined if the servers' ids were enough. */
+  readonly kinship?: Kinship | undefined;
+}
 
-/**
- * Judges servers that may be this site by their names, their address or their data. In doubt they are the site, because
- * a false new site would hide a loss. A wrong guess comes out when the histories take turns. Throws what `look` throws.
- */
-export async function judgeSite(site: KnownSite, live: Servers, look: LookAtData): Promise<Verdict> {
-  const { stays } = site;
-  if (isStillThere(site, live)) return { isSite: true, mistaken: [] };
-  const kinship = await look();
-  const isOther = kinship.kind === "foreign" || kinship.kind === "fork";
-  const known = stays.findLastIndex(({ servers }) => shareProcess(servers, live));
-  const own = known >= 0 ? known : returnedTo(stays, live, kinship);
-  const [stay, next] = [stays[own], stays[own + 1]];
-  if (stay === undefined || next === undefined) return { isSite: !isOther, kinship, mistaken: [] };
+/** What the repository and the servers can be asked about one site. Times are RFC 3339. */
+export interface Evidence {
+  /** Compares the live streams with the site's last backups, or with the last ones before a time. */
+  kinship(before?: string): Promise<Kinship>;
+  hasSnapshots(from: string, until?: string): Promise<boolean>;
+}
 
-  const later = stays.slice(own + 1);
-  const others = serversOf({ stays: later });
-  const isProven = known >= 0 && areRivals(live, others);
-  if (known >= 0 && !isProven && !mayBeTwoClusters(live, others, kinship))
-    return { isSite: true, kinship, mistaken: [] };
-  const then = isProven ? undefined : await look(new Date(next.since));
-  const wasHere = then === undefined || ("isSameCopy" in then && then.isSameCopy);
-  const areGuests = haveOlderClaim(later, stays.slice(0, own), live) || (isProven && isCopyOf(later, stay, kinship));
-  if (areGuests && (wasHere || isOther || stay.isRestored)) {
-    const mistaken = stays.filter((one) => one === stay || shareProcess(one.servers, live));
-    return { isSite: false, kinship, mistaken };
+export interface Testimony {
+  /** A person calls the servers by the site's name. */
+  readonly isNamed?: boolean | undefined;
+  /** A restore has filled the servers with the site's backups. */
+  readonly isRestored?: boolean | undefined;
+}
+
+/** Applies the table in docs/sites.md to one site. Throws what `evidence` throws. */
+export async function judgeSite(
+  site: KnownSite,
+  live: Servers,
+  evidence: Evidence,
+  { isNamed, isRestored }: Testimony = {},
+): Promise<Verdict> {
+  if (isStillThere(site, live)) return { kind: "site" };
+  const kinship = await evidence.kinship();
+  if (hasLeft(site, live, kinship)) return { kind: "left", kinship };
+  const comeback = await judgeComeback(site, live, evidence, kinship);
+  if (comeback) return { ...comeback, kinship };
+
+  const known = serversOf(site);
+  const names = kinship.isInPlace ? "same" : compareNames(known, live);
+  // Snapshots of earlier releases tell no address, and those of the first one no name either.
+  const hasNoAddress = known.every(({ addresses }) => addresses.length === 0);
+  const isAtAddress = shareAddress(known, live) || sharePeer(known, live) || (hasNoAddress && names === "same");
+  const isAnonymous =
+    hasNoAddress && site.stays.some(({ isGuessed }) => isGuessed) && known.every(({ name }) => name === undefined);
+  const verdict = (kind: Verdict["kind"]): Verdict => ({ kind, kinship });
+  if (shareProcess(known, live) || kinship.isSameCluster) return verdict("site");
+  if (isContrary(kinship)) {
+    const isCopy = kinship.kind === "fork" && names !== "different";
+    return verdict(isNamed || isCopy || shareAddress(known, live) ? "claim" : "other");
   }
-  return wasHere ? { isSite: true, kinship, mistaken: later } : { isSite: !isOther, kinship, mistaken: [] };
+  if (isAtAddress || isAnonymous || kinship.kind === "continues") return verdict("site");
+  const isAlike = isNamed || names === "same" || (names === "unknown" && isRelated(kinship));
+  if (!isAlike) return verdict("other");
+  // An old disk elsewhere may be an old host, and a server's name alone may be a twin's.
+  const isDoubtful = kinship.kind === "behind" ? !isRestored : kinship.kind === "nothing" && !isNamed;
+  return verdict(isDoubtful ? "claim" : "site");
 }
 
-/** The live server has run all the while. The others may be of its own cluster, and have seen a loss that is undone now. */
-function mayBeTwoClusters(live: Servers, others: Servers, kinship: Kinship): boolean {
-  if (sharePeer(live, others)) return false;
-  if (kinship.kind === "earlier") return kinship.overlaps || !shareAddress(live, others);
-  return "isSameCopy" in kinship ? !kinship.isSameCopy : kinship.kind !== "nothing";
+/** Servers that a site has left keep its data, and may keep running. Pure. */
+function hasLeft({ left = [], stays }: KnownSite, live: Servers, { isSameCluster }: Kinship): boolean {
+  if (shareProcess(left, live)) return true;
+  const known = serversOf({ stays });
+  const names = compareNames(known, live);
+  if (compareNames(left, live) === "same" && names !== "same") return true;
+  const isMember = shareAddress(known, live) || sharePeer(known, live) || (isSameCluster && names === "same");
+  return shareAddress(left, live) && compareNames(left, live) !== "different" && !isMember;
 }
 
-/**
- * The earlier stay that restarted servers go on from, or -1. Their data alone does not tell: a volume that comes back
- * after a loss has an earlier history too, and what was written meanwhile is then lost.
- */
-function returnedTo(stays: readonly Stay[], live: Servers, kinship: Kinship): number {
+/** The verdict on servers that were the site before others came. Undefined if nothing shows that they are such. */
+async function judgeComeback(
+  site: KnownSite,
+  live: Servers,
+  evidence: Evidence,
+  kinship: Kinship,
+): Promise<Verdict | undefined> {
+  // A hub and its leaf nodes are one site, whichever of them a backup connects to.
+  const stays = site.stays.filter(({ servers }) => servers.some(({ domain }) => domain === live[0]?.domain));
+  const at = await earlierStay(stays, live, evidence, kinship);
+  const [own, next] = [stays[at], stays[at + 1]];
+  if (own === undefined || next === undefined) return undefined;
+  const [earlier, later] = [stays.slice(0, at), stays.slice(at + 1)].map((some) => serversOf({ stays: some }));
+  const cameBetween = own.isRestored || shareProcess(earlier ?? [], later ?? []);
+  if (cameBetween && !(await evidence.hasSnapshots(own.since, next.since))) return { kind: "claim" };
+  if (!(await evidence.hasSnapshots(next.since))) return { kind: "site" };
+  return { kind: "claim", displacedAt: next.since, hasRunAllAlong: shareProcess(own.servers, live) || undefined };
+}
+
+/** Restarted servers that look like the last ones are compared with the backups of this many stays. */
+const mostStaysCompared = 4;
+
+/** The index of the stay that the servers had before other servers came, or -1. */
+async function earlierStay(
+  stays: readonly Stay[],
+  live: Servers,
+  evidence: Evidence,
+  kinship: Kinship,
+): Promise<number> {
   const lastWith = (test: (servers: Servers) => boolean): number => stays.findLastIndex(({ servers }) => test(servers));
-  const { kind } = kinship;
-  if (kind === "continues" || kind === "nothing") return -1;
-  const byName = lastWith((servers) => compareNames(servers, live) === "same");
-  if (byName >= 0 && compareNames(stays.at(-1)?.servers ?? [], live) === "different") return byName;
-  if (kind === "lost") return -1;
-  const byAddress = lastWith((servers) => shareAddress(servers, live));
-  if (kind !== "earlier") return byAddress;
-  const branch = stays.findLastIndex(({ since }) => since <= kinship.branchAt);
-  const hasReturned = byAddress < 0 ? stays[branch]?.isGuessed : byAddress <= branch;
-  return kinship.overlaps || hasReturned ? branch : -1;
-}
-
-/** Whether the later servers were the site even before the live ones came. */
-const haveOlderClaim = (later: readonly Stay[], earlier: readonly Stay[], live: Servers): boolean => {
-  const [after, before] = [serversOf({ stays: later }), serversOf({ stays: earlier })];
-  if (shareProcess(before, live)) return false;
-  const byName = compareNames(after, before) === "same" && compareNames(live, before) === "different";
-  return byName || shareProcess(after, before);
-};
-
-/** Whether a restore has made the live servers a copy of the later ones, which have only been restarted. */
-const isCopyOf = (later: readonly Stay[], own: Stay, { kind }: Kinship): boolean =>
-  own.isRestored === true && !later.some(({ isRestored }) => isRestored) && kind !== "foreign" && kind !== "earlier";
-
-/** A site remembers this many stays, and this many servers and addresses of each. */
-const most = { stays: 8, servers: 16, addresses: 8 };
-
-/** The stays of a site that is found on these servers now. Pure. */
-export function withStay(stays: readonly Stay[], now: Stay, kinship: Kinship | undefined): readonly Stay[] {
-  const last = stays.at(-1);
-  const isShared = kinship !== undefined && "isSameCopy" in kinship;
-  // Each connection to a cluster may meet another server. One with the very streams of the last backup is no news.
-  const isMember =
-    isShared &&
-    kinship.isSameCopy &&
-    now.servers.every(({ cluster }) => cluster) &&
-    last?.servers.some(({ id }) => kinship.serverIds?.includes(id));
-  const goesOn = last && (shareProcess(last.servers, now.servers) || isMember);
-  const joined = last && goesOn && !last.isGuessed && { ...last, servers: joinServers(last.servers, now.servers) };
-  if (joined) return [...stays.slice(0, -1), joined];
-  // The first site that continues old snapshots has made them.
-  if (last?.isGuessed && (goesOn || isShared)) return [...stays.slice(0, -1), { ...now, since: last.since }];
-  return [...stays.filter((stay) => !isUnseen({ stays: [stay] })), now].slice(-most.stays);
-}
-
-function joinServers(known: Servers, live: Servers): Servers {
-  const joined = new Map(known.map((server) => [server.id, server]));
-  for (const server of live) {
-    // Its peers come and go, and that is not worth a note.
-    const first = joined.get(server.id) ?? server;
-    const addresses = [...new Set([...first.addresses, ...server.addresses])];
-    joined.set(server.id, { ...first, addresses: addresses.slice(-most.addresses) });
+  const last = stays.at(-1)?.servers ?? [];
+  const continuesStay = async (at: number): Promise<boolean> => {
+    const then = stays[at + 1] && (await evidence.kinship(stays[at + 1]?.since));
+    return then !== undefined && then.isSameCluster !== false && (isRelated(then) || then.isSameCluster === true);
+  };
+  const byProcess = lastWith((servers) => shareProcess(servers, live));
+  if (byProcess >= 0 && areRivals(live, serversOf({ stays: stays.slice(byProcess + 1) }))) return byProcess;
+  // Each connection to a cluster may meet another of its servers, or a cluster behind a gateway.
+  if (kinship.isSameCluster || sharePeer(last, live)) return -1;
+  if (compareNames(last, live) === "different" && !kinship.isInPlace) {
+    const byName = lastWith((servers) => compareNames(servers, live) === "same");
+    if (byName >= 0) return byName;
   }
-  return [...joined.values()].slice(-most.servers);
+  if (kinship.kind === "continues" && kinship.isSameCluster === undefined) return -1;
+  const byAddress = shareAddress(last, live) ? -1 : lastWith((servers) => shareAddress(servers, live));
+  const bySign = byProcess >= 0 ? byProcess : byAddress;
+  const differs = isContrary(kinship) || kinship.kind === "behind" || kinship.isSameCluster === false;
+  if (bySign >= 0 && (differs || kinship.kind === "nothing") && (await continuesStay(bySign))) return bySign;
+  if (!isContrary(kinship)) return -1;
+  for (let at = stays.length - 2; at >= Math.max(0, stays.length - 1 - mostStaysCompared); at--) {
+    if (await continuesStay(at)) return at;
+  }
+  return -1;
 }

@@ -1,82 +1,102 @@
+import { isRelightError, type RelightError } from "../../errors.ts";
 import { compareNames, type SeenServer, shareAddress, sharePeer, shareProcess } from "../../jetstream/seen-server.ts";
-import { type KnownSite, serversOf } from "../../repository/known-site.ts";
-import { isStillThere, judgeSite, type LookAtData, type Verdict } from "./judge-site.ts";
+import { isStillThere, isUnseen, type KnownSite, serversOf } from "../../repository/known-site.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { hasBackups } from "../../repository/sites/site-list.ts";
+import type { Context } from "../../system/context.ts";
+import { judgeSite, type Testimony, type Verdict } from "./judge-site.ts";
+import type { LiveSite } from "./live-site.ts";
+import { isContrary, isRelated, type Kinship, siteKinship } from "./site-kinship.ts";
 
-/** A site, and what speaks for it. */
+/** A site, and what the servers are to it. */
 export interface Match extends Verdict {
   readonly site: KnownSite;
-  readonly by: "process" | "name" | "address" | "data";
 }
 
-export interface Matches {
-  /** The sites that fit best. None: it is a new site. Several: nothing tells them apart. */
-  readonly best: readonly Match[];
-  /** The sites that the servers looked like, and are not. */
-  readonly refuted: readonly Match[];
-}
+/** False for the first site of an empty repository, and for one whose servers nobody has reached yet. Pure. */
+export const isKnown = (site: KnownSite): boolean => (site.stays.length > 0 || site.version > 0) && !isUnseen(site);
 
-type Servers = readonly SeenServer[];
+/** Compares some servers with the sites of a repository. It writes nothing. Its methods throw the store's errors. */
+export class SiteMatcher {
+  readonly #context: Context;
+  readonly #repository: Repository;
+  readonly #live: LiveSite;
+  readonly #kinships = new Map<string, Promise<Kinship>>();
+  /** Set if the streams could not be listed. Their messages then count as unknown. */
+  failure: RelightError | undefined;
+  /** The sites that the servers had other streams than, or that have left them. */
+  readonly refuted: KnownSite[] = [];
 
-/** Finds the site of some servers. See docs/design/sites.md. Throws what `look` throws. */
-export async function matchSite(
-  sites: readonly KnownSite[],
-  live: Servers,
-  look: (site: KnownSite) => LookAtData,
-): Promise<Matches> {
-  const open = sites.filter((site) => !site.ended && !hasLeft(site, live));
-  const there = open.filter((site) => isStillThere(site, live));
-  if (there.length > 0) {
-    return { best: there.map((site) => ({ site, by: "process", isSite: true, mistaken: [] })), refuted: [] };
+  constructor(context: Context, repository: Repository, live: LiveSite) {
+    this.#context = context;
+    this.#repository = repository;
+    this.#live = live;
   }
-  const refuted: Match[] = [];
-  for (const by of ["process", "name", "address", "data"] as const) {
-    const fitting = open.filter((site) => signOf(site, live) === by);
-    const judged = await Array.fromAsync(fitting, async (site) => {
-      return { site, by, ...(await judgeSite(site, live, look(site))) };
-    });
-    refuted.push(...judged.filter(({ isSite }) => !isSite));
-    const found = judged.filter((match) => match.isSite && (by !== "data" || isByData(match, live)));
-    if (found.length > 0) return { best: bestOf(found, live), refuted };
-    // The data of a copy is like that of its origin. So data does not speak against a name or a process.
-    if (refuted.length > 0 && by !== "address") break;
+
+  async judge(site: KnownSite, testimony?: Testimony): Promise<Match> {
+    const own = this.#repository.ofSite(site);
+    const hasSnapshots = async (from: string, until = "~"): Promise<boolean> =>
+      (await own.snapshots()).some(({ time }) => from <= time.toISOString() && time.toISOString() < until);
+    const evidence = { hasSnapshots, kinship: (before?: string) => this.#kinship(own, before) };
+    const verdict = await judgeSite(site, this.#live.servers, evidence, testimony);
+    if (verdict.kind === "left" || (verdict.kinship && isContrary(verdict.kinship))) this.refuted.push(site);
+    return { ...verdict, site };
   }
-  return { best: [], refuted };
+
+  /**
+   * The site that the servers are or claim to be. None: they are a new one. Several: nothing tells those apart, and
+   * none has the number `preferred`.
+   */
+  async best(sites: readonly KnownSite[], preferred?: number): Promise<readonly Match[]> {
+    const { servers } = this.#live;
+    const open = sites.filter((site) => isKnown(site) && !site.ended);
+    const sinceOf = ({ stays }: KnownSite): string => stays.at(-1)?.since ?? "";
+    const there = open.filter((site) => isStillThere(site, servers));
+    const [latest] = there.sort((a, b) => sinceOf(b).localeCompare(sinceOf(a)));
+    if (latest) return [{ site: latest, kind: "site" }];
+    const judged = await Array.fromAsync(open, (site) => this.judge(site));
+    const fitting = judged.filter(({ kind }) => kind === "site" || kind === "claim");
+    const topWeight = Math.max(...fitting.map((match) => weightOf(match, servers)));
+    const top = fitting.filter((match) => weightOf(match, servers) === topWeight);
+    const chosen = top.find(({ site }) => site.number === preferred);
+    if (top.length < 2 || chosen) return chosen ? [chosen] : top;
+    const areInUse = await Array.fromAsync(
+      top,
+      async ({ site }) => !site.isDormant && site.question?.kind !== "claim" && hasBackups(this.#repository, site),
+    );
+    return areInUse.includes(true) ? top.filter((_, at) => areInUse[at]) : top.slice(0, 1);
+  }
+
+  #kinship(own: Repository, before: string | undefined): Promise<Kinship> {
+    const key = `${own.site?.number} ${before}`;
+    const until = before === undefined ? undefined : new Date(Date.parse(before) - 1);
+    const kinship =
+      this.#kinships.get(key) ??
+      siteKinship(this.#context, own, this.#live, until).catch((error: unknown): Kinship => {
+        if (!isRelightError(error) || this.#context.signal?.aborted || error.code === "WRONG_KEY") throw error;
+        this.failure = error;
+        return { kind: "nothing" };
+      });
+    this.#kinships.set(key, kinship);
+    return kinship;
+  }
 }
 
-/** The strongest sign that the servers may be this site. Pure. */
-export function signOf(site: KnownSite, live: Servers): Match["by"] {
+/** Orders the sites that fit: by a process, then by names, then by an address, and last by messages. Pure. */
+function weightOf({ site, kind, kinship, displacedAt }: Match, live: readonly SeenServer[]): number {
+  if (kinship && isContrary(kinship) && !displacedAt && !shareProcess(serversOf(site), live)) return 0;
   const known = serversOf(site);
-  if (shareProcess(known, live)) return "process";
-  if (compareNames(known, live) === "same") return "name";
-  return shareAddress(known, live) ? "address" : "data";
-}
-
-/** Servers that a site has left keep its data, and may keep running. Pure. */
-export function hasLeft({ left = [], ...site }: KnownSite, live: Servers): boolean {
-  if (isStillThere(site, live)) return false;
-  const isOldName = compareNames(left, live) === "same" && compareNames(serversOf(site), live) !== "same";
-  return isOldName || shareProcess(left, live);
-}
-
-/** Under other names and at another address, only a site that has lost nothing is the same. */
-function isByData({ site, kinship }: Match, live: Servers): boolean {
-  const known = serversOf(site);
-  const areNamesSilent = compareNames(known, live) === "unknown";
-  if (kinship === undefined || kinship.kind === "continues") return true;
-  if (kinship.kind !== "nothing") return areNamesSilent;
-  // The first release noted nothing about the servers, so any may have taken their place.
-  const isUnknown = known.every(({ name, addresses }) => name === undefined && addresses.length === 0);
-  return isUnknown && site.stays.some(({ isGuessed }) => isGuessed);
-}
-
-const dataRanks = { continues: 3, lost: 2, earlier: 2, nothing: 0, fork: 0, foreign: 0 };
-
-function bestOf(matches: readonly Match[], live: Servers): readonly Match[] {
-  // During an election the data may tell nothing. A new server of a cluster still announces the others.
-  const rankOf = ({ site, kinship }: Match): number =>
-    (shareAddress(serversOf(site), live) ? 10 : 0) +
-    2 * dataRanks[kinship?.kind ?? "continues"] +
-    Number(sharePeer(serversOf(site), live));
-  const best = Math.max(...matches.map(rankOf));
-  return matches.filter((match) => rankOf(match) === best);
+  const isAtAddress = shareAddress(known, live) || sharePeer(known, live);
+  const hasMessages = kinship !== undefined && isRelated(kinship);
+  const signs = [
+    shareProcess(known, live) || kinship?.isSameCluster === true,
+    compareNames(known, live) === "same",
+    isAtAddress,
+    kind === "site" && (isAtAddress || hasMessages),
+    kinship?.kind === "continues",
+    hasMessages,
+    // A site without backups must not take servers that may be another one after a total loss.
+    kinship?.kind !== "no-backups",
+  ];
+  return signs.reduce((weight, isThere) => 2 * weight + Number(isThere), 0);
 }

@@ -4,18 +4,34 @@ import type { Repository } from "../../repository/repository.ts";
 import { readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
 import { keyOf, lastRuns, mergeEntries } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
-import type { Snapshot, StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
 import { isInFuture } from "../../repository/snapshots/times.ts";
 import { type Context, currentDate } from "../../system/context.ts";
 import type { LiveAccount, LiveSite } from "./live-site.ts";
-import { type Kinship, type KinshipContext, kinshipOf } from "./stream-kinship.ts";
+import { type Relation, relationOf } from "./stream-kinship.ts";
+
+/** What the live streams have to do with the backups of a site. */
+export interface Kinship {
+  /** `no-backups`: the site has no stream to compare with. */
+  readonly kind: Relation | "no-backups";
+  /** Whether the streams have the Raft groups of the backup, which no restore keeps. Undefined if none is known. */
+  readonly isSameCluster?: boolean | undefined;
+  /** A stream is in the cluster that had it at the backup. Through a gateway, that is not the connected one. */
+  readonly isInPlace?: boolean | undefined;
+}
+
+/** Whether the streams and the backups have messages in common, and none that contradicts. Pure. */
+export const isRelated = ({ kind }: Kinship): boolean => kind === "continues" || kind === "lost" || kind === "behind";
+
+/** Whether the streams had other messages while the site was backed up. Pure. */
+export const isContrary = ({ kind }: Kinship): boolean => kind === "fork" || kind === "foreign";
 
 /** Streams of one account that are compared with their backups. */
 const mostStreams = 8;
 
 /**
- * What the live streams have to do with the backups of the repository's site, as of `until`. It looks at a few streams
- * of a few accounts. Throws what listing the streams throws, and the store's errors.
+ * Compares the live streams with the backups of the repository's site, as of `until`. It looks at a few streams of a
+ * few accounts. Throws what listing the streams throws, and the store's errors.
  */
 export async function siteKinship(
   context: Context,
@@ -25,58 +41,54 @@ export async function siteKinship(
 ): Promise<Kinship> {
   const runs = await lastRuns(repository, { until });
   const entries = mergeEntries(runs);
-  if (entries.size === 0) return { kind: "nothing" };
+  if (entries.size === 0) return { kind: "no-backups" };
   const byAccount = Map.groupBy(entries.values(), ({ account }) => account);
   const accounts = await live.accounts(new Set(byAccount.keys()));
   const restores = until ? [] : await readRestores(repository, { after: [...entries.values()] });
   const since = restoresSince(restores);
   const restored = new Set(restores.map(keyOf));
-  const found: Kinship[] = [];
-  let [hasStrangers, lacksSome] = [false, false];
+  const relations: Relation[] = [];
+  let [hasStrangers, lacksSome, isInPlace] = [false, false, false];
   for (const one of accounts) {
     const { account, session, streams, names } = one;
     const onServer = await serverClock(repository, one);
-    const own = { ...context, repository, session, onServer };
     const pairs = streams.map((info) => ({ info, entry: entries.get(keyOf({ account, stream: info.config.name })) }));
     const backedUp = pairs.flatMap(({ info, entry }) => (entry ? [{ info, entry }] : []));
-    for (const { info, entry } of backedUp.sort(lastWrittenFirst).slice(0, mostStreams)) {
-      const kinship = await tryKinship(own, entry, info);
+    for (const { info, entry } of backedUp.sort(mostTellingFirst).slice(0, mostStreams)) {
+      // A stream that cannot be read tells nothing.
+      const record = await repository.readRecord(entry.record).catch(ignoring());
+      const looking = record && relationOf({ ...context, repository, session }, record, info, onServer(entry.takenAt));
+      const relation = (await looking?.catch(ignoring())) ?? "nothing";
+      context.signal?.throwIfAborted();
+      isInPlace ||= record?.cluster !== undefined && record.cluster === info.cluster?.name;
       // A restore explains whatever its stream now holds, also one that was killed after its safety snapshot.
-      const isExplained = entry.isSafety || since(entry).some(({ after }) => after.created === info.created);
-      found.push(isExplained && !("isSameCopy" in kinship) ? { kind: "nothing" } : kinship);
+      const isExplained = entry.isSafety || since(entry).length > 0;
+      relations.push(isExplained && isContrary({ kind: relation }) ? "nothing" : relation);
     }
     lacksSome ||= (byAccount.get(account) ?? []).some(({ stream, vanishedAt }) => !vanishedAt && !names.has(stream));
     const isKnown = byAccount.has(account);
-    hasStrangers ||= pairs.some(({ info, entry }) => {
-      const named = { account, stream: info.config.name };
-      if (entry || restored.has(keyOf(named))) return false;
+    hasStrangers ||= pairs.some(({ info: { config, state }, entry }) => {
+      const named = { account, stream: config.name };
+      if (entry || restored.has(keyOf(named)) || state.messages === 0 || config.mirror) return false;
       const wouldList = (run: Snapshot): boolean =>
         isInShard(named, run.shard) && (run.whole?.some((name) => name === account || name === "*") ?? isKnown);
-      return runs.some((run) => isBackup(run) && wouldList(run) && Date.parse(info.created) < onServer(run.started));
+      return runs.some((run) => isBackup(run) && wouldList(run) && Date.parse(state.first_ts) < onServer(run.started));
     });
   }
-  const kinship = sumUp(found, { hasStrangers, lacksSome });
-  if (!("isSameCopy" in kinship)) return kinship;
-  const { serverIds, raftGroups = {} } = runs.findLast(isBackup) ?? {};
-  // A restore keeps the time of creation of a replicated stream, but not its Raft group.
+  const { raftGroups = {} } = runs.findLast(isBackup) ?? {};
   const areSame = accounts.flatMap(({ account, streams }) =>
     streams.flatMap(({ config, cluster }) => {
       const group = raftGroups[keyOf({ account, stream: config.name })];
       return group && cluster?.raft_group ? group === cluster.raft_group : [];
     }),
   );
-  return { ...kinship, serverIds, isSameCopy: areSame.length > 0 ? areSame.includes(true) : kinship.isSameCopy };
+  const isSameCluster = areSame.length > 0 ? areSame.includes(true) : undefined;
+  return { kind: sumUp(relations, { hasStrangers, lacksSome }), isSameCluster, isInPlace };
 }
 
-/** A stream that cannot be read tells nothing. */
-async function tryKinship(context: KinshipContext, entry: StreamEntry, info: StreamInfo): Promise<Kinship> {
-  const kinship = await kinshipOf(context, entry, info).catch(ignoring());
-  context.signal?.throwIfAborted();
-  return kinship ?? { kind: "nothing" };
-}
-
-/** A copy of a site differs from it in the streams that somebody writes to. */
-const lastWrittenFirst = (a: { readonly info: StreamInfo }, b: { readonly info: StreamInfo }): number =>
+/** An empty stream tells little. A copy of a site differs from it in the streams that somebody writes to. */
+const mostTellingFirst = (a: { readonly info: StreamInfo }, b: { readonly info: StreamInfo }): number =>
+  Math.sign(b.info.state.messages) - Math.sign(a.info.state.messages) ||
   Date.parse(b.info.state.last_ts) - Date.parse(a.info.state.last_ts);
 
 /** Whether the run has listed the streams of servers. Imports, releases and safety snapshots have not. */
@@ -85,28 +97,17 @@ const isBackup = ({ server, site, blocked }: Snapshot): boolean =>
 
 /** Pure. */
 function sumUp(
-  found: readonly Kinship[],
+  relations: readonly Relation[],
   { hasStrangers, lacksSome }: { readonly hasStrangers: boolean; readonly lacksSome: boolean },
-): Kinship {
-  const {
-    continues = [],
-    lost = [],
-    earlier = [],
-    fork = [],
-    foreign = [],
-  } = Object.groupBy(found, ({ kind }) => kind);
-  const related = [...continues, ...lost];
-  const [branch] = earlier.toSorted(
-    (a, b) => Number("overlaps" in b && b.overlaps) - Number("overlaps" in a && a.overlaps),
-  );
-  if (branch) return branch;
-  if (fork.length > 0) return { kind: "fork" };
+): Relation {
+  const { continues = [], lost = [], behind = [], fork = [], foreign = [] } = Object.groupBy(relations, (one) => one);
+  const related = continues.length + lost.length + behind.length;
+  if (fork.length > 0) return "fork";
   // Somebody may have replaced single streams by hand.
-  if (foreign.length > related.length || (related.length === 0 && hasStrangers)) return { kind: "foreign" };
-  if (related.length === 0) return { kind: "nothing" };
-  const isWhole = continues.length === found.length && !lacksSome;
-  const isSameCopy = related.some((one) => "isSameCopy" in one && one.isSameCopy);
-  return { kind: isWhole ? "continues" : "lost", isSameCopy };
+  if (foreign.length > related || (related === 0 && hasStrangers)) return "foreign";
+  if (related === 0) return "nothing";
+  if (behind.length > 0) return "behind";
+  return continues.length > 0 && foreign.length === 0 && !lacksSome ? "continues" : "lost";
 }
 
 /** Some stores tell whole seconds, and a file system's clock lags by a tick. */

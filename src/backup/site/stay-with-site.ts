@@ -13,20 +13,15 @@ export async function stayWithSite(
   context: Context,
   repository: Repository,
   source: AccountSource,
-  request: Pick<SiteRequest, "name" | "dryRun">,
+  request: Pick<SiteRequest, "name" | "purpose" | "dryRun">,
 ): Promise<void> {
   const { site: own } = repository;
   if (own === undefined || [source].flat().length === 0) return;
-  const { site, servers, parted } = await identifySite(context, repository, source, {
-    ...request,
-    preferred: own.number,
-  });
-  const setAside = ({ aside }: typeof own): readonly string[] => [...(aside?.names ?? []), ...(aside?.writers ?? [])];
-  const isBehind = setAside(site).some((name) => !setAside(own).includes(name));
-  if (site.number === own.number && !isBehind && !parted?.snapshots) return;
+  const { site, servers } = await identifySite(context, repository, source, { ...request, preferred: own.number });
+  if (site.number === own.number && site.setAside?.length === own.setAside?.length) return;
   const message =
     site.number === own.number
-      ? `some snapshots of site ${own.name} have turned out to be another site's`
+      ? `some snapshots of site ${own.name} have been set aside`
       : `${serversText(servers)} is site ${site.name}, and not ${own.name}`;
   throw new RelightError("SITE_CHANGED", message, { context: { site: site.name } });
 }

@@ -2,39 +2,32 @@ import { ignoring } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { lastStoredBy } from "../../jetstream/capture/last-stored-by.ts";
-import { isAmong } from "../../jetstream/server-times.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { SegmentReader } from "../../repository/snapshots/segment-reader.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { Context } from "../../system/context.ts";
 import { compareEnd } from "../repository/continue-stream.ts";
 
-/** What a live stream has to do with the backups of its name. */
-export type Kinship =
-  /**
-   * `lost`: it is that stream, but has lost its end or everything. `isSameCopy`: no restore has made it since.
-   * `serverIds`: those of the last backup.
-   */
-  | {
-      readonly kind: "continues" | "lost";
-      readonly isSameCopy: boolean;
-      readonly serverIds?: readonly string[] | undefined;
-    }
-  /**
-   * It continues the backup of `branchAt`, after which the backups saw another stream or none. `overlaps`: it was
-   * written while that other stream was there.
-   */
-  | { readonly kind: "earlier"; readonly branchAt: string; readonly overlaps: boolean }
+/**
+ * What a live stream has to do with a backup of its name. Only messages are evidence. A time of creation is none:
+ * servers before 2.14 change it at a restart, and a restore may keep it.
+ */
+export type Relation =
+  /** It has the last messages of the backup. */
+  | "continues"
+  /** It has had them, and they were deleted. */
+  | "lost"
+  /** It has earlier messages of the backup, and ends before it. */
+  | "behind"
   /** At the time of the backup it had messages that the backed-up stream never had. `fork`: both began as one. */
-  | { readonly kind: "fork" | "foreign" | "nothing" };
+  | "fork"
+  | "foreign"
+  | "nothing";
 
 export interface KinshipContext extends Context {
   readonly repository: Repository;
   readonly session: Session;
-  /** Turns a time of the store into the earliest that the server's clock can have shown then, in ms. */
-  readonly onServer: (time: string) => number;
 }
 
 /** A message by its sequence and its time in ms. */
@@ -43,39 +36,29 @@ interface Point {
   readonly timeMs: number;
 }
 
-/** How many earlier streams of one name are tried. */
-const mostBranches = 3;
-
-/** Throws what reading the stream and the repository throw. */
-export async function kinshipOf(context: KinshipContext, entry: StreamEntry, info: StreamInfo): Promise<Kinship> {
-  const { repository, onServer } = context;
-  const record = await repository.readRecord(entry.record);
-  const isSameCopy = isAmong(info.created, [record.created]);
-  if (await continues(context, record, info)) {
-    if (entry.vanishedAt === null) return { kind: "continues", isSameCopy };
-    return { kind: "earlier", branchAt: entry.takenAt, overlaps: false };
+/**
+ * `backedUpMs`: the earliest that the server's clock can have shown at the backup. Throws what reading the stream and
+ * the repository throw.
+ */
+export async function relationOf(
+  context: KinshipContext,
+  record: StreamRecord,
+  info: StreamInfo,
+  backedUpMs: number,
+): Promise<Relation> {
+  const isEmpty = info.state.messages === 0;
+  if (!isEmpty && record.live.count > 0) {
+    const end = await compareEnd({ signal: undefined, ...context }, { ...record, created: "" }, info);
+    if (end.other === undefined) return "continues";
   }
   // A mirror gets messages with old times whenever it catches up.
-  const message = info.config.mirror ? undefined : await lastMessageBy(context, info, onServer(entry.takenAt));
-  for (const branch of record.before.filter(({ isContinued }) => !isContinued).slice(0, mostBranches)) {
-    if (!(await continues(context, await repository.readRecord(branch.record), info))) continue;
-    const signsOfLife = [record.created, record.state.last_ts].map(Date.parse);
-    const since = Math.min(...signsOfLife.filter((ms) => ms > onServer(branch.takenAt)));
-    return { kind: "earlier", branchAt: branch.takenAt, overlaps: (message?.timeMs ?? 0) > since };
-  }
-  const isKnown = message && (await hasMessage(repository, record, message));
-  const isRelated = info.created === record.created;
-  if (isKnown === false) return { kind: isRelated || beginAlike(record, info) ? "fork" : "foreign" };
-  if (isKnown || isRelated) return { kind: "lost", isSameCopy };
-  // In a cluster the time of creation differs among the servers, and a restore may change it.
-  const isOlder = Date.parse(info.created) < onServer(entry.takenAt) && !info.cluster?.name && !record.cluster;
-  return { kind: isOlder ? "foreign" : "nothing" };
-}
-
-async function continues(context: KinshipContext, record: StreamRecord, info: StreamInfo): Promise<boolean> {
-  // Any stream can follow an empty one.
-  if (info.created !== record.created && record.live.count === 0) return false;
-  return (await compareEnd({ signal: undefined, ...context }, record, info)).other === undefined;
+  const message = info.config.mirror ? undefined : await lastMessageBy(context, info, backedUpMs);
+  const isKnown = message && (await hasMessage(context.repository, record, message));
+  if (isKnown && info.state.last_seq < record.state.last_seq) return "behind";
+  if (isKnown) return record.live.count === 0 ? "continues" : "lost";
+  // After a restart, an empty stream may tell any time for its last message.
+  if (isKnown === undefined || isEmpty) return "nothing";
+  return beginAlike(record, info) ? "fork" : "foreign";
 }
 
 const beginAlike = ({ state }: StreamRecord, { state: live }: StreamInfo): boolean =>

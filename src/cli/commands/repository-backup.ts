@@ -28,7 +28,7 @@ import {
   type ShownPlan,
 } from "../output/repository-backup-report.ts";
 import { shownNames } from "../output/shown-names.ts";
-import { printNewSite } from "../output/site-notices.ts";
+import { printSiteNotices } from "../output/site-notices.ts";
 import { type CommandContext, type CommandDefinition, performCommand } from "../perform-command.ts";
 import type { DryRunFlags, ProgressFlags } from "../run-command.ts";
 import { tool } from "../version.ts";
@@ -91,8 +91,8 @@ export function registerRepositoryBackup(parent: Command): void {
         "  relight backup --follow -r /backups/nats\n" +
         "  relight backup --context app --account-context billing audit -r /backups/nats\n" +
         "  relight backup --all-accounts --system-creds sys.creds --signing-keys ./keys\n" +
-        "\nExit codes: 0 all backed up, 3 some failed or were not repacked, 1 all failed, 16 a stream has lost data, 14 server\n" +
-        "unreachable, 12 wrong password, 10 no repository, 130 cancelled.\n",
+        "\nExit codes: 0 all backed up, 3 some failed or were not repacked, 1 all failed, 16 a stream has lost data or two\n" +
+        "sets of servers claim the site, 14 server unreachable, 12 wrong password, 10 no repository, 130 cancelled.\n",
     );
   addSiteOptions(addConnectionOptions(command)).action(async (streams: readonly string[], flags: Flags) => {
     keepHeapSmall();
@@ -121,11 +121,11 @@ const backingUp = (selection: Selection, flags: Flags): CommandDefinition<ShownB
         import("../../backup/repository/backup-to-repository.ts"),
         import("../open-session.ts"),
       ]);
-    const whole = await openWhole(flags, { meanwhile: load });
+    const whole = await openWhole(flags, { meanwhile: load, isForBackups: true });
     const [{ siteOfServers }, { backupToRepository }] = await load();
     const began = clock.monotonic();
     const { source, unreachable, shown } = await openAccounts(context);
-    const { repository, news } = await siteOfServers(context, whole, source, flags);
+    const { repository, notices } = await siteOfServers(context, whole, source, flags);
     const progress = context.showProgress();
     const backup = await backupToRepository(repository, source, {
       ...selection,
@@ -141,10 +141,14 @@ const backingUp = (selection: Selection, flags: Flags): CommandDefinition<ShownB
     progress.clear();
     await warnOfSlips(flags, backup);
     const seconds = (clock.monotonic() - began) / 1_000;
-    return { backup, site: repository.site.name, news, accounts: shown, seconds, isRepack: flags.repack };
+    return { backup, site: repository.site.name, notices, accounts: shown, seconds, isRepack: flags.repack };
   },
-  exitCode: ({ backup: { results, failedAccounts, snapshot, blocked, losses, repack }, accounts: { isSite } }) => {
-    const hasLoss = blocked.length > 0 || (Boolean(flags.failUntilReleased) && losses.length > 0);
+  exitCode: ({
+    backup: { results, failedAccounts, snapshot, blocked, losses, repack },
+    accounts: { isSite },
+    notices,
+  }) => {
+    const hasLoss = notices.isInDoubt || blocked.length > 0 || (Boolean(flags.failUntilReleased) && losses.length > 0);
     const code = exitCodeOfRun({ results, failedAccounts, unexpected: snapshot.unexpected, hasLoss, isSite });
     return code === ExitCode.ok && flags.repack && repack.left.length > 0 ? ExitCode.incomplete : code;
   },
@@ -155,16 +159,18 @@ const backingUp = (selection: Selection, flags: Flags): CommandDefinition<ShownB
 const planning = (selection: Selection, flags: Flags): CommandDefinition<ShownPlan, never> => ({
   call: async (context) => {
     const load = () => Promise.all([import("../connect-site.ts"), import("../../backup/repository/plan-backup.ts")]);
-    const whole = await openWhole(flags, { meanwhile: load });
+    const whole = await openWhole(flags, { meanwhile: load, isForBackups: true });
     const [{ siteOfServers }, { planBackup }] = await load();
     const { source, unreachable, shown } = await openAccounts(context);
-    const { repository, news } = await siteOfServers(context, whole, source, flags);
+    const { repository, notices } = await siteOfServers(context, whole, source, flags);
     const plan = await planBackup(repository, source, { ...selection, unreachable, signal: context.signal });
     await warnOfSlips(flags, plan);
-    return { plan, site: repository.site.name, news, accounts: shown };
+    return { plan, site: repository.site.name, notices, accounts: shown };
   },
-  exitCode: ({ plan, accounts: { isSite } }) =>
-    exitCodeOfRun({ ...plan, isSite, hasLoss: Boolean(flags.failUntilReleased) && plan.losses.length > 0 }),
+  exitCode: ({ plan, accounts: { isSite }, notices }) => {
+    const hasLoss = notices.isInDoubt || (Boolean(flags.failUntilReleased) && plan.losses.length > 0);
+    return exitCodeOfRun({ ...plan, isSite, hasLoss });
+  },
   renderer: backupPlanRenderer,
 });
 
@@ -184,7 +190,7 @@ const following = (
       import("../open-site.ts"),
       import("../connect-site.ts"),
     ]);
-    const whole = await openWhole(flags);
+    const whole = await openWhole(flags, { isForBackups: true });
     const [
       { followStreams },
       { ReconnectingAccounts },
@@ -199,8 +205,8 @@ const following = (
     for (;;) {
       const connected = await connect();
       const servers = "survey" in connected ? connected : connected.sessions;
-      const { repository, news } = await siteOfServers({ signal }, whole, servers, flags);
-      printNewSite(news);
+      const { repository, notices } = await siteOfServers({ signal }, whole, servers, flags);
+      printSiteNotices(notices);
       try {
         return await followStreams(repository, {
           ...selection,

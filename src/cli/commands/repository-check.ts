@@ -62,7 +62,7 @@ export function registerRepositoryCheck(parent: Command): void {
         const checks: SetupCheck[] = [];
         const setup = {
           address: repositoryAddress(flags),
-          openRepository: () => openWhole(flags),
+          openRepository: () => openWhole(flags, { isForBackups: true }),
           openAccounts: () => openAccounts(command, context.signal),
           siteName: siteNameOf(flags),
           allowEmpty,

@@ -47,12 +47,11 @@ export function registerCopy(parent: Command): void {
     const { dryRun = false } = flags;
     return performCommand(command, {
       call: async ({ signal, onEvent, showProgress }) => {
-        const { copySnapshots } = await import("../../maintenance/copy/copy-snapshots.ts");
-        const { siteInCopy } = await import("../../maintenance/copy/copy-sites.ts");
+        const { copySite } = await import("../../maintenance/copy/copy-sites.ts");
         const [{ sites }, target] = [await openSites(flags), await openTarget(flags)];
         const progress = showProgress();
-        const copies = await Array.fromAsync(sites, async (source) =>
-          copySnapshots(source, await siteInCopy(source, target, dryRun), {
+        const copies = await Array.fromAsync(sites, (source) =>
+          copySite(source, target, {
             snapshots: snapshots.length > 0 ? snapshots : undefined,
             tool,
             dryRun,
@@ -116,6 +115,6 @@ function openTarget(flags: TargetFlags & RepositoryFlags): Promise<Repository> {
   };
   return openWhole(
     { repository: to, ...own, identity: toIdentity, limitUpload, limitDownload },
-    { source: { variable: "RELIGHT_TO_PASSWORD", question: `Password of ${to}: ` } },
+    { isForBackups: true, source: { variable: "RELIGHT_TO_PASSWORD", question: `Password of ${to}: ` } },
   );
 }

@@ -39,7 +39,7 @@ export function registerImport(parent: Command): void {
     performCommand<readonly ImportedSet[], ImportedSet>(command, {
       call: async ({ signal, onEvent, showProgress }) => {
         const { importBackups } = await import("../../backup/import/import-backups.ts");
-        const repository = await openRepository(flags);
+        const repository = await openRepository(flags, { isForBackups: true });
         const progress = showProgress();
         return await importBackups(repository, directories, {
           account: flags.account,

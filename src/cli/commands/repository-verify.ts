@@ -107,8 +107,8 @@ async function compare(
   if (unreachable) throw unreachable.error;
   const servers = site ?? accounts?.sessions ?? [];
   const { siteOfServers } = await import("../connect-site.ts");
-  const { repository, news } = await siteOfServers({ signal }, whole, servers, { ...flags, dryRun: true });
-  if (news) throw noBackupsOf(news);
+  const { repository, notices } = await siteOfServers({ signal }, whole, servers, { ...flags, dryRun: true });
+  if (notices.news) throw noBackupsOf(notices.news);
   let isReported = true;
   const streams = await compareLive(repository, servers, {
     onUnreported: () => {

@@ -11,17 +11,20 @@ import { dryRunOption, jsonOption, yesOption } from "../options/shared-options.t
 import { parseSiteName } from "../options/site-choice.ts";
 import { addSiteOptions, checkSiteFlags, usesSite } from "../options/site-options.ts";
 import { printSummary, printText } from "../output/print-text.ts";
+import { printQuestions, questionsJson } from "../output/site-notices.ts";
 import { renderTable } from "../output/table.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 import type { DryRunFlags } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags, DryRunFlags {
   readonly yes?: boolean;
+  readonly to?: string;
 }
 
 export function registerSite(parent: Command): void {
-  const site = parent.command("site").description("list the sites of a repository, and say that one has moved");
+  const site = parent.command("site").description("list the sites of a repository, and say which servers they are");
   registerList(site);
+  registerKeep(site);
   registerMove(site);
   registerRename(site);
   registerRemove(site);
@@ -38,12 +41,14 @@ function registerList(parent: Command): void {
       endsWithReader: true,
       call: async () => (await import("../../maintenance/sites/list-sites.ts")).listSites(await openWhole(flags)),
       renderer: {
-        text: (sites) => {
+        text: ({ sites }) => {
           const columns = ["Site", "Last backup (UTC)", "Streams", { title: "Snapshots", dropOrder: 1 }, "Servers"];
           printText(renderTable(columns, sites.map(rowOf)));
         },
-        json: (sites, exitCode) =>
+        remarks: ({ questions }) => printQuestions(questions),
+        json: ({ sites, questions }, exitCode) =>
           printSummary("site ls", exitCode, {
+            ...questionsJson(questions),
             sites: sites.map(({ lastBackup, servers, ...site }) => ({
               ...site,
               last_backup: lastBackup,
@@ -63,6 +68,38 @@ const rowOf = ({ name, lastBackup, streams, snapshots, servers }: SiteRow): read
   serversText(servers),
 ];
 
+function registerKeep(parent: Command): void {
+  const command = addRepositoryOptions(
+    parent
+      .command("keep")
+      .argument("<site>", "", parseSiteName)
+      .summary("say that a site stays on its servers, and is no other site")
+      .description(
+        "Answers a question about a site: it stays on its servers, and is a site of its own. Other servers that claim to be\n" +
+          "this site remain another one, with their backups. It asks no server, and changes no backup.",
+      ),
+  )
+    .addOption(dryRunOption("say what would happen; change nothing"))
+    .addOption(jsonOption())
+    .addHelpText("after", examples("site keep prod -r /backups/nats"));
+  command.action((name: string, { dryRun = false, ...flags }: Flags) =>
+    performCommand(command, {
+      call: async () => {
+        const { keepSite } = await import("../../maintenance/sites/keep-site.ts");
+        return await keepSite(await openWhole(flags), { name, dryRun });
+      },
+      renderer: {
+        text: ({ servers, answered, dismissed }) => {
+          if (answered === 0) return printText(`No question about site ${name} is open. It is ${servers}.\n`);
+          printText(`Site ${name} ${dryRun ? "would stay" : "stays"} ${servers}.\n`);
+          if (dismissed.length > 0) printText(`The snapshots of ${nameList(dismissed)} stay in the repository.\n`);
+        },
+        json: (kept, exitCode) => printSummary("site keep", exitCode, { dry_run: dryRun, site: name, ...kept }),
+      },
+    }),
+  );
+}
+
 function registerMove(parent: Command): void {
   const command = addRepositoryOptions(
     parent
@@ -71,23 +108,40 @@ function registerMove(parent: Command): void {
       .summary("say that a site now lives on these servers")
       .description(
         "Says that the servers which it connects to are this site from now on. Their backups then continue the site's, and\n" +
-          "what they lack is reported as lost. It changes no backup and no stream.",
+          "what they lack is reported as lost. The servers that it leaves cannot take it back. It deletes no backup, and changes\n" +
+          "no stream.",
       ),
   )
+    .option(
+      "--to <site>",
+      "the servers that were backed up as this other site, without connecting to them",
+      parseSiteName,
+    )
     .addOption(yesOption())
     .addOption(dryRunOption("say what would happen; change nothing"))
     .addOption(jsonOption())
-    .addHelpText("after", examples("site move prod -s nats://new-host:4222 -r /backups/nats"));
+    .addHelpText(
+      "after",
+      examples("site move prod -s nats://new-host:4222 -r /backups/nats", "site move prod --to prod-2"),
+    );
   addSiteOptions(addConnectionOptions(command)).action((site: string, { dryRun = false, ...flags }: Flags) =>
     performCommand(command, {
       validate: () => checkSiteFlags(command),
       call: (context) => move(context, site, { ...flags, dryRun }),
       renderer: {
-        text: ({ servers, replaced }) => {
+        text: ({ servers, replaced, setAside }) => {
           printText(`Site ${site} ${dryRun ? "would be" : "is now"} ${servers}.\n`);
           if (replaced.length > 0) printText(`The snapshots of ${nameList(replaced)} stay in the repository.\n`);
+          if (setAside > 0) {
+            printText(
+              `Set aside, as other servers made them: ${countText(setAside, "snapshot")} of ${site}. They stay listed, and restore by their ids.\n`,
+            );
+          }
+          if (!dryRun && replaced.length + setAside > 0)
+            printText(`Back up now: until then, \`latest\` is an earlier backup of ${site}.\n`);
         },
-        json: (moved, exitCode) => printSummary("site move", exitCode, { dry_run: dryRun, site, ...moved }),
+        json: ({ setAside, ...moved }, exitCode) =>
+          printSummary("site move", exitCode, { dry_run: dryRun, site, ...moved, set_aside: setAside }),
       },
     }),
   );
@@ -97,13 +151,15 @@ async function move(context: CommandContext, name: string, flags: Flags) {
   const { command, signal, use } = context;
   const { moveSite } = await import("../../maintenance/sites/move-site.ts");
   const repository = await openWhole(flags);
+  const agree = (doubt: string): Promise<void> => ask([doubt], flags, signal);
+  const request = { name, dryRun: flags.dryRun ?? false, agree };
+  if (flags.to !== undefined) return await moveSite(context, repository, { ...request, to: flags.to });
   // The system account is enough: the other accounts may not be back yet.
   if (Object.values(systemFlags(command)).some(Boolean)) command.setOptionValue("allAccounts", true);
   const servers = usesSite(command)
     ? use(await (await import("../open-site.ts")).openSite(command, signal))
     : use(await (await import("../open-session.ts")).openAccountSessions(command, signal)).sessions;
-  const agree = (doubt: string): Promise<void> => ask([doubt], flags, signal);
-  return await moveSite(context, repository, servers, { name, dryRun: flags.dryRun ?? false, agree });
+  return await moveSite(context, repository, { ...request, to: servers });
 }
 
 function registerRename(parent: Command): void {

@@ -75,7 +75,7 @@ export function registerStatus(parent: Command): void {
             // Only the page's graphs need the older snapshots.
             histories: { since: "", pointsOf: () => [], bytesOf: () => null },
           });
-          return { site, status };
+          return { site, status, isRetired: facts.standing?.retired !== undefined };
         });
       },
     });
@@ -96,18 +96,25 @@ interface SiteStatus {
   /** Set if the repository has several, or a named one. */
   readonly site: string | undefined;
   readonly status: Status;
+  readonly isRetired: boolean;
 }
 
 const worstOf = (sites: readonly SiteStatus[]): SiteStatus =>
   ["wrong", "late", "safe"].flatMap(
-    (state) => sites.find(({ status }) => status.state === state) ?? [],
+    (state) =>
+      sites
+        .toSorted((a, b) => Number(a.isRetired) - Number(b.isRetired))
+        .find(({ status }) => status.state === state) ?? [],
   )[0] as SiteStatus;
 
 const renderer: Renderer<readonly SiteStatus[]> = {
   text: (sites) => {
+    const questions = new Set<string>();
     for (const [index, { site, status }] of sites.entries()) {
       if (site !== undefined) printSiteHeading(site, index);
-      printStatus(status);
+      // Both sides of a claim have its alarm.
+      printStatus({ ...status, alarms: status.alarms.filter(({ id }) => !questions.has(id)) });
+      for (const { id, kind } of status.alarms) if (kind === "site") questions.add(id);
     }
   },
   json: (sites, exitCode) => {

@@ -26,7 +26,7 @@ export async function configuredRepository(command: Command, session: Session): 
     if (unlock === undefined) return undefined;
     const { identifySite } = await import("../../backup/site/identify-site.ts");
     const whole = await Repository.open(store, unlock);
-    return whole.ofSite((await identifySite({}, whole, session, { name: siteNameOf(flags) })).site);
+    return whole.ofSite((await identifySite({}, whole, session, { name: siteNameOf(flags), purpose: "restore" })).site);
   } catch (error) {
     printMessage(`warning: the restore is not recorded in ${address}: ${asRelightError(error).message}\n`);
     return undefined;

@@ -2,8 +2,10 @@ import { isRelightError } from "../../errors.ts";
 import { addressOf } from "../../jetstream/seen-server.ts";
 import type { OfSite, Repository } from "../../repository/repository.ts";
 import type { SiteChoice } from "../../repository/sites/pick-sites.ts";
+import { openQuestions } from "../../repository/sites/site-questions.ts";
 import { printMessage } from "../output/print-text.ts";
 import { showNames, shownNames } from "../output/shown-names.ts";
+import { printClaims } from "../output/site-notices.ts";
 import { suggestSite } from "../output/suggest.ts";
 import { type Opening, openWhole, type RepositoryFlags } from "./repository-options.ts";
 import { siteNameOf } from "./site-choice.ts";
@@ -20,6 +22,7 @@ export async function openRepository(flags: RepositoryFlags, opening: Opening = 
   const site = await pickSite(whole, await choiceOf(flags, { byServer: known.length > 1 }), known);
   const isOneOfMany = (await sitesWithBackups(whole, known)).length > 1;
   if (isOneOfMany && siteNameOf(flags) === undefined) printMessage(`relight: site ${site.name}\n`);
+  printClaims(openQuestions(known, site));
   return await enterSite(whole.ofSite(site), isOneOfMany);
 }
 

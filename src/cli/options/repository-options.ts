@@ -7,6 +7,7 @@ import { hintWith } from "../../hints/hint.ts";
 import { shellCommand, suggested } from "../../hints/shell-command.ts";
 import { writingCommands } from "../../hints/suggested-commands.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
+import { namesKey, notEncrypted } from "../../repository/not-encrypted.ts";
 import type { KeyHolder, Unlock } from "../../repository/packs/keys.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { localAfterAll, seemsRemote } from "../../repository/store/other-spellings.ts";
@@ -91,21 +92,23 @@ const ownPassword: PasswordSource = { variable: "RELIGHT_PASSWORD", question: "P
 
 export interface Opening extends Pick<Unlock, "meanwhile"> {
   readonly source?: PasswordSource;
+  /** Messages will be stored, so a key that a flag or the agent's file gives demands encryption. */
+  readonly isForBackups?: boolean | undefined;
   /** Intercepts all requests to the store. */
   readonly wrap?: ((store: Store) => Store) | undefined;
 }
 
-/** Opens the repository with all its sites. Throws REPOSITORY_NOT_FOUND, WRONG_KEY. */
+/** Opens the repository with all its sites. Throws REPOSITORY_NOT_FOUND, WRONG_KEY, NOT_ENCRYPTED. */
 export async function openWhole(
   flags: RepositoryFlags,
-  { source = ownPassword, wrap = (store) => store, meanwhile }: Opening = {},
+  { source = ownPassword, wrap = (store) => store, meanwhile, isForBackups }: Opening = {},
 ): Promise<Repository> {
   const { Repository } = await import("../../repository/repository.ts");
   const store = wrap(await storeOf(flags));
   const { encryption } = await Repository.readConfig(store);
   if (encryption === "none") {
-    // Whoever can write to the store could have put it in the place of an encrypted one.
-    if (flags.identity?.length || flags.passwordFile || flags.passwordCommand || process.env[source.variable])
+    if (isForBackups && namesKey(flags)) throw notEncrypted(store);
+    if (namesKey(flags) || process.env[source.variable])
       warnOnce(`${store.address} is not encrypted, although a key is given: whoever reads it sees the messages`);
     return await Repository.open(store, {});
   }

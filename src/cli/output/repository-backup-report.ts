@@ -2,7 +2,6 @@ import type { RepositoryBackup } from "../../backup/repository/backup-to-reposit
 import type { BackupPlan } from "../../backup/repository/plan-backup.ts";
 import { repackWarnings } from "../../backup/repository/repack-warnings.ts";
 import type { StreamInRun } from "../../backup/repository/store-account.ts";
-import type { NewSite } from "../../backup/site/first-backup.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
@@ -17,7 +16,7 @@ import { printUndoCommands, printUnexpected, printUnreleasedLosses } from "./los
 import { printJson, printMessage, printSummary, printText } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { shownNames } from "./shown-names.ts";
-import { printNewSite } from "./site-notices.ts";
+import { printSiteNotices, questionsJson, type SiteNotices } from "./site-notices.ts";
 import { suggest } from "./suggest.ts";
 
 /** How the accounts of a backup appear in its report. */
@@ -30,7 +29,7 @@ export interface ShownAccounts {
 
 interface ShownSite {
   readonly site: string;
-  readonly news: NewSite | undefined;
+  readonly notices: SiteNotices;
 }
 
 export interface ShownBackup extends ShownSite {
@@ -58,13 +57,14 @@ export const backupRenderer: Renderer<ShownBackup, NamedResult> = {
   },
   eventJson: ({ result }) => printJson({ type: "result", ...runResultJson(result) }),
   text: printBackup,
-  json: ({ backup, site, news }, exitCode) => {
+  json: ({ backup, site, notices }, exitCode) => {
     const { snapshot, results, blocked, postponed, losses, repack } = backup;
     printBackupWarnings(backup);
     printSummary("backup", exitCode, {
       snapshot: snapshot.id,
       site,
-      new_site: news !== undefined,
+      new_site: notices.news !== undefined,
+      ...questionsJson(notices.questions),
       added_bytes: snapshot.addedBytes,
       streams: results.map(runResultJson),
       unexpected: snapshot.unexpected,
@@ -75,7 +75,7 @@ export const backupRenderer: Renderer<ShownBackup, NamedResult> = {
       unreleased_losses: losses.map(unreleasedLossJson),
     });
   },
-  remarks: ({ news }) => printNewSite(news),
+  remarks: ({ notices }) => printSiteNotices(notices),
 };
 
 async function printBackup({ backup, accounts, seconds, isRepack }: ShownBackup): Promise<void> {
@@ -157,7 +157,7 @@ export interface ShownPlan extends ShownSite {
 
 export const backupPlanRenderer: Renderer<ShownPlan> = {
   text: printBackupPlan,
-  json: ({ plan: { results, unexpected, failedAccounts }, site, news }, exitCode) => {
+  json: ({ plan: { results, unexpected, failedAccounts }, site, notices }, exitCode) => {
     const failed = failedAccounts.map(({ account, error }) => {
       return { account, stream: "*", code: "failed", text: error.message } as const;
     });
@@ -165,13 +165,14 @@ export const backupPlanRenderer: Renderer<ShownPlan> = {
     printSummary("backup", exitCode, {
       dry_run: true,
       site,
-      new_site: news !== undefined,
+      new_site: notices.news !== undefined,
+      ...questionsJson(notices.questions),
       streams: results.map(runResultJson),
       unexpected: [...failed, ...unexpected],
       account_names: shownNames().byKey,
     });
   },
-  remarks: ({ news }) => printNewSite(news),
+  remarks: ({ notices }) => printSiteNotices(notices),
 };
 
 async function printBackupPlan({ plan, accounts: { isSite, nameOf, connections } }: ShownPlan): Promise<void> {

@@ -1,21 +1,58 @@
 import type { NewSite } from "../../backup/site/first-backup.ts";
-import { newSiteHint, newSiteText, partedText } from "../../backup/site/first-backup.ts";
-import type { Parted } from "../../backup/site/part-sites.ts";
+import { newSiteHint, newSiteText } from "../../backup/site/first-backup.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
+import { type OpenQuestion, questionHint, questionText } from "../../repository/sites/site-questions.ts";
 import type { Route } from "../../restore/choose/choose-sites.ts";
-import type { RouteJson } from "../../results/summary-json.ts";
+import type { QuestionsJson, RouteJson } from "../../results/summary-json.ts";
 import { shortNameList } from "../../text/text.ts";
 import { printMessage, printText } from "./print-text.ts";
 import { suggest, suggestSite } from "./suggest.ts";
 
-export function printNewSite(news: NewSite | undefined): void {
-  if (!news) return;
+/** What a backup says about its site. */
+export interface SiteNotices {
+  readonly news: NewSite | undefined;
+  readonly questions: readonly OpenQuestion[];
+  /** One of the questions leaves open whose site the backup belongs to. */
+  readonly isInDoubt: boolean;
+  /** Set if the site has gone over to these servers. */
+  readonly moved: string | undefined;
+}
+
+export function printSiteNotices({ news, questions, moved }: SiteNotices): void {
+  if (moved) printMessage(`${moved}.\n`);
+  printQuestions(questions);
+  if (!news || questions.length > 0) return;
   const hint = newSiteHint(news);
   printMessage(`${newSiteText(news)}.\n${hint ? `${suggest(hint)}\n` : ""}`);
 }
 
-export function printParted(parted: Parted | undefined): void {
-  if (parted?.snapshots) printMessage(`${partedText(parted)}.\n`);
+export function printQuestions(questions: readonly OpenQuestion[]): void {
+  for (const question of questions) {
+    printMessage(`warning: ${questionText(question)}.\n  ${suggest(questionHint(question))}\n`);
+  }
 }
+
+/** For a command that reads a site's backups while other servers claim that site. */
+export function printClaims(questions: readonly OpenQuestion[]): void {
+  for (const { asker, other } of questions.filter(({ kind }) => kind === "claim")) {
+    const hint = hintWith`The backups of the second are in site ${asker.name}. See: ${suggested`relight site ls`}`;
+    printMessage(`warning: there are two claims to site ${other?.name}. ${suggest(hint)}\n`);
+  }
+}
+
+export const questionsJson = (questions: readonly OpenQuestion[]): QuestionsJson => ({
+  site_questions:
+    questions.length === 0
+      ? undefined
+      : questions.map((question) => ({
+          kind: question.kind,
+          site: question.asker.name,
+          other_site: question.other?.name,
+          text: questionText(question),
+          hint: suggest(questionHint(question)),
+        })),
+});
 
 export function printRoute({ from, to, servers, isAcross, others }: Route): void {
   printMessage(`From site ${from} to ${isAcross ? `site ${to}` : "the same site"}: ${servers}.\n`);

@@ -59,6 +59,7 @@ const snapshotJson = ({
   addedBytes,
   unexpected,
   differing,
+  isSetAside,
 }: ListedSnapshot) => ({
   id,
   ...(shard && { shard: shardText(shard) }),
@@ -68,6 +69,7 @@ const snapshotJson = ({
   added_bytes: addedBytes,
   unexpected,
   differing,
+  set_aside: isSetAside || undefined,
 });
 
 /** The store is asked only to explain an empty list. */
@@ -86,23 +88,27 @@ async function printList({ snapshots, damaged, log, restores, losses }: Snapshot
 
 function renderSnapshots(snapshots: readonly ListedSnapshot[], now: number): string {
   const hasShards = snapshots.some(({ shard }) => shard);
-  const rows = snapshots.map(({ id, shard, finished, streams, messages, addedBytes, unexpected, differing }) => {
-    const notes = [
-      ...new Set(unexpected.map(({ account, stream }) => (stream === "*" ? account : stream))),
-      ...differing.map((key) => `${key} differs`),
-    ];
-    const time = new Date(finished);
-    const age = `${spanText(now - time.getTime())} ago`;
-    return [
-      id,
-      ...(hasShards ? [shard ? shardText(shard) : ""] : []),
-      timeText(finished),
-      age,
-      groupDigits(messages ?? streams),
-      formatBytes(addedBytes),
-      shortCommaList(notes, 3),
-    ];
-  });
+  const rows = snapshots.map(
+    ({ id, shard, finished, streams, messages, addedBytes, unexpected, differing, isSetAside }) => {
+      const notes = isSetAside
+        ? ["set aside"]
+        : [
+            ...new Set(unexpected.map(({ account, stream }) => (stream === "*" ? account : stream))),
+            ...differing.map((key) => `${key} differs`),
+          ];
+      const time = new Date(finished);
+      const age = `${spanText(now - time.getTime())} ago`;
+      return [
+        id,
+        ...(hasShards ? [shard ? shardText(shard) : ""] : []),
+        timeText(finished),
+        age,
+        groupDigits(messages ?? streams),
+        formatBytes(addedBytes),
+        shortCommaList(notes, 3),
+      ];
+    },
+  );
   const columns = [
     "Snapshot",
     ...(hasShards ? ["Shard"] : []),

@@ -6,12 +6,13 @@ import { drillRestore } from "../../drill/restore/drill-restore.ts";
 import { RelightError } from "../../errors.ts";
 import { logIn } from "../../jetstream/accounts/log-in.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { undecided } from "../../repository/sites/site-questions.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import { agentHost } from "../agent-host.ts";
 import { siteOfServers } from "../connect-site.ts";
-import { printNewSite } from "../output/site-notices.ts";
+import { printSiteNotices } from "../output/site-notices.ts";
 import type { CommandContext } from "../perform-command.ts";
 import { tool } from "../version.ts";
 
@@ -50,8 +51,8 @@ async function backUp(
     use(await logIn({ signal }, { settings: userOf(one).settings() })),
   );
   const whole = await agentHost.openRepository(settings.repository);
-  const { repository, news } = await siteOfServers({ signal }, whole, sessions, { site: settings.siteName });
-  printNewSite(news);
+  const { repository, notices } = await siteOfServers({ signal }, whole, sessions, { site: settings.siteName });
+  printSiteNotices(notices);
   const { results, losses } = await backupToRepository(repository, sessions, {
     tool,
     signal,
@@ -64,6 +65,8 @@ async function backUp(
     if (one.status === "failed") throw one.error;
     return one.entry;
   });
+  const claim = notices.isInDoubt && notices.questions.find(({ kind }) => kind === "claim");
+  if (claim) throw undecided(claim);
   if (losses.length > 0) {
     throw new RelightError(
       "HISTORY_DIVERGED",

@@ -1,12 +1,16 @@
 import { dirname, join } from "node:path";
 import { type AgentSettings, loadSettings } from "../../agent/configuration/settings.ts";
+import { identifyConfigured } from "../../agent/configured-site.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { Repository } from "../../repository/repository.ts";
+import { hasBackups } from "../../repository/sites/site-list.ts";
+import { doubtAbout } from "../../repository/sites/site-questions.ts";
 import type { EventContext } from "../../system/context.ts";
 import { writePrivate } from "../../system/files/write-private.ts";
+import { agentHost } from "../agent-host.ts";
 import { type RepositoryFlags, repositoryAddress, sameHolder, storeOf } from "../options/repository-options.ts";
 import { type Answers, fileText, hasAny, type Keys, placeKeys, serverKeys, settingsOf } from "./answers.ts";
 import { type Questions, usualServer } from "./questions.ts";
@@ -45,10 +49,23 @@ export async function makeConfiguration(
   };
   const { repository } = settingsOf(answers, file);
   if (isEmpty) await Repository.init(await storeOf(repository), await sameHolder(repository));
-  if (!(await writePrivate(file, fileText(answers))))
+  const site = place.site ?? (await siteNameFor(context, settingsOf(answers, file)));
+  if (!(await writePrivate(file, fileText({ ...answers, place: { ...answers.place, site } }))))
     throw new RelightError("LOCKED", `another run has just written ${file}`, { hint: "Run this again to check it." });
   context.onEvent?.({ what: "file", text: file, error: undefined });
   return await loadSettings(file);
+}
+
+/**
+ * The name of the servers' site. Undefined if they may be another site: a name in the file would answer that question
+ * unasked.
+ */
+async function siteNameFor(context: SetupContext, settings: AgentSettings): Promise<string | undefined> {
+  const repository = await agentHost.openRepository(settings.repository);
+  const { site, sites } = await identifyConfigured(context, repository, settings, { dryRun: true });
+  return doubtAbout(sites, site) || (!site.isNamed && site.restoredFrom && !(await hasBackups(repository, site)))
+    ? undefined
+    : site.name;
 }
 
 async function gather(

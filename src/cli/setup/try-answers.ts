@@ -6,6 +6,7 @@ import { receiverChecks } from "../../agent/try-receivers.ts";
 import { ignoring, RelightError } from "../../errors.ts";
 import { OpenAccounts } from "../../jetstream/accounts/open-accounts.ts";
 import { checkAccounts } from "../../maintenance/check/check-accounts.ts";
+import { namesKey, notEncrypted } from "../../repository/not-encrypted.ts";
 import { seenPassword } from "../../repository/packs/seen-password.ts";
 import { Repository } from "../../repository/repository.ts";
 import { probeStore } from "../../repository/store/probe-store.ts";
@@ -48,8 +49,8 @@ export async function tryPlace(
 ): Promise<TriedPlace> {
   const store = await storeOf(repository);
   const config = await Repository.readConfig(store).catch(ignoring("REPOSITORY_NOT_FOUND"));
-  const namesKey = Boolean(repository.passwordFile ?? repository.passwordCommand ?? repository.identity);
-  const needsFile = !namesKey && config?.encryption !== "none";
+  if (namesKey(repository) && config?.encryption === "none") throw notEncrypted(store);
+  const needsFile = !namesKey(repository) && config?.encryption !== "none";
   const password = needsFile ? await choosePassword(sources, config && store.address) : undefined;
   const unlock = password === undefined ? await givenUnlock(repository) : { password };
   await (config ? Repository.open(store, unlock ?? {}) : Repository.refuseUsed(store));

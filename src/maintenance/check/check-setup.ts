@@ -59,7 +59,7 @@ export async function* checkRepository(
     if (repository.config.encryption === "none") return "none is needed: the repository is not encrypted";
     return repository.readsMessages ? "opens the repository" : "can write and list backups, but not read messages";
   });
-  const isThere = opened.error === undefined || opened.error.code === "WRONG_KEY";
+  const isThere = opened.error === undefined || ["WRONG_KEY", "NOT_ENCRYPTED"].includes(opened.error.code);
   if (isThere) yield { name: "repository", text: address };
   yield { name: isThere ? "key" : "repository", ...opened };
   if (!repository) return;

@@ -1,48 +1,110 @@
-import { shareProcess } from "../../jetstream/seen-server.ts";
+import { compareNames } from "../../jetstream/seen-server.ts";
 import { type KnownSite, serversOf } from "../../repository/known-site.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { newSite, noteGuessedSites, readSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
+import { type CopyOptions, type CopyResult, copySnapshots } from "./copy-snapshots.ts";
 
 /**
- * The target as the source's site sees it. That is the same site there, or else a new one. So a copy mixes no
- * histories, and tells a restore which servers are whose. Throws what `writeSite` throws.
+ * Copies the snapshots of the source's site into the target's site with the same id, which it makes if need be. So a
+ * copy mixes no histories, and tells a restore which servers are whose. Returns that site's view of the target too.
+ * Throws what `copySnapshots` and `writeSite` throw.
  */
-export async function siteInCopy(source: Repository, target: Repository, dryRun = false): Promise<Repository> {
-  if (source.site === undefined || source.config.id === target.config.id) return target;
+export async function copySite(
+  given: Repository,
+  whole: Repository,
+  options: CopyOptions,
+): Promise<CopyResult & { readonly target: Repository }> {
+  if (given.site === undefined || given.config.id === whole.config.id) {
+    return { ...(await copySnapshots(given, whole, options)), target: whole };
+  }
   // An agent has opened its site long ago.
-  const site = (await readSites(source)).find(({ number }) => number === source.site?.number) ?? source.site;
-  const there = await withSites(target, async (sites) => {
-    const open = sites.filter(({ ended }) => ended !== "removed");
-    const found = open.find((one) => isSame(one, site)) ?? (await holderOfCopies(source, target, open));
-    const others = sites.filter((one) => one !== found);
-    const { number, name } = await newSite(target, others, site.name, found?.number);
-    // The target may be backed up to as well, and then knows better where the site is.
-    const isBehind = !found || (found.stays.at(-1)?.since ?? "") <= (site.stays.at(-1)?.since ?? "");
-    if (found && found.version > 0 && !isBehind) return found;
-    const { id, isNamed, stays, left, ended } = site;
-    const next = { number, name, isNamed, stays, left, ended, version: found?.version ?? 0, aside: found?.aside };
-    const wanted: KnownSite = { ...found, ...next, id: found?.version ? found.id : id };
-    if (dryRun || (wanted.version > 0 && JSON.stringify(wanted) === JSON.stringify(found))) return wanted;
-    await noteGuessedSites(target, sites, wanted);
-    return await writeSite(target, wanted);
-  });
-  return target.ofSite(there);
+  const originals = await readSites(given);
+  const site = originals.find(({ number }) => number === given.site?.number) ?? given.site;
+  const source = given.ofSite(site);
+  const target = whole.ofSite(
+    await withSites(whole, (sites) => noteSites({ source, site, originals }, whole, sites, options)),
+  );
+  const setAside = await setAsideIds(source, options.snapshots);
+  const isWanted = (wanted: string): boolean => !setAside.some((id) => id.includes(wanted));
+  const current = await copySnapshots(source, target, { ...options, snapshots: options.snapshots?.filter(isWanted) });
+  if (setAside.length === 0) return { ...current, target };
+  const request = { ...options, snapshots: setAside, policy: undefined, areSetAside: true };
+  const aside = await copySnapshots(source.withSetAside, target.withSetAside, request);
+  return { results: [...current.results, ...aside.results], there: current.there + aside.there, target };
 }
 
-const isSame = (one: KnownSite, other: KnownSite): boolean =>
-  one.id === other.id ||
-  (one.isNamed && other.isNamed ? one.name === other.name : shareProcess(serversOf(one), serversOf(other)));
+async function setAsideIds(source: Repository, wanted: readonly string[] | undefined): Promise<readonly string[]> {
+  const ids = (await source.setAsideSnapshots()).map(({ id }) => id);
+  return ids.filter((id) => wanted?.some((part) => id.includes(part)) ?? true);
+}
 
-/** Earlier releases copied into the top of the target, and noted no site. */
-async function holderOfCopies(
-  source: Repository,
+interface Original {
+  readonly source: Repository;
+  readonly site: KnownSite;
+  /** All sites of the source. */
+  readonly originals: readonly KnownSite[];
+}
+
+/** Brings the target's notes up to date, so that a name means the same site in both. Returns the copy of `site`. */
+async function noteSites(
+  original: Original,
+  target: Repository,
+  stored: readonly KnownSite[],
+  { dryRun }: CopyOptions,
+): Promise<KnownSite> {
+  const { site, originals } = original;
+  const open = stored.filter(({ ended }) => ended !== "removed");
+  const found = open.find(({ id }) => id === site.id) ?? (await earlierCopy(original, target, open));
+  const own = found ?? (await newSite(target, stored, site.name));
+  const updated = [...open.filter((one) => one !== found), own].map((copy) => {
+    const from = copy === own ? site : originals.find(({ id }) => id === copy.id);
+    return { copy, from, next: from ? updatedCopy(copy, from) : copy };
+  });
+  // A site that only the target has keeps its name. One that was removed from the source gives it up.
+  const rankOf = ({ from }: (typeof updated)[number]): number => (from ? (from.ended === "removed" ? 2 : 1) : 0);
+  const taken = new Set<string>();
+  let result = own;
+  for (const { copy, from, next } of updated.toSorted((a, b) => rankOf(a) - rankOf(b))) {
+    let wanted = { ...next, name: taken.has(next.name) ? `${next.name}-${next.number}` : next.name };
+    if (wanted.version > 0 || from) taken.add(wanted.name);
+    const isNews = wanted.version === 0 || JSON.stringify(wanted) !== JSON.stringify(copy);
+    if (from && isNews && !dryRun) {
+      await noteGuessedSites(target, stored, wanted);
+      wanted = await writeSite(target, wanted);
+    }
+    if (copy === own) result = wanted;
+  }
+  return result;
+}
+
+/** Pure. */
+function updatedCopy(copy: KnownSite, original: KnownSite): KnownSite {
+  const { id, name, isNamed, stays, left, ended, question, isDormant, isConfirmed } = original;
+  const spans = new Map([...(copy.setAside ?? []), ...(original.setAside ?? [])].map((span) => [span.from, span]));
+  const setAside = spans.size > 0 ? [...spans.values()] : undefined;
+  // The target may be backed up to as well, and then knows better where the site is.
+  const isAhead = copy.version > 0 && (copy.stays.at(-1)?.since ?? "") > (stays.at(-1)?.since ?? "");
+  if (isAhead) return { ...copy, id, setAside };
+  // A copy deletes nothing, so the backups of a removed site stay listed in it.
+  const end = ended && "moved-in";
+  return { ...copy, id, name, isNamed, stays, left, ended: end, question, isDormant, isConfirmed, setAside };
+}
+
+/** The site into which earlier releases have copied this one without giving it its id. */
+async function earlierCopy(
+  { source, site, originals }: Original,
   target: Repository,
   sites: readonly KnownSite[],
 ): Promise<KnownSite | undefined> {
-  const first = sites.find(({ number }) => number === 1);
-  if (first === undefined) return undefined;
-  const there = await target.ofSite(first).snapshots();
-  if (first.version === 0 && (there.length === 0 || source.site?.number === 1)) return first;
-  const own = new Set((await source.snapshots()).map(({ id }) => id));
-  return there.some(({ id }) => own.has(id)) ? first : undefined;
+  const candidates = sites.filter((one) => !originals.some(({ id }) => id === one.id));
+  const ids = new Set(candidates.length > 0 ? (await source.snapshots()).map(({ id }) => id) : []);
+  for (const candidate of candidates) {
+    const there = await target.ofSite(candidate).snapshots();
+    if (there.some(({ id }) => ids.has(id))) return candidate;
+    if (candidate.number !== 1 || candidate.version > 0) continue;
+    // Releases without sites copied from the top of one repository to the top of the other.
+    const isAlike = site.number === 1 && compareNames(serversOf(candidate), serversOf(site)) !== "different";
+    if (there.length === 0 || isAlike) return candidate;
+  }
+  return undefined;
 }

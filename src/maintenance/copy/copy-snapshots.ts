@@ -25,6 +25,8 @@ export interface CopyOptions extends Context {
   readonly snapshots?: readonly string[] | undefined;
   /** Skip the snapshots that this policy would delete at once. */
   readonly policy?: ForgetPolicy | undefined;
+  /** The snapshots are no part of the site's history, so `latest` stays as it is. */
+  readonly areSetAside?: boolean | undefined;
   readonly tool: string;
   readonly dryRun?: boolean | undefined;
   /** Write a checkpoint after this many bytes, so that a killed copy can resume. */
@@ -113,7 +115,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   const chosen = new Set([...missing, ...there].map(({ id }) => id));
   const newest = newestCover((await target.snapshots()).filter(({ id }) => chosen.has(id))).items;
   const streams = [...mergeEntries(await Array.fromAsync(readableSnapshots(target, newest))).values()];
-  await keepLatest(run, target, { streams, tool: options.tool });
+  if (!options.areSetAside) await keepLatest(run, target, { streams, tool: options.tool });
   await copied.finish();
   if (options.snapshots?.includes("latest") ?? true) {
     const since = options.policy ? clockOf(options).now() - (options.policy.momentsMs ?? defaultMomentsMs) : 0;

@@ -19,6 +19,8 @@ export interface ListedSnapshot extends Pick<Snapshot, "id" | "shard" | "finishe
   readonly messages?: number | undefined;
   /** The streams whose backup differs from what the server had, as a later backup found. */
   readonly differing: readonly string[];
+  /** It is of other servers, and no part of the site's history. */
+  readonly isSetAside: boolean;
 }
 
 export interface SnapshotList {
@@ -40,7 +42,9 @@ export async function listSnapshots(repository: Repository, named: readonly stri
   const differencesOf = await readDifferences(repository);
   const snapshots: ListedSnapshot[] = [];
   const damaged: string[] = [];
-  const reading = readableSnapshots(repository, await repository.snapshots(), ({ id }) => damaged.push(id));
+  const setAside = new Set((await repository.setAsideSnapshots()).map(({ id }) => id));
+  const { withSetAside } = repository;
+  const reading = readableSnapshots(withSetAside, await withSetAside.snapshots(), ({ id }) => damaged.push(id));
   for await (const { id, shard, finished, addedBytes, ...whole } of reading) {
     const streams = whole.streams.filter((one) => names.length === 0 || (isMeant(one) && one.vanishedAt === null));
     const unexpected = whole.unexpected.filter(isMeant);
@@ -55,6 +59,7 @@ export async function listSnapshots(repository: Repository, named: readonly stri
       addedBytes,
       unexpected,
       differing,
+      isSetAside: setAside.has(id),
     });
   }
   const restores = await readRestores(repository);

@@ -13,6 +13,10 @@ export type AlarmKind =
   | "no-access"
   /** The system account sees streams in accounts that the agent does not back up. */
   | "not-covered"
+  /** A person has to say which site some servers are. */
+  | "site"
+  /** The agent's environment gives a key, and a repository is not encrypted. */
+  | "unencrypted"
   | "slow-restore"
   | "damaged"
   /** Backups need objects that the store has moved to an archive tier. */
@@ -61,6 +65,9 @@ export interface Alarm {
   /** It ends then; null: when its reason is gone. */
   readonly until: string | null;
 }
+
+/** Whether only the agent can tell if the alarm still holds. Other readers take its last word. Pure. */
+export const isSeenByAgent = ({ kind }: Pick<Alarm, "kind">): boolean => kind === "cluster" || kind === "unencrypted";
 
 /** Why some work failed, and what to do about it. */
 export interface Failure {

@@ -6,11 +6,20 @@ import { ageOf, isInFuture } from "../../repository/snapshots/times.ts";
 import { timeText } from "../../text/text.ts";
 import { spanText } from "../../time/duration.ts";
 import { newestTime } from "../../time/newest-time.ts";
-import { type Alarm, type AlarmChanges, causedBy, overdue, overdueSince, type RaisedAlarm } from "./alarm.ts";
+import {
+  type Alarm,
+  type AlarmChanges,
+  causedBy,
+  isSeenByAgent,
+  overdue,
+  overdueSince,
+  type RaisedAlarm,
+} from "./alarm.ts";
 import type { NewStream, RepositoryFacts } from "./facts.ts";
 import { contentAlarms, historyAlarms } from "./history-alarms.ts";
 import { streamsWithoutBackup } from "./new-streams.ts";
 import type { RepositoryOverview, StreamOverview } from "./overview.ts";
+import { questionAlarm } from "./question-alarm.ts";
 import { sharedAlarms } from "./shared-alarms.ts";
 import { siteAlarms } from "./site-alarms.ts";
 import { type CauseOf, causesOf, followingAlarms, stalledStreams } from "./stalled-streams.ts";
@@ -27,7 +36,11 @@ export function alarmsOf(
   whereabouts: (account: string | null) => Whereabouts = () => nowhere,
 ): readonly Alarm[] {
   const { targets } = facts.newest;
-  if (targets === undefined) return [];
+  const questions = (facts.standing?.questions ?? []).map(questionAlarm).map((alarm) => {
+    // Their commands need no server, and name their sites.
+    return { ...alarm, hint: withWhereabouts(alarm.hint, { ...nowhere, repository: whereabouts(null).repository }) };
+  });
+  if (targets === undefined || facts.standing?.retired) return questions;
   const now = Date.parse(overview.at);
   const stalled = stalledStreams(facts, overview);
   const causeOf = causesOf(facts, stalled);
@@ -62,8 +75,7 @@ export function alarmsOf(
     ...unfinishedAlarms(facts),
     ...historyAlarms(facts, overview),
     ...contentAlarms(facts, overview),
-    // Only the agent sees the cluster.
-    ...(facts.newest.alarms?.content.lasting ?? []).filter(({ kind }) => kind === "cluster"),
+    ...(facts.newest.alarms?.content.lasting ?? []).filter(isSeenByAgent),
   ];
   // `relight status` may know only the repository. The agent has left the flags that lead to the servers.
   const servers = new Map(facts.newest.alarms?.content.servers?.map(({ account, ...flags }) => [account, flags]));
@@ -71,9 +83,10 @@ export function alarmsOf(
     const own = whereabouts(account);
     return own.connection.length > 0 ? own : { ...own, ...servers.get(account) };
   };
-  return [...alarms, ...followingAlarms(facts, overview, stalled, alarms)]
+  const ofBackups = [...alarms, ...followingAlarms(facts, overview, stalled, alarms)]
     .map((alarm) => namedAlarm(alarm, facts.site?.names))
     .map((alarm) => ({ ...alarm, hint: withWhereabouts(alarm.hint, whereaboutsOf(alarm.account)) }));
+  return [...questions, ...ofBackups];
 }
 
 /** Puts names in the place of keys where people read them. Pure. */

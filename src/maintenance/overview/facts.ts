@@ -7,6 +7,7 @@ import { readUnderWay } from "../../repository/restores/restores-under-way.ts";
 import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { type LateShard, lateShards } from "../../repository/runs/late-shards.ts";
 import { listSiteRecords } from "../../repository/sites/site-records.ts";
+import { type SiteStanding, StandingReader } from "../../repository/sites/site-standing.ts";
 import { keyOf, lastRuns, mergeEntries, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
 import { newestCover } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
@@ -156,6 +157,7 @@ export interface RepositoryFacts extends FollowedFacts {
   readonly drills: ReadonlyMap<string, StreamDrills>;
   /** Undefined if no backup and no agent has asked the system account. */
   readonly site?: SiteFacts | undefined;
+  readonly standing?: SiteStanding | undefined;
   /** What commands have left undone, in a repository that no agent has worked on. */
   readonly withoutAgent?: { readonly shards: readonly LateShard[]; readonly faults: readonly SiteFault[] } | undefined;
   /** Undefined unless the agents are shards. */
@@ -200,10 +202,12 @@ const isOfAgent = (kind: string): kind is keyof AgentReports =>
 export class FactReader {
   readonly #repository: Repository;
   readonly #shards: ShardReader;
+  readonly #standing: StandingReader;
   #known = new Map<string, unknown>();
 
   constructor(repository: Repository) {
     this.#repository = repository;
+    this.#standing = new StandingReader(repository);
     this.#shards = new ShardReader(repository.store);
   }
 
@@ -261,6 +265,7 @@ export class FactReader {
       drills,
       newest,
       site,
+      standing: await this.#standing.read(),
       withoutAgent: targets
         ? undefined
         : { shards: await lateShards(repository, now), faults: faultsOfRuns(snapshots) },

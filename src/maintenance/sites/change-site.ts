@@ -7,6 +7,7 @@ import { heldSnapshots } from "../../repository/retention/holds.ts";
 import { noteUnwanted } from "../../repository/retention/unwanted.ts";
 import { siteNamed, sitesWithBackups } from "../../repository/sites/pick-sites.ts";
 import { readSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
+import { openQuestions, undecided } from "../../repository/sites/site-questions.ts";
 import { tryDelete } from "../../repository/store/deletions.ts";
 import { listOwn } from "../../repository/store/object-names.ts";
 import { isOfAllSites } from "../../repository/store/site-folder.ts";
@@ -27,8 +28,9 @@ export async function renameSite(
         hint: "Choose another name.",
       });
     }
-    const stays = site.stays.map(({ formerName: _name, ...stay }) => stay);
-    if (!dryRun) await writeSite(repository, { ...site, name: newName, isNamed: true, stays });
+    // A name answers whether the site is a new one, and what it is called. It decides no claim.
+    const question = site.question?.kind === "claim" ? site.question : undefined;
+    if (!dryRun) await writeSite(repository, { ...site, name: newName, isNamed: true, question });
   });
 }
 
@@ -50,7 +52,7 @@ const atOnce = 8;
 
 /**
  * Deletes all backups of a site. Throws SITE_NOT_FOUND, WRONG_KEY for a write-only key, USAGE for the last site with
- * backups and for one with held snapshots, and the store's errors.
+ * backups and for one with held snapshots, SITE_UNDECIDED, and the store's errors.
  */
 export async function removeSite(
   { signal }: Context,
@@ -60,10 +62,12 @@ export async function removeSite(
   const { name, dryRun, agree } = request;
   const sites = await readSites(repository);
   const site = siteNamed(sites, name);
-  const own = repository.ofSite({ ...site, aside: undefined });
+  const own = repository.ofSite({ ...site, aside: undefined, setAside: undefined });
   const list = async (): Promise<readonly StoredObject[]> =>
     (await listOwn(own.store, "")).filter((object) => !isOfAllSites(object.name));
   const [objects, snapshots] = await Promise.all([list(), own.snapshots()]);
+  const claim = openQuestions(sites, site).find(({ asker, displacedAt }) => asker !== site || displacedAt);
+  if (claim) throw undecided(claim, `removing ${name}`);
   if (snapshots.length > 0) await refuseLoss(own, site, await sitesWithBackups(repository, sites));
   const removal = { snapshots: snapshots.length, bytes: objects.reduce((sum, one) => sum + one.bytes, 0), kept: 0 };
   if (dryRun) return removal;
@@ -71,7 +75,7 @@ export async function removeSite(
   const deleteAll = (some: readonly StoredObject[]): Promise<void> =>
     inParallel(some, atOnce, async (object) => {
       signal?.throwIfAborted();
-      await tryDelete(own.store, object.name);
+      await tryDelete(own.deleting, object.name);
     });
   // No snapshot may be left without its packs, neither by a kill nor by a lock.
   await deleteAll(objects.filter((object) => object.name.startsWith("snapshots/")));

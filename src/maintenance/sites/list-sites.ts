@@ -2,6 +2,7 @@ import type { SeenServer } from "../../jetstream/seen-server.ts";
 import { isUnseen } from "../../repository/known-site.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readSites } from "../../repository/sites/site-list.ts";
+import { type OpenQuestion, openQuestions } from "../../repository/sites/site-questions.ts";
 import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import { siteFolder } from "../../repository/store/site-folder.ts";
 import { readAhead } from "../../system/in-parallel.ts";
@@ -19,11 +20,14 @@ export interface SiteRow {
 }
 
 /** Oldest first. Servers that have only got a restore are among them. Throws the repository's read errors. */
-export async function listSites(repository: Repository): Promise<readonly SiteRow[]> {
-  const sites = (await readSites(repository)).filter(({ ended, stays }) => ended !== "removed" && stays.length > 0);
+export async function listSites(
+  repository: Repository,
+): Promise<{ readonly sites: readonly SiteRow[]; readonly questions: readonly OpenQuestion[] }> {
+  const known = await readSites(repository);
+  const sites = known.filter(({ ended, stays }) => ended !== "removed" && stays.length > 0);
   const rows = readAhead(sites, 4, async (site): Promise<SiteRow> => {
     const own = repository.ofSite(site);
-    const [snapshots, entries] = await Promise.all([own.snapshots(), latestEntries(own)]);
+    const [snapshots, entries] = await Promise.all([own.withSetAside.snapshots(), latestEntries(own)]);
     return {
       name: site.name,
       folder: siteFolder(site.number),
@@ -33,5 +37,5 @@ export async function listSites(repository: Repository): Promise<readonly SiteRo
       lastBackup: isUnseen(site) ? null : (snapshots.at(-1)?.time.toISOString() ?? null),
     };
   });
-  return await Array.fromAsync(rows);
+  return { sites: await Array.fromAsync(rows), questions: openQuestions(known) };
 }

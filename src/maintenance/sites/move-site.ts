@@ -1,15 +1,27 @@
 import type { AccountSource } from "../../backup/repository/accounts-of-run.ts";
 import { mayHaveMoved } from "../../backup/site/first-backup.ts";
-import { identifySite } from "../../backup/site/identify-site.ts";
-import { serversText } from "../../jetstream/seen-server.ts";
+import { timeOfStay } from "../../backup/site/identify-site.ts";
+import { LiveSite } from "../../backup/site/live-site.ts";
+import { SiteMatcher } from "../../backup/site/match-site.ts";
+import { leavingOthers } from "../../backup/site/stays.ts";
+import { restoresFrom, takeServers } from "../../backup/site/take-servers.ts";
+import { RelightError } from "../../errors.ts";
+import { type SeenServer, serversText } from "../../jetstream/seen-server.ts";
+import { currentServers, isStillThere, type KnownSite, type Stay } from "../../repository/known-site.ts";
+import { listLog } from "../../repository/log/log-names.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { siteNamed } from "../../repository/sites/pick-sites.ts";
-import { hasBackups, readSites } from "../../repository/sites/site-list.ts";
-import type { Context } from "../../system/context.ts";
+import { hasBackups, noteGuessedSites, readSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
+import { claimOf } from "../../repository/sites/site-questions.ts";
+import type { SetAside } from "../../repository/store/set-aside.ts";
+import { type Context, clockOf } from "../../system/context.ts";
 import { nameList } from "../../text/text.ts";
+import { dismissClaims } from "./keep-site.ts";
 
 export interface MoveRequest {
   readonly name: string;
+  /** The new servers, or the name of the site in which they have been backed up. */
+  readonly to: AccountSource | string;
   readonly dryRun: boolean;
   /** Asked if something speaks against the move. It throws to refuse. */
   readonly agree: (doubt: string) => Promise<void>;
@@ -20,30 +32,119 @@ export interface MovedSite {
   readonly servers: string;
   /** The sites with backups that these servers were taken for. */
   readonly replaced: readonly string[];
+  /** How many snapshots other servers have made as this site since they displaced these. They are set aside. */
+  readonly setAside: number;
 }
 
-/** Says that a site lives on these servers from now on. Throws SITE_NOT_FOUND, and what `identifySite` throws. */
-export async function moveSite(
-  context: Context,
-  repository: Repository,
-  source: AccountSource,
-  { name, dryRun, agree }: MoveRequest,
-): Promise<MovedSite> {
-  const site = siteNamed(await readSites(repository), name);
-  const plan = await identifySite(context, repository, source, { name, isMove: true, dryRun: true });
-  const { holders = [], refuted } = plan;
+interface MovePlan {
+  readonly site: KnownSite;
+  readonly servers: readonly SeenServer[];
+  /** The other sites that the servers are known as. */
+  readonly holders: readonly KnownSite[];
+  /** The stays of `site` that may have been those of these servers. */
+  readonly own: readonly Stay[];
+  /** From this time on, the site's snapshots are set aside. */
+  readonly asideFrom: string | undefined;
+  readonly isRefuted: boolean;
+}
+
+/**
+ * Says that a site lives on these servers from now on, and on no others. It deletes nothing, and a killed call is
+ * finished by the next one. Throws SITE_NOT_FOUND, USAGE, and the store's errors.
+ */
+export async function moveSite(context: Context, repository: Repository, request: MoveRequest): Promise<MovedSite> {
+  const { name, to, dryRun, agree } = request;
+  await using live = typeof to === "string" ? undefined : new LiveSite(context, to);
+  const planOf = (sites: readonly KnownSite[]): Promise<MovePlan> =>
+    planMove(context, repository, sites, siteNamed(sites, name), live ?? siteNamed(sites, String(to)));
+  const plan = await planOf(await readSites(repository));
+  const { site, holders, asideFrom = "~" } = plan;
   const has = await Array.fromAsync(holders, (one) => hasBackups(repository, one));
   const moved = {
     servers: serversText(plan.servers),
     replaced: holders.filter((_, at) => has[at]).map((one) => one.name),
+    setAside: (await repository.ofSite(site).snapshots()).filter(({ time }) => time.toISOString() >= asideFrom).length,
   };
   if (dryRun) return moved;
-  const named = holders.filter(({ isNamed }) => isNamed).map((one) => one.name);
-  if (named.length > 0) await agree(`These servers are site ${nameList(named)}, whose backups would end.`);
-  else if (refuted.length > 0) await agree(`These servers had other streams while ${name} was backed up.`);
-  else if (holders[0] && !(await mayHaveMoved(repository, site, { site: holders[0], refuted }))) {
-    await agree(`${name} was backed up on its old servers while these were running.`);
-  }
-  await identifySite(context, repository, source, { name, isMove: true });
+  const doubt = await doubtOf(repository, plan);
+  if (doubt) await agree(doubt);
+  await withSites(repository, async (sites) => move(context, repository, sites, await planOf(sites)));
   return moved;
+}
+
+async function planMove(
+  context: Context,
+  repository: Repository,
+  sites: readonly KnownSite[],
+  site: KnownSite,
+  to: LiveSite | KnownSite,
+): Promise<MovePlan> {
+  const servers = to instanceof LiveSite ? to.servers : currentServers(to);
+  if (servers.length === 0 || (!(to instanceof LiveSite) && to.ended)) {
+    throw new RelightError("USAGE", "those servers are not known any more", {
+      hint: "Leave out --to, and connect to them.",
+    });
+  }
+  const matcher = to instanceof LiveSite ? new SiteMatcher(context, repository, to) : undefined;
+  const matches = (await matcher?.best(sites, site.number)) ?? [];
+  const best = matches.length === 1 ? matches[0] : undefined;
+  const holders = sites.filter(
+    (one) => one !== site && !one.ended && (isStillThere(one, servers) || (best?.kind === "site" && best.site === one)),
+  );
+  const isThere = isStillThere(site, servers);
+  const match = isThere ? undefined : await matcher?.judge(site);
+  const claim = holders.map((one) => claimOf(sites, one)).find((one) => one?.other === site);
+  const displacedAt = isThere ? undefined : (claim?.displacedAt ?? match?.displacedAt);
+  // A restore that has brought the site's backups to these servers has made them their history too.
+  const restores = (await Array.fromAsync(holders, (one) => restoresFrom(repository, site, one))).flat();
+  const isFailback = restores.some(({ copyOf }) => copyOf === undefined);
+  const isRecognised = isThere || (best?.kind === "site" && best.site === site && best.kinship?.kind !== "nothing");
+  return {
+    site,
+    servers: [...holders.filter((one) => isStillThere(one, servers)).flatMap(currentServers), ...servers],
+    holders,
+    own: site.stays.filter(({ since }) => (displacedAt ? since < displacedAt : isRecognised)),
+    asideFrom: isFailback ? undefined : displacedAt,
+    isRefuted: matcher?.refuted.includes(site) === true,
+  };
+}
+
+async function doubtOf(repository: Repository, { site, holders, isRefuted }: MovePlan): Promise<string | undefined> {
+  // Whoever answers a claim has read what speaks against it.
+  if (holders.some(({ question }) => question?.kind === "claim" && question.site === site.id)) return undefined;
+  const named = holders.filter(({ isNamed }) => isNamed).map(({ name }) => name);
+  if (named.length > 0) return `These servers are site ${nameList(named)}, whose backups would end.`;
+  if (isRefuted) return `These servers had other streams while ${site.name} was backed up, or it has left them.`;
+  const [holder] = holders;
+  if (holder === undefined || (await mayHaveMoved(repository, site, { site: holder, refuted: [] }))) return undefined;
+  return `${site.name} was backed up on its old servers while these were running.`;
+}
+
+async function move(context: Context, repository: Repository, sites: readonly KnownSite[], plan: MovePlan) {
+  const { servers, holders, own, asideFrom } = plan;
+  const since = await timeOfStay(repository, plan.site);
+  const span = asideFrom && (await spanSince(context, repository.ofSite(plan.site), asideFrom));
+  const site: KnownSite = {
+    ...leavingOthers(plan.site, { since, servers }, own),
+    setAside: span ? [...(plan.site.setAside ?? []), span] : plan.site.setAside,
+    ended: undefined,
+    isDormant: undefined,
+    question: undefined,
+  };
+  await noteGuessedSites(repository, sites, site);
+  await writeSite(repository, site);
+  for (const holder of holders) await takeServers(repository, site, holder);
+  await dismissClaims(repository, await readSites(repository), site);
+}
+
+/** Some stores tell whole seconds, and the next backup must be dated after the span. */
+const clockStepMs = 1_100;
+
+async function spanSince(context: Context, repository: Repository, from: string): Promise<SetAside> {
+  await clockOf(context).sleep(clockStepMs, context.signal);
+  context.signal?.throwIfAborted();
+  const until = (await repository.store.now()).toISOString();
+  const logs = Map.groupBy((await listLog(repository.store)).objects, ({ writer }) => writer);
+  const writers = [...logs].flatMap(([writer, [first]]) => (first && first.from >= Date.parse(from) ? writer : []));
+  return { from, until, writers };
 }

@@ -125,7 +125,7 @@ export async function forgetSnapshots(
   );
   const locked = new Set<SnapshotName>();
   for (const { snapshot } of wanted.decisions.filter(({ reasons }) => reasons.length === 0)) {
-    if (needed.has(snapshot.id) || !(await tryDelete(catalogue.store, snapshot.name))) locked.add(snapshot);
+    if (needed.has(snapshot.id) || !(await tryDelete(catalogue.deleting, snapshot.name))) locked.add(snapshot);
   }
   const names = [...keptLog, ...[...locked].map(({ name }) => name)];
   await noteUnwanted(catalogue, { names, by: policy.only ? "person" : "policy" });

@@ -55,7 +55,7 @@ export async function releaseSnapshot(
     throw new RelightError("SNAPSHOT_NOT_FOUND", message, { hint });
   }
   if (dryRun) return id;
-  await catalogue.store.delete(`${prefix}${id}`).catch((cause: unknown) => {
+  await catalogue.deleting.delete(`${prefix}${id}`).catch((cause: unknown) => {
     if (!isRelightError(cause, "DELETION_REFUSED")) throw cause;
     throw new RelightError(cause.code, `${id} is still held. ${cause.message}`, { cause, hint: cause.hint });
   });

@@ -51,7 +51,7 @@ export const defaultGraceMs = 24 * 3_600_000;
  * If reading the repository fails, it throws before it deletes anything: a damaged snapshot could need any pack.
  */
 export async function pruneRepository(
-  repository: Catalogue,
+  { withSetAside: repository }: Catalogue,
   { graceMs, dryRun = false, onProgress }: PruneOptions,
 ): Promise<PruneResult> {
   if (!dryRun) await removeTruncatedObjects(repository);
@@ -74,7 +74,7 @@ export async function pruneRepository(
   const deleted: PackObject[] = [];
   const locked: PackObject[] = [];
   await inParallel(due, atOnce, async (pack) => {
-    ((await tryDelete(repository.store, pack.name)) ? deleted : locked).push(pack);
+    ((await tryDelete(repository.deleting, pack.name)) ? deleted : locked).push(pack);
     onProgress?.("packs", ++done, due.length);
   });
   // A note is obsolete when each of its packs is deleted or needed again.
@@ -135,7 +135,7 @@ export async function pruneSites(sites: readonly Catalogue[], options: PruneOpti
  * the repository fails.
  */
 export async function splitPacks(
-  repository: Catalogue,
+  { withSetAside: repository }: Catalogue,
   now: Date,
   onProgress?: PruneListener,
   unwanted: ReadonlySet<string> = new Set(),

@@ -24,7 +24,7 @@ export async function removeTruncatedObjects(catalogue: Catalogue, shard?: Shard
     const isWritten = note?.snapshot !== undefined && (await listOwn(catalogue.store, written)).length > 0;
     const isTruncated = isWritten && (await readUnlessTruncated(catalogue, written)) === undefined;
     // The note stays with a snapshot that the store keeps, so that a later run deletes both.
-    if (isTruncated && !(await tryDelete(catalogue.store, written))) continue;
+    if (isTruncated && !(await tryDelete(catalogue.deleting, written))) continue;
     // A note is obsolete once its snapshot exists.
     if (isWritten || note === undefined) await endNote(catalogue, name).catch(ignoring("FILE_SYSTEM", "STORE_DENIED"));
   }

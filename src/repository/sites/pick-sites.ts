@@ -4,10 +4,11 @@ import { suggested } from "../../hints/shell-command.ts";
 import { shareAddress } from "../../jetstream/seen-server.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { nameList } from "../../text/text.ts";
-import { isUnseen, type KnownSite, serversOf } from "../known-site.ts";
+import { currentServers, isUnseen, type KnownSite, serversOf } from "../known-site.ts";
 import type { Repository } from "../repository.ts";
 import { timeIn } from "../snapshots/times.ts";
 import { hasBackups, readSites } from "./site-list.ts";
+import { claimOf } from "./site-questions.ts";
 
 /** What says which site is meant, without a server. */
 export interface SiteChoice {
@@ -26,9 +27,10 @@ export async function sitesWithBackups(
 ): Promise<readonly KnownSite[]> {
   const all = known ?? (await readSites(repository));
   const sites = all.filter(({ ended }) => ended !== "removed");
-  if (sites.length === 1) return sites;
-  const has = await Array.fromAsync(readAhead(sites, 8, (site) => hasBackups(repository, site)));
-  const found = sites.filter((site, at) => has[at] && !isUnseen(site));
+  if (all.length === 1) return all;
+  // A backup may have ended in a site just after that was given up as empty.
+  const has = await Array.fromAsync(readAhead(all, 8, (site) => hasBackups(repository, site)));
+  const found = all.filter((site, at) => has[at] && !isUnseen(site));
   return found.length > 0 ? found : (sites.length > 0 ? sites : all).slice(0, 1);
 }
 
@@ -55,18 +57,36 @@ export async function pickSites(
 ): Promise<readonly KnownSite[]> {
   const known = given ?? (await readSites(repository));
   const named = site === undefined ? undefined : [siteNamed(known, site)];
+  const isId = snapshot !== "latest" && !timeIn(snapshot);
   // A whole id says more than a name, which may come from the environment.
-  if (named && !/^\d{8}T[\d.]+Z-[\da-f]{8,}$/.test(snapshot)) return named;
-  const sites = await sitesWithBackups(repository, known);
-  const isThere = (one: KnownSite): boolean => !one.ended && shareAddress(serversOf(one), [{ id: "", addresses }]);
-  if (sites.length > 1 && snapshot !== "latest" && !timeIn(snapshot)) {
-    const lists = await Array.fromAsync(readAhead(sites, 8, (one) => repository.ofSite(one).snapshots()));
-    const holders = sites.filter((_, at) => lists[at]?.some(({ id }) => id.includes(snapshot)));
+  const sites =
+    named && !/^\d{8}T[\d.]+Z-[\da-f]{8,}$/.test(snapshot) ? named : await sitesWithBackups(repository, known);
+  if (isId && (sites.length > 1 || sites[0]?.setAside)) {
+    const holders = (await Array.fromAsync(readAhead(sites, 8, (one) => viewWith(repository, one, snapshot)))).flat();
     if (holders.length > 0) return holders;
   }
-  const there = named ?? sites.filter(isThere);
+  const there = named ?? sitesAt(sites, addresses);
   return there.length > 0 ? there : sites;
 }
+
+/** The sites that are at one of these addresses now, or else those that have been. Pure. */
+export function sitesAt(sites: readonly KnownSite[], addresses: readonly string[]): readonly KnownSite[] {
+  const at = (serversIn: typeof serversOf): readonly KnownSite[] =>
+    sites.filter((site) => !site.ended && shareAddress(serversIn(site), [{ id: "", addresses }]));
+  return at(currentServers).length > 0 ? at(currentServers) : at(serversOf);
+}
+
+/** The site in a list of its own, if it has a snapshot with this part of an id. One that is set aside shows then. */
+async function viewWith(repository: Repository, site: KnownSite, part: string): Promise<readonly KnownSite[]> {
+  const own = repository.ofSite(site);
+  const isMeant = ({ id }: { readonly id: string }): boolean => id.includes(part);
+  if ((await own.snapshots()).some(isMeant)) return [site];
+  return (await own.setAsideSnapshots()).some(isMeant) ? [{ ...site, setAside: undefined }] : [];
+}
+
+/** Whether a command can mean a site that nobody has named. A claim takes `latest` from no site. Pure. */
+export const isInService = (site: KnownSite, known: readonly KnownSite[]): boolean =>
+  !site.ended && !site.isDormant && !claimOf(known, site);
 
 /** The one site that a choice means. Throws SITE_UNCLEAR, and what {@link pickSites} throws. */
 export async function pickSite(
@@ -74,11 +94,15 @@ export async function pickSite(
   choice: SiteChoice = {},
   known?: readonly KnownSite[],
 ): Promise<KnownSite> {
-  const sites = await pickSites(repository, choice, known);
-  const going = sites.filter(({ ended }) => !ended);
+  const all = known ?? (await readSites(repository));
+  const sites = await pickSites(repository, choice, all);
+  const going = sites.filter((site) => isInService(site, all));
   const [only, second] = going.length > 0 ? going : sites;
   if (only && !second) return only;
-  throw unclearSite(`the repository has several sites: ${nameList(going.map(({ name }) => name))}`, going);
+  throw unclearSite(`the repository has several sites: ${nameList(sites.map(({ name }) => name))}`, [
+    only as KnownSite,
+    ...sites.filter((one) => one !== only),
+  ]);
 }
 
 export const unclearSite = (message: string, sites: readonly KnownSite[]): RelightError =>

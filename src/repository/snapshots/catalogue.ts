@@ -51,6 +51,10 @@ export interface SnapshotOrder {
 /** The part of a repository that runs and prunes use: its lists of objects and its metadata. */
 export interface Catalogue {
   readonly store: Pick<Store, "list" | "listEnds" | "lookUp" | "delete" | "now" | "renewLocks" | "history" | "asOf">;
+  /** The only way to delete a snapshot, a hold or a pack. src/architecture.test.ts lists who may use it. */
+  readonly deleting: Pick<Store, "delete">;
+  /** The same site, with the snapshots that are set aside among the others. */
+  readonly withSetAside: Catalogue;
   /** Without it, the times of snapshots are never corrected. */
   readonly timeline?: SnapshotOrder;
   packs(): Promise<readonly PackObject[]>;

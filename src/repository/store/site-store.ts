@@ -1,4 +1,5 @@
-import { ignoring, isRelightError } from "../../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../../errors.ts";
+import { type HandedOver, isHandedOver, isSetAside, type SetAside } from "./set-aside.ts";
 import { isOfAllSites, siteFolder, withinSite } from "./site-folder.ts";
 import { type ByteRange, type Pace, putBrief, type Store, type StoredObject } from "./store.ts";
 
@@ -6,32 +7,23 @@ import { type ByteRange, type Pace, putBrief, type Store, type StoredObject } fr
 export interface SitePlace {
   /** Counts from 1. */
   readonly number: number;
-  /** Objects that another site has left in this one's folder, and that the store has not deleted yet. */
-  readonly aside?: SetAside | undefined;
+  /** Objects that 1.0.0 has copied to another site and could not delete here. They are hidden. */
+  readonly aside?: HandedOver | undefined;
+  /** What other servers have stored as this site. It is no part of the site's history. */
+  readonly setAside?: readonly SetAside[] | undefined;
   /** The sites whose backups were restored into this one. The note of a killed merge names packs of those. */
   readonly restoredFrom?: readonly number[] | undefined;
-}
-
-export interface SetAside {
-  readonly names: readonly string[];
-  /** The followers whose logs are meant. */
-  readonly writers: readonly string[];
-}
-
-/** Pure. */
-export function isSetAside({ names, writers }: SetAside): (name: string) => boolean {
-  const named = new Set(names);
-  return (name) => named.has(name) || (name.startsWith("logs/") && writers.includes(name.split("-")[1] ?? ""));
 }
 
 /**
  * The store as one site sees it: a repository of its own, which shares only the configuration, the keys and the list
  * of sites. So no command can mix two sites, and no release deletes what it does not know.
  */
-export function siteStore(store: Store, { number, aside, restoredFrom = [] }: SitePlace): Store {
+export function siteStore(store: Store, { number, aside, setAside = [], restoredFrom = [] }: SitePlace): Store {
   const { listEnds, lookUp, renewLocks, history, archive } = store;
   const folder = siteFolder(number);
-  const isHidden = aside ? isSetAside(aside) : () => false;
+  const isGone = aside && isHandedOver(aside);
+  const isHidden = (name: string): boolean => isGone?.(name) || isSetAside(setAside, name);
   const stored = (name: string): string => (isOfAllSites(name) ? name : folder + name);
   const outer = <One extends StoredObject>(object: One): One => ({ ...object, name: stored(object.name) });
   const inner = <One extends StoredObject>(object: One): One =>
@@ -51,9 +43,13 @@ export function siteStore(store: Store, { number, aside, restoredFrom = [] }: Si
     asOf: store.asOf,
     now: () => store.now(),
     list: async (prefix, after) => own(await store.list(listed(prefix), after && stored(after))),
-    // A short listing that lacks some names would pass for a whole one.
-    ...(listEnds &&
-      !aside && { listEnds: async (prefix, count) => own(await listEnds.call(store, stored(prefix), count)) }),
+    ...(listEnds && {
+      listEnds: async (prefix, count) => {
+        const ends = await listEnds.call(store, stored(prefix), count);
+        // A short listing that lacks some names would pass for a whole one.
+        return own(ends.some(({ name }) => isHidden(withinSite(name))) ? await store.list(stored(prefix)) : ends);
+      },
+    }),
     ...(lookUp && {
       lookUp: async (names) => {
         const found = await lookUp.call(store, names.map(stored));
@@ -66,7 +62,10 @@ export function siteStore(store: Store, { number, aside, restoredFrom = [] }: Si
         if (!bytes) throw error;
         return bytes;
       }),
-    put: (name, bytes, pace) => store.put(stored(name), bytes, pace),
+    put: async (name, bytes, pace) => {
+      if (name.startsWith("snapshots/") && isSetAside(setAside, name)) throw datedIntoSetAside(name);
+      await store.put(stored(name), bytes, pace);
+    },
     putBrief: (name, bytes) => putBrief(store, stored(name), bytes),
     delete: (name) => store.delete(stored(name)),
     ...(renewLocks && {
@@ -83,3 +82,8 @@ export function siteStore(store: Store, { number, aside, restoredFrom = [] }: Si
     },
   };
 }
+
+const datedIntoSetAside = (name: string): RelightError =>
+  new RelightError("STORE_FAILED", `${name} is dated in a time whose snapshots are set aside`, {
+    hint: "Check the clock of the repository's store.",
+  });

@@ -43,7 +43,7 @@ export interface VerifyOptions extends Context {
  * share of packs. Throws CANCELLED.
  */
 export async function verifyRepository(
-  repository: Repository,
+  { withSetAside: repository }: Repository,
   { share = 0, suspects, shard, signal, onRead }: VerifyOptions = {},
 ): Promise<VerifiedRepository> {
   const found = new Map<string, Finding>();

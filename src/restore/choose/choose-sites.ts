@@ -9,7 +9,15 @@ import type { KnownSite } from "../../repository/known-site.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { pickSites, type SiteChoice, unclearSite } from "../../repository/sites/pick-sites.ts";
 import { readSites } from "../../repository/sites/site-list.ts";
+import {
+  claimOf,
+  type OpenQuestion,
+  openQuestions,
+  questionHint,
+  undecided,
+} from "../../repository/sites/site-questions.ts";
 import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
+import { timeIn } from "../../repository/snapshots/times.ts";
 import type { Context } from "../../system/context.ts";
 import { nameList, shortNameList } from "../../text/text.ts";
 import type { IfExists } from "../plan/restore-plan.ts";
@@ -35,6 +43,10 @@ export interface Route {
   readonly mayBeMove: boolean;
   /** A person has named both, so the restore may change streams of the other site. */
   readonly areNamed: boolean;
+  /** The open claims to either site. */
+  readonly questions: readonly OpenQuestion[];
+  /** Set if one of them leaves open whose messages the site's backups have, or which site the servers are. */
+  readonly doubt: OpenQuestion | undefined;
 }
 
 export interface ChosenSites {
@@ -42,14 +54,12 @@ export interface ChosenSites {
   readonly repository: Repository;
   /** Undefined if the repository is empty. */
   readonly route: Route | undefined;
-  /** Set if one site has just turned out to be two. */
-  readonly parted?: FoundSite["parted"];
 }
 
 /**
  * Chooses whose backups a restore takes: the named site's, the only one's, or those of the servers' own site. It notes
- * the servers, so that their first backup is not taken for one of that site. Throws SITE_UNCLEAR, SITE_NOT_FOUND, and
- * what `identifySite` throws.
+ * the servers, so that their first backup is not taken for one of that site. Throws SITE_UNCLEAR, SITE_NOT_FOUND,
+ * SITE_UNDECIDED, and what `identifySite` throws.
  */
 export async function chooseSites(
   context: Context,
@@ -62,40 +72,56 @@ export async function chooseSites(
   const open = same ? [same] : await pickSites(repository, choice, known);
   const going = await withStreams(
     repository,
-    open.filter(({ ended }) => !ended),
+    open.filter((site) => !site.ended && (open.length === 1 || !claimOf(known, site))),
   );
   let [from] = (going.length > 0 ? going : open) as [KnownSite];
   if (from.version === 0 && from.stays.length === 0) return { repository: repository.ofSite(from), route: undefined };
   const identify = (request: SiteRequest): Promise<FoundSite> =>
-    identifySite(context, repository, servers, { ...request, name });
-  if (going.length > 1) {
-    const found = await identify({ dryRun: true });
-    const own = going.find(({ number }) => number === found.site.number);
-    if (!own) {
-      const names = nameList(going.map((site) => site.name));
-      throw unclearSite(
-        `the repository has the sites ${names}, and ${serversText(found.servers)} is none of them`,
-        going,
-      );
-    }
-    from = own;
-  }
+    identifySite(context, repository, servers, { ...request, name, purpose: "restore" });
+  if (going.length > 1) from = ownOrOnly(going, await identify({ dryRun: true }));
   const request = { preferred: from.number, restoredFrom: from.number, dryRun: dryRun || !!repository.store.asOf };
   // A restore needs no more than to read the repository.
   const found =
     (await identify(request).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"))) ??
     (await identify({ ...request, dryRun: true }));
-  const { site: to, parted } = found;
-  from = [to, parted?.kept].find((site) => site?.number === from.number) ?? from;
+  const { site: to, sites } = found;
+  const isById = choice.snapshot !== undefined && choice.snapshot !== "latest" && !timeIn(choice.snapshot);
+  const rival = openQuestions(sites, from).find(({ other, hasRunAllAlong }) => other?.id === from.id && hasRunAllAlong);
+  if (rival && !isById) throw await unclearLatest(repository, rival, from);
   const isAcross = to.number !== from.number;
+  if (!isAcross) from = { ...to, setAside: from.setAside };
   const others = going.filter(({ number }) => number !== from.number).map((site) => site.name);
   const mayBeMove = isAcross && !to.isNamed && (await mayHaveMoved(repository, from, found));
   const areNamed = name !== undefined && choice.site !== undefined;
-  return {
-    repository: repository.ofSite(from, to),
-    route: { from: from.name, to: to.name, servers: serversText(found.servers), isAcross, others, mayBeMove, areNamed },
-    parted,
-  };
+  const questions = openQuestions(sites, from).filter(({ kind }) => kind === "claim");
+  // A claimant's own backups are of its own servers only.
+  const doubt = isAcross
+    ? claimOf(sites, to)
+    : questions.find(({ other, displacedAt }) => other?.id === to.id && displacedAt);
+  const route = { from: from.name, to: to.name, servers: serversText(found.servers), isAcross, others };
+  return { repository: repository.ofSite(from, to), route: { ...route, mayBeMove, areNamed, questions, doubt } };
+}
+
+/** Throws SITE_UNCLEAR. */
+function ownOrOnly(going: readonly KnownSite[], { site, servers }: FoundSite): KnownSite {
+  const [only, second] = going.filter(({ isDormant }) => !isDormant);
+  const claimed = site.question?.kind === "claim" ? site.question.site : undefined;
+  const chosen =
+    going.find(({ id, number }) => number === site.number || id === claimed) ?? (second ? undefined : only);
+  if (chosen) return chosen;
+  const names = nameList(going.map(({ name }) => name));
+  throw unclearSite(`the repository has the sites ${names}, and ${serversText(servers)} is none of them`, going);
+}
+
+/** Both sets of servers have run side by side, and each has had the site's `latest`. */
+async function unclearLatest(repository: Repository, claim: OpenQuestion, site: KnownSite): Promise<RelightError> {
+  const [first, second] = await Array.fromAsync(
+    [site, claim.asker],
+    async (one) => (await repository.ofSite(one).snapshots({ newest: true })).at(-1)?.id ?? "none",
+  );
+  const { message, context } = undecided(claim, "a restore of `latest` or of a time");
+  const hint = hintWith`Restore a snapshot by its id: the newest of the first is ${first ?? ""}, that of the second ${second ?? ""}. ${questionHint(claim)}`;
+  return new RelightError("SITE_UNDECIDED", message, { context, hint });
 }
 
 /** An agent may have backed up new servers while they were still empty. Those have nothing to restore. */
@@ -106,9 +132,10 @@ async function withStreams(repository: Repository, sites: readonly KnownSite[]):
 }
 
 /** Whether a restore must leave the streams alone that the servers have. Pure. */
-export const isGuarded = (route: Route | undefined): route is Route => route?.isAcross === true && !route.areNamed;
+export const isGuarded = (route: Route | undefined): route is Route =>
+  route !== undefined && (route.isAcross ? !route.areNamed : route.doubt !== undefined);
 
-/** Throws SITE_MISMATCH if a restore would change live streams with another site's backups, and nobody has said so. */
+/** Throws what {@link acrossSites} returns if a restore would change live streams with another site's backups, and nobody has said so. */
 export async function refuseAcrossSites(
   route: Route | undefined,
   ifExists: IfExists,
@@ -121,7 +148,8 @@ export async function refuseAcrossSites(
 }
 
 /** `what`: "an undo", "a merge into ORDERS". */
-export function acrossSites({ from, to, servers, mayBeMove }: Route, what: string): RelightError {
+export function acrossSites({ from, to, servers, mayBeMove, doubt }: Route, what: string): RelightError {
+  if (doubt) return undecided(doubt, what);
   const move = hintWith` Only if these servers have replaced ${from}, first run: ${suggested`relight site move ${from}`}`;
   const message = `${what} is refused: the backups are of site ${from}, and ${servers} is another site`;
   return new RelightError("SITE_MISMATCH", message, {

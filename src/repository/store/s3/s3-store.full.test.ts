@@ -82,7 +82,7 @@ describe("a store in an S3 bucket", () => {
     await server.lock(Bucket, 2);
     assert.ok((await pruneRepository(repository, { graceMs: 0 })).renewedLocks > needed.size);
 
-    for (const pack of needed) await repository.store.delete(`packs/${pack}`);
+    for (const pack of needed) await repository.deleting.delete(`packs/${pack}`);
     const { DeleteMarkers = [] } = await client.send(new ListObjectVersionsCommand({ Bucket, Prefix: "packs/" }));
     for (const { Key, VersionId } of DeleteMarkers) {
       if (needed.has(Key?.slice("packs/".length) ?? "")) {

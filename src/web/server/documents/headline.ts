@@ -1,6 +1,7 @@
 import { shellCommand } from "../../../hints/shell-command.ts";
 import type { Alarm } from "../../../maintenance/overview/alarm.ts";
 import type { OverviewTotal } from "../../../maintenance/overview/overview.ts";
+import type { KnownSite } from "../../../repository/known-site.ts";
 import { groupDigits, shortNameList } from "../../../text/text.ts";
 import { dayWords, spanText } from "../../../time/duration.ts";
 import { titleOf, unreadableTitle } from "../../problems.ts";
@@ -77,6 +78,14 @@ export function headline(facts: HeadlineFacts): readonly string[] {
     ...(restoring.length > 0 ? restoringWords(restoring) : []),
   ];
 }
+
+/** For a site whose backups a person's decision has ended. Pure. */
+export const retiredHeadline = ({ name, ended }: KnownSite): readonly string[] => [
+  ended
+    ? `Site ${name} has ended: another site has moved onto its servers.`
+    : `Site ${name} has had no backup since its claim to another site was dismissed.`,
+  "No backup of it is due. Its snapshots stay until somebody removes the site.",
+];
 
 function restoringWords(streams: readonly string[]): readonly string[] {
   const command = shellCommand`relight undo ${streams.length > 1 ? undefined : streams[0]}`;

@@ -14,11 +14,12 @@ import { shardText } from "../../../repository/snapshots/shard.ts";
 import { dayMs, hourMs } from "../../../time/duration.ts";
 import { newestTime } from "../../../time/newest-time.ts";
 import type { AlarmRow, BackupPoint, OverviewDocument, PageState, SessionDocument, StreamRow } from "../api.ts";
-import { headline } from "./headline.ts";
+import { headline, retiredHeadline } from "./headline.ts";
 import { shardRows } from "./shard-rows.ts";
 
 /** Worst first: what is lost already, then what could be, then what is only due. */
 const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly note: string }>> = {
+  site: { state: "wrong", note: "" },
   history: { state: "wrong", note: "lost messages" },
   cluster: { state: "wrong", note: "" },
   damaged: { state: "wrong", note: "its backup is damaged" },
@@ -29,6 +30,7 @@ const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly no
   "no-access": { state: "wrong", note: "its account cannot be read" },
   "stream-not-backed-up": { state: "wrong", note: "not backed up in time" },
   "failed-drill": { state: "wrong", note: "did not come back in the last drill" },
+  unencrypted: { state: "wrong", note: "" },
   "no-locks": { state: "wrong", note: "" },
   "not-followed": { state: "late", note: "following is stuck" },
   "not-covered": { state: "late", note: "" },
@@ -110,6 +112,7 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const missed = (facts.withoutAgent?.shards ?? [])
     .filter(({ isOverdue }) => isOverdue)
     .map(({ shard }) => ({ shard: shardText(shard), state: "wrong" as const }));
+  const retired = worst || trouble ? undefined : facts.standing?.retired;
   const isWhole = total !== null && withoutBackup.length + stopped.length + unseen.length === 0;
   return {
     at,
@@ -120,22 +123,24 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     streams,
     shards,
     trouble: trouble ? { code: trouble.code, message: trouble.message, hint: trouble.hint } : null,
-    headline: headline({
-      now,
-      alarms,
-      total,
-      isUnreadable: trouble !== undefined,
-      safe,
-      withoutBackup,
-      deleted,
-      mayNotRestore,
-      restoring: facts.merging
-        .filter((one) => !unfinished.has(keyOf(one)))
-        .map(({ account, stream }) => keyOf({ account: nameOf(account), stream })),
-      stopped: [...stopped, ...missed],
-      unseen,
-    }),
-    state: trouble ? "wrong" : (worst?.state ?? (isWhole ? "safe" : "late")),
+    headline: retired
+      ? retiredHeadline(retired)
+      : headline({
+          now,
+          alarms,
+          total,
+          isUnreadable: trouble !== undefined,
+          safe,
+          withoutBackup,
+          deleted,
+          mayNotRestore,
+          restoring: facts.merging
+            .filter((one) => !unfinished.has(keyOf(one)))
+            .map(({ account, stream }) => keyOf({ account: nameOf(account), stream })),
+          stopped: [...stopped, ...missed],
+          unseen,
+        }),
+    state: trouble ? "wrong" : (worst?.state ?? (isWhole || retired ? "safe" : "late")),
   };
 }
 

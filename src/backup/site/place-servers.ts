@@ -1,0 +1,146 @@
+import { RelightError } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
+import { compareNames, type SeenServer, serversText, shareAddress } from "../../jetstream/seen-server.ts";
+import { isStillThere, type KnownSite, serversOf } from "../../repository/known-site.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { isInService, unclearSite } from "../../repository/sites/pick-sites.ts";
+import { hasBackups } from "../../repository/sites/site-list.ts";
+import { claimOf } from "../../repository/sites/site-questions.ts";
+import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
+import { nameList } from "../../text/text.ts";
+import { isKnown, type Match, type SiteMatcher } from "./match-site.ts";
+import { isRelated } from "./site-kinship.ts";
+import { restoresFrom } from "./take-servers.ts";
+
+/** Where some servers belong. Without `own`, they get a new site. */
+export interface Placement {
+  readonly own?: Match | undefined;
+  /** The name that a person gives to their site. */
+  readonly name?: string | undefined;
+  /** Another site that they claim to be. */
+  readonly claim?: Match | undefined;
+  /** Another site that they resemble, although they have a name of their own. */
+  readonly lookalike?: KnownSite | undefined;
+  /** The site without backups that a restore has made for them, and that `own` replaces. */
+  readonly replaced?: KnownSite | undefined;
+}
+
+export interface Search {
+  readonly repository: Repository;
+  readonly sites: readonly KnownSite[];
+  readonly servers: readonly SeenServer[];
+  readonly matcher: SiteMatcher;
+  /** What a person calls the servers. */
+  readonly name: string | undefined;
+  /** The number of the site that counts if nothing tells several apart. */
+  readonly preferred: number | undefined;
+  readonly purpose: "backup" | "agent" | "restore";
+}
+
+/** Decides where servers belong, and writes nothing. Throws SITE_MISMATCH, SITE_UNCLEAR and the store's errors. */
+export async function placeServers(search: Search): Promise<Placement> {
+  const { sites, matcher, name, preferred } = search;
+  const named = sites.find((site) => site.name === name && site.ended !== "removed" && isKnown(site));
+  if (named) return await asNamed(search, named);
+  const [match, ...tied] = await matcher.best(sites, preferred);
+  // A new name says that the servers are none of those sites. An agent stores its backups apart, and asks.
+  if (tied.length > 0 && (name !== undefined || search.purpose === "agent")) return { name };
+  if (match && tied.length > 0) {
+    const all = [match, ...tied].map(({ site }) => site);
+    throw unclearSite(`these servers may be any of the sites ${nameList(all.map((site) => site.name))}`, all);
+  }
+  if (name !== undefined) return await withNewName(search, name, match);
+  if (!match) return {};
+  if (match.kind === "claim") return { claim: match };
+  return search.purpose === "restore" || !(await isVacant(search, match.site))
+    ? { own: match }
+    : await firstBackup(search, match);
+}
+
+/** A restore or an agent's start has made it, and nothing is stored in it yet. */
+const isVacant = async ({ repository }: Search, site: KnownSite): Promise<boolean> =>
+  !site.isNamed && !site.question && !(await hasBackups(repository, site));
+
+/** Servers that a restore has filled may be the site again that it was from, if they have that site's names. */
+async function firstBackup(search: Search, vacant: Match): Promise<Placement> {
+  const { sites, servers, matcher } = search;
+  const alike = sites.filter(
+    (site) => site !== vacant.site && isInService(site, sites) && compareNames(serversOf(site), servers) === "same",
+  );
+  // A restore from a directory does not tell whose backups those were.
+  const origins = alike.filter(({ number }) => vacant.site.restoredFrom?.includes(number) ?? true);
+  const [origin, second] = await Array.fromAsync(origins, (site) => matcher.judge(site, { isRestored: true }));
+  return origin && !second && origin.kinship?.kind !== "no-backups"
+    ? await succeeding(search, origin, vacant)
+    : { own: vacant };
+}
+
+async function asNamed(search: Search, named: KnownSite): Promise<Placement> {
+  const { sites, servers, matcher, preferred = named.number } = search;
+  const [best, tied] = await matcher.best(sites, preferred);
+  const other = !tied && best?.kind === "site" && best.site.number !== named.number ? best : undefined;
+  if (other && claimOf(sites, other.site)?.other?.id === named.id) {
+    if (search.purpose === "restore")
+      throw mismatch(named, servers, `it is site ${other.site.name} until somebody decides`);
+    return { own: other };
+  }
+  const vacant = other && !other.site.isNamed && !(await hasBackups(search.repository, other.site)) ? other : undefined;
+  if (other && !vacant && isSurely(other, named, servers)) {
+    throw mismatch(named, servers, `it is site ${other.site.name}`);
+  }
+  const isRestored = vacant?.site.restoredFrom?.includes(named.number);
+  const match = await matcher.judge(named, { isNamed: true, isRestored });
+  if (named.ended || match.kind === "left") throw mismatch(named, servers, "that site has moved away from there");
+  const placement = await succeeding(search, match, vacant);
+  if (placement.claim && search.purpose === "restore")
+    throw mismatch(named, servers, "other servers claim to be that site");
+  return placement.claim ? placement : { ...placement, name: named.name };
+}
+
+/** Whether more speaks for the servers' being the matched site than what they have in common with `named` too. */
+function isSurely({ site, kinship }: Match, named: KnownSite, servers: readonly SeenServer[]): boolean {
+  if (kinship === undefined || isRelated(kinship)) return true;
+  const [ofSite, ofNamed] = [serversOf(site), serversOf(named)];
+  return compareNames(ofSite, servers) === "same" && compareNames(ofNamed, servers) !== "same";
+}
+
+/** Servers take a site over only if its old ones have made no backup since these were filled. */
+async function succeeding({ repository }: Search, match: Match, vacant: Match | undefined): Promise<Placement> {
+  if (match.kind === "left" || match.kind === "other") return { own: vacant };
+  if (match.kind === "claim") return { own: vacant, claim: match };
+  if (vacant === undefined) return { own: match };
+  const filledAt = (await restoresFrom(repository, match.site, vacant.site)).at(-1)?.at ?? vacant.site.stays[0]?.since;
+  const entries = await latestEntries(repository.ofSite(match.site));
+  const haveRunSideBySide = [...entries.values()].some(({ takenAt }) => filledAt && takenAt > filledAt);
+  return haveRunSideBySide ? { own: vacant, claim: match } : { own: match, replaced: vacant.site };
+}
+
+/** A site takes the first name that somebody gives it. After that, only `site rename` changes its name. */
+async function withNewName(search: Search, name: string, match: Match | undefined): Promise<Placement> {
+  const { repository, servers } = search;
+  if (match?.kind !== "site") return { name, lookalike: match?.site };
+  const { site, kinship } = match;
+  const isEmpty = !(await hasBackups(repository, site));
+  if (!site.isNamed && isEmpty) return { own: match, name };
+  const stay = site.stays.at(-1);
+  const lastBackup = (await repository.ofSite(site).snapshots({ newest: true })).at(-1)?.time.toISOString() ?? "";
+  // A rehearsal at the site's own address counts as the site from its restore on.
+  const isRunning = isStillThere(site, servers) && !(stay?.isRestored && lastBackup < stay.since);
+  if (site.isNamed && isRunning) throw otherName(site, servers, name);
+  const isAtAddress = stay?.isGuessed || shareAddress(serversOf(site), servers);
+  const isRestarted = kinship !== undefined && isRelated(kinship) && isAtAddress;
+  return !site.isNamed && (isRunning || isRestarted) ? { own: match, name } : { name, lookalike: site };
+}
+
+const mismatch = (site: KnownSite, live: readonly SeenServer[], why: string): RelightError =>
+  new RelightError("SITE_MISMATCH", `${serversText(live)} is not site ${site.name}: ${why}`, {
+    context: { site: site.name },
+    hint: hintWith`Check the address, and the name of the site. If ${site.name} has really moved there, say so: ${suggested`relight site move ${site.name}`}`,
+  });
+
+const otherName = (site: KnownSite, live: readonly SeenServer[], name: string): RelightError =>
+  new RelightError("SITE_MISMATCH", `${serversText(live)} is site ${site.name}, and not ${name}`, {
+    context: { site: name, found: site.name },
+    hint: hintWith`Check the address and the name. To give the site that name: ${suggested`relight site rename ${site.name} ${name}`}`,
+  });

@@ -1,0 +1,32 @@
+import type { KnownSite } from "../../repository/known-site.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { type RestoredStream, readRestores, recordRestore } from "../../repository/restores/restore-records.ts";
+import { hasBackups, writeSite } from "../../repository/sites/site-list.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+
+/** What was restored from a site's backups onto the servers of another one, oldest first. Throws the store's errors. */
+export async function restoresFrom(repository: Repository, site: KnownSite, holder: KnownSite) {
+  return (await readRestores(repository.ofSite(holder))).flatMap(({ fromSite, ...restore }) =>
+    fromSite?.id === site.id ? { ...restore, backups: fromSite.backups } : [],
+  );
+}
+
+/**
+ * Ends the site that some servers were taken for, and gives `site` the records of what was restored there. The ended
+ * site keeps its backups. Throws what `writeSite` throws.
+ */
+export async function takeServers(repository: Repository, site: KnownSite, holder: KnownSite): Promise<void> {
+  // Of a stream's restores, the one with the latest time counts.
+  for (const round of inRounds(await restoresFrom(repository, site, holder))) {
+    await recordRestore(repository.ofSite(site), round);
+  }
+  const ended = (await hasBackups(repository, holder)) ? "moved-in" : "removed";
+  await writeSite(repository, { ...holder, ended, question: undefined });
+}
+
+/** The first restore of each stream, then the second, and so on. */
+function inRounds(restores: readonly RestoredStream[]): readonly (readonly RestoredStream[])[] {
+  const byStream = [...Map.groupBy(restores, keyOf).values()];
+  const length = byStream.reduce((most, own) => Math.max(most, own.length), 0);
+  return Array.from({ length }, (_, at) => byStream.flatMap((own) => own[at] ?? []));
+}

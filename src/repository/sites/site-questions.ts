@@ -1,0 +1,83 @@
+import { RelightError } from "../../errors.ts";
+import { type Hint, hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
+import { serversText } from "../../jetstream/seen-server.ts";
+import { timeText } from "../../text/text.ts";
+import { currentServers, type KnownSite, type Question } from "../known-site.ts";
+
+/** A question with the sites that it is about. */
+export interface OpenQuestion extends Question {
+  /** The site in which the servers in question are backed up. */
+  readonly asker: KnownSite;
+  /** The site that they claim to be, or may have replaced. */
+  readonly other: KnownSite | undefined;
+}
+
+/** The questions that wait for a person. With `about`, its own and the claims to it. Pure. */
+export function openQuestions(sites: readonly KnownSite[], about?: Pick<KnownSite, "id">): readonly OpenQuestion[] {
+  return sites.flatMap((asker) => {
+    const { question } = asker;
+    if (question === undefined || asker.ended) return [];
+    const other = sites.find(({ id, ended }) => id === question.site && !ended);
+    const isClaim = question.kind === "claim";
+    if (isClaim && other === undefined) return [];
+    const isMeant = about === undefined || asker.id === about.id || (isClaim && other?.id === about.id);
+    return isMeant ? [{ ...question, asker, other }] : [];
+  });
+}
+
+/** The open claim that a site's servers make to another site. Pure. */
+export const claimOf = (sites: readonly KnownSite[], site: KnownSite): OpenQuestion | undefined =>
+  openQuestions(sites).find(({ kind, asker }) => kind === "claim" && asker.id === site.id);
+
+/**
+ * The open claim that puts a site's own backups in doubt: it is the claimant, or both have been backed up as this site.
+ * Pure.
+ */
+export const doubtAbout = (sites: readonly KnownSite[], site: KnownSite): OpenQuestion | undefined =>
+  openQuestions(sites, site).find(
+    ({ kind, asker, displacedAt }) => kind === "claim" && (asker.id === site.id || displacedAt !== undefined),
+  );
+
+/** A sentence without its full stop. Pure. */
+export function questionText({ kind, asker, other, displacedAt, name }: OpenQuestion): string {
+  const servers = serversText(currentServers(asker));
+  if (kind === "name") return `an agent's file says "site: ${name}", but ${servers} is site ${asker.name}`;
+  if (kind === "new" || other === undefined) {
+    const instead = other ? `, and not as ${other.name}` : ", which is new in this repository";
+    return `an agent backs up ${servers} as site ${asker.name}${instead}`;
+  }
+  const holder = serversText(currentServers(other));
+  const [first, second] = displacedAt
+    ? [
+        `has been backed up as ${other.name} since ${timeText(displacedAt)}`,
+        `was ${other.name} before that, and is back`,
+      ]
+    : [`has been ${other.name} so far`, "has come since"];
+  return (
+    `there are two claims to site ${other.name}. The first, ${holder}, ${first}. ` +
+    `The second, ${servers}, ${second}. Its backups are kept apart, as site ${asker.name}`
+  );
+}
+
+/** The commands that answer it. Pure. */
+export function questionHint({ kind, asker, other, name = "" }: OpenQuestion): Hint {
+  const keep = suggested`relight site keep ${kind === "claim" ? other?.name : asker.name}`;
+  if (kind === "name") {
+    return hintWith`Write "site: ${asker.name}" into that file, or correct its address, and restart the agent. If ${name} no longer needs that agent, stop it and run: ${keep}`;
+  }
+  if (other === undefined) {
+    return hintWith`If it is a site of its own: ${keep}. If it has replaced another one, give that site's name to relight site move, with --to ${asker.name}.`;
+  }
+  const move = suggested`relight site move ${other.name} --to ${asker.name}`;
+  return kind === "claim"
+    ? hintWith`If the first is ${other.name}: ${keep}. If the second is: ${move}`
+    : hintWith`If it is a site of its own: ${keep}. Only if it has replaced ${other.name}: ${move}`;
+}
+
+/** `what` cannot be done before the answer: "an undo". Pure. */
+export const undecided = (question: OpenQuestion, what?: string): RelightError =>
+  new RelightError("SITE_UNDECIDED", `${what ? `${what} needs a decision, because ` : ""}${questionText(question)}`, {
+    context: { site: question.other?.name, claimant: question.asker.name },
+    hint: questionHint(question),
+  });

@@ -1,0 +1,203 @@
+import assert from "node:assert/strict";
+import { cp, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { RelightError } from "../../src/errors.ts";
+import { moveSite } from "../../src/maintenance/sites/move-site.ts";
+import { Repository } from "../../src/repository/repository.ts";
+import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
+import { guardedStore } from "../../src/repository/store/guarded-store.ts";
+import { refusingStore } from "../support/refusing-store.ts";
+import { releasedSample } from "../support/released-samples.ts";
+import { numbered, type Place, read, SharedRepository, write } from "../support/sites.ts";
+import { contentOf } from "../support/two-sites/stored-snapshots.ts";
+
+const real = numbered("real", 20);
+const later = numbered("real", 25, 21);
+const named = "--site prod";
+
+const idsOf = async (shared: SharedRepository): Promise<readonly string[]> =>
+  (await shared.json<"snapshots">(undefined, "snapshots")).snapshots.map(({ id }) => id);
+
+/** Production has failed over from east to west, where it has got `later` and a second backup. */
+async function failOver(shared: SharedRepository, names = ["east", "west"]): Promise<Record<"east" | "west", Place>> {
+  const [east, west] = [await shared.place(names[0]), await shared.place(names[1])];
+  await write(east.url, real);
+  await shared.backUp(east, named);
+  await east.restart();
+  await shared.ends(0, west, `restore latest ${named}`);
+  await write(west.url, later);
+  assert.equal(await shared.backUp(west, named), "prod");
+  return { east, west };
+}
+
+/** A rehearsal has been backed up as production, which has gone on running and has then claimed its name. */
+async function rehearse(shared: SharedRepository): Promise<Record<"prod" | "rehearsal", Place>> {
+  const [prod, rehearsal] = [await shared.place("n1"), await shared.place("n1")];
+  await write(prod.url, real);
+  await shared.backUp(prod, named);
+  await shared.ends(0, rehearsal, "restore latest");
+  await write(rehearsal.url, ["TEST"]);
+  await write(rehearsal.url, ["TEST"], "EVENTS");
+  assert.equal(await shared.backUp(rehearsal, named), "prod");
+  await write(prod.url, later);
+  assert.equal(await shared.backUp(prod, named), "n1 claims prod");
+  return { prod, rehearsal };
+}
+
+describe("a backup only adds", () => {
+  it("ST-15: the store of a repository deletes no snapshot, hold or pack", async () => {
+    await using shared = await SharedRepository.start();
+    await failOver(shared);
+    await shared.ends(0, undefined, "hold latest");
+    const { store } = await shared.open();
+    const objects = [...(await store.list("snapshots/")), ...(await store.list("packs/"))];
+    for (const { name } of objects) await assert.rejects(store.delete(name), { code: "INTERNAL" });
+    assert.ok(objects.length >= 5);
+  });
+
+  for (const names of [["east", "west"], ["n1", "n1"], []]) {
+    it(`ST-24: an old host that returns is a question, with servers ${names.join(" and ") || "without names"}`, async () => {
+      await using shared = await SharedRepository.start();
+      const { east, west } = await failOver(shared, names);
+      // The site must not forget the old host over its own restarts.
+      for (let restart = 0; restart < (names[0] === "east" ? 9 : 0); restart++) {
+        await west.restart();
+        await shared.backUp(west, named);
+      }
+      await shared.ends(0, undefined, "hold latest");
+      const before = await idsOf(shared);
+      assert.match(await shared.ends(16, east, `backup ${named}`), /was prod before that, and is back/);
+      await shared.ends(16, west, `backup ${named}`);
+      assert.deepEqual((await idsOf(shared)).slice(0, -2), before);
+      const spare = await shared.place("spare");
+      assert.match(await shared.ends(0, spare, "restore latest"), /two claims to site prod/);
+      assert.deepEqual(await read(spare.url), [...real, ...later]);
+      for (const place of [east, west]) await shared.ends(16, place, `undo ORDERS --yes ${named}`);
+
+      await shared.ends(0, undefined, "site keep prod");
+      assert.equal(await shared.backUp(west, named), "prod");
+      assert.match(await shared.ends(0, undefined, "status"), /No backup of it is due/);
+      await east.restart();
+      await shared.ends(1, east, `backup ${named}`);
+    });
+
+    it(`ST-25: a move takes effect after backups by name, with servers ${names.join(" and ") || "without names"}`, async () => {
+      await using shared = await SharedRepository.start();
+      const { east, west } = await failOver(shared, names);
+      await shared.ends(0, west, "site move prod");
+      await east.restart();
+      assert.match(await shared.ends(1, east, `backup ${named}`), /has moved away from there/);
+      assert.match(await shared.backUp(east), /^new /);
+      assert.equal(await shared.backUp(west, named), "prod");
+      assert.deepEqual(await shared.stored("prod"), [...real, ...later]);
+    });
+  }
+
+  it("ST-25: a site that goes back to its old host with a restore keeps its whole history", async () => {
+    await using shared = await SharedRepository.start();
+    const { east } = await failOver(shared);
+    assert.equal(await shared.backUp(east, named), "east claims prod");
+    await shared.ends(0, east, "restore latest --if-exists merge --yes --site prod --to-site east");
+    assert.equal((await shared.json<"site move">(east, "site move prod")).set_aside, 0);
+    assert.equal(await shared.backUp(east, named), "prod");
+    assert.deepEqual(await shared.stored("prod"), [...real, ...later]);
+  });
+
+  it("ST-22: a decision sets a rehearsal's snapshots aside, and they stay, also in a copy", async () => {
+    await using shared = await SharedRepository.start();
+    const { prod, rehearsal } = await rehearse(shared);
+    const [, aside = "", claimed] = await idsOf(shared);
+    const copy = join(shared.directory, "copy");
+    await Repository.init(new DiskStore(copy), undefined);
+    await shared.ends(0, undefined, `copy --to ${copy}`);
+    await shared.ends(16, rehearsal, `backup ${named}`);
+    const spare = await shared.place("spare");
+    assert.match(await shared.ends(16, spare, "restore latest"), new RegExp(`that of the second ${claimed}`));
+    await shared.ends(16, undefined, "site keep n1");
+    await shared.ends(16, undefined, "site remove n1 --yes");
+
+    await prod.api("STREAM.PURGE.ORDERS");
+    await shared.ends(0, undefined, "site move prod --to n1");
+    assert.equal(await shared.backUp(prod, named), "prod: messages-lost");
+    await shared.ends(0, prod, "undo ORDERS --yes");
+    assert.deepEqual(await read(prod.url), real);
+    assert.equal(await shared.backUp(prod, named), "prod");
+    await shared.ends(0, undefined, `copy --to ${copy}`);
+    await shared.ends(0, undefined, "forget --keep-last 1");
+    for (const _step of [1, 2]) await shared.ends(0, undefined, "prune --grace 0s");
+    const { snapshots } = await shared.json<"snapshots">(undefined, "snapshots");
+    const setAside = snapshots.filter((one) => one.set_aside);
+    assert.equal(setAside.length, 2);
+    for (const address of [shared.address, copy]) {
+      assert.deepEqual(await contentOf(address, "latest"), { ORDERS: real, EVENTS: [] });
+      for (const { id } of setAside) assert.deepEqual((await contentOf(address, id)).EVENTS, ["TEST"]);
+    }
+    assert.deepEqual((await contentOf(copy, setAside[0]?.finished ?? "")).EVENTS, []);
+    await shared.ends(0, spare, `restore ${aside}`);
+    assert.deepEqual(await read(spare.url), [...real, "TEST"]);
+    await shared.ends(0, undefined, "verify --read-data");
+    await shared.ends(0, undefined, `forget ${aside}`);
+    assert.ok(!(await idsOf(shared)).includes(aside));
+  });
+
+  it("ST-22: a move is finished after a kill at any write, on a store that deletes nothing", async () => {
+    await using shared = await SharedRepository.start();
+    const { prod } = await rehearse(shared);
+    const [whole, before] = [await shared.open(), await idsOf(shared)];
+    const request = { name: "prod", to: "n1", dryRun: false, agree: async () => {} };
+    let allowed = 0;
+    for (let isDone = false; !isDone; allowed++) {
+      let left = allowed;
+      const dying = guardedStore(refusingStore(new DiskStore(shared.address)), async (name) => {
+        if (name.startsWith("site-list/") && left-- <= 0) throw new RelightError("CANCELLED", "killed");
+      });
+      isDone = await moveSite({}, whole.through(dying), request).then(
+        () => true,
+        () => false,
+      );
+      assert.deepEqual(await idsOf(shared), before);
+      assert.ok(allowed < 10);
+    }
+    assert.ok(allowed > 2);
+    assert.equal(await shared.backUp(prod, named), "prod");
+    await shared.ends(0, undefined, "status");
+  });
+
+  it("ST-18: what 1.0.0 has parted stays apart", async () => {
+    await using shared = await SharedRepository.start();
+    await rm(shared.address, { recursive: true });
+    await cp(releasedSample("parted-repository"), shared.address, { recursive: true });
+    assert.deepEqual(await shared.sitesOfSnapshots(), ["nats-0", "nats-0-2"]);
+    assert.deepEqual(await shared.stored("nats-0-2"), numbered("TEST", 5));
+    const place = await shared.place("nats-0");
+    await shared.ends(0, place, "restore latest --site nats-0");
+    assert.deepEqual(await read(place.url), real);
+    assert.equal(await shared.backUp(place, "--site nats-0"), "nats-0");
+    assert.equal((await new DiskStore(shared.address).list("snapshots/2")).length, 3);
+    await shared.ends(0, undefined, "verify --read-data");
+  });
+
+  it("ST-17: a copy goes by the ids of sites, also if their names are swapped or used again", async () => {
+    await using shared = await SharedRepository.start();
+    const [one, other] = [await shared.place("n1"), await shared.place("n1")];
+    const copy = join(shared.directory, "copy");
+    await Repository.init(new DiskStore(copy), undefined);
+    await write(one.url, real);
+    await write(other.url, ["TEST"]);
+    await shared.backUp(one, named);
+    await shared.backUp(other, "--site staging");
+    const copied = async (site: string): Promise<unknown> => {
+      await shared.ends(0, undefined, `copy --to ${copy} --site ${site}`);
+      return (await contentOf(copy, "latest", site)).ORDERS;
+    };
+    assert.deepEqual([await copied("prod"), await copied("staging")], [real, ["TEST"]]);
+    for (const names of ["prod old", "staging prod", "old staging"])
+      await shared.ends(0, undefined, `site rename ${names}`);
+    assert.deepEqual([await copied("prod"), await copied("staging")], [["TEST"], real]);
+    await shared.ends(0, undefined, "site remove prod --yes");
+    await write(other.url, ["TEST 2"]);
+    await shared.backUp(other, named);
+    assert.deepEqual(await copied("prod"), ["TEST", "TEST 2"]);
+  });
+});
