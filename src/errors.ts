@@ -273,7 +273,8 @@ const entries = {
   },
   SITE_CHANGED: {
     exit: ExitCode.failed,
-    meaning: "An agent or a follower has found other servers at its address. It begins anew by itself.",
+    meaning:
+      "The site has moved during a backup, or the address leads to other servers. An agent or a follower begins anew by itself.",
     hint: hintWith`To see the sites: ${suggested`relight site ls`}`,
   },
   SNAPSHOT_NOT_FOUND: {

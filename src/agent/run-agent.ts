@@ -6,6 +6,7 @@ import { noFacts, type RepositoryFacts } from "../maintenance/overview/facts.ts"
 import { namesKey } from "../repository/not-encrypted.ts";
 import { strictestLossMs } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
+import { untilMoved } from "../repository/sites/until-moved.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { shardText } from "../repository/snapshots/shard.ts";
 import { ageOf } from "../repository/snapshots/times.ts";
@@ -119,7 +120,7 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
   if (site.isOneOfMany) siteName = name;
   // What a person does on the page needs no lease, like a command. So it also works on an agent that stands by.
   const { unleased } = site;
-  const repository = unleased.through(guardedStore(store, confirm));
+  const repository = untilMoved(unleased, (why) => changed.abort(why)).wrapped((inner) => guardedStore(inner, confirm));
   const { shard } = settings;
   const { own, whole: leading } = agentLeases(unleased.store, shard, report);
   lease = own;

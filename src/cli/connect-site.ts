@@ -1,23 +1,27 @@
 import type { AccountSource } from "../backup/repository/accounts-of-run.ts";
 import { movedText, newSiteOf } from "../backup/site/first-backup.ts";
 import { identifySite } from "../backup/site/identify-site.ts";
+import type { RelightError } from "../errors.ts";
 import type { OfSite, Repository } from "../repository/repository.ts";
 import { sitesWithBackups } from "../repository/sites/pick-sites.ts";
 import { doubtAbout, openQuestions } from "../repository/sites/site-questions.ts";
+import { untilMoved } from "../repository/sites/until-moved.ts";
 import type { ChosenSites } from "../restore/choose/choose-sites.ts";
 import type { Context } from "../system/context.ts";
 import { enterSite } from "./options/open-sites.ts";
 import { type SiteChoiceFlags, siteNameOf } from "./options/site-choice.ts";
+import { printMessage } from "./output/print-text.ts";
 import { printClaims, printRoute, type SiteNotices } from "./output/site-notices.ts";
 
 type Flags = SiteChoiceFlags & { readonly dryRun?: boolean | undefined; readonly json?: boolean | undefined };
 
-/** The site of the servers, for a backup or a comparison. Throws what `identifySite` throws. */
+/** The site of the servers, for a backup or a comparison: see `untilMoved`. Throws what `identifySite` throws. */
 export async function siteOfServers(
   context: Context,
   whole: Repository,
   servers: AccountSource,
   flags: Flags,
+  onMoved?: (error: RelightError) => void,
 ): Promise<{ readonly repository: OfSite; readonly notices: SiteNotices }> {
   const found = await identifySite(context, whole, servers, { name: siteNameOf(flags), dryRun: flags.dryRun });
   const { site, sites } = found;
@@ -29,7 +33,7 @@ export async function siteOfServers(
     moved: movedText(found),
   };
   const areMany = news !== undefined || (await sitesWithBackups(whole, found.sites)).length > 1;
-  return { repository: await enterSite(whole.ofSite(found.site), areMany), notices };
+  return { repository: await enterSite(untilMoved(whole.ofSite(site), onMoved), areMany), notices };
 }
 
 /** The sites of a restore or an undo. It says which they are. Throws what `chooseSites` throws. */
@@ -39,11 +43,12 @@ export async function sitesOfRestore(
   servers: AccountSource,
   flags: Flags,
 ): Promise<ChosenSites> {
-  const { chooseSites } = await import("../restore/choose/choose-sites.ts");
+  const { chooseSites, newerText } = await import("../restore/choose/choose-sites.ts");
   const { toSite, dryRun, siteSigns } = flags;
   const request = { site: siteNameOf(flags), snapshot: siteSigns?.snapshot, toSite, dryRun };
   const chosen = await chooseSites(context, whole, servers, request);
   if (chosen.route && !flags.json) printRoute(chosen.route);
+  if (chosen.route?.newer) printMessage(`warning: ${newerText(chosen.route.from, chosen.route.newer)}\n`);
   printClaims(chosen.route?.questions ?? []);
   await enterSite(chosen.repository, false);
   return chosen;

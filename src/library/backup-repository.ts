@@ -18,13 +18,14 @@ import { type ForgetPolicy, forgetSnapshots } from "../repository/retention/forg
 import { defaultGraceMs, pruneSites } from "../repository/retention/prune.ts";
 import { pickSite, pickSites } from "../repository/sites/pick-sites.ts";
 import { doubtAbout, questionHint, questionText } from "../repository/sites/site-questions.ts";
+import { untilMoved } from "../repository/sites/until-moved.ts";
 import type { StreamEntry, Unexpected } from "../repository/snapshots/snapshot.ts";
 import { storeAsOf } from "../repository/store/store-as-of.ts";
 import { openStore, type StoreSettings } from "../repository/store/store-kinds.ts";
 import type { Damage } from "../repository/verify/findings.ts";
 import { verifySites } from "../repository/verify/verify-repository.ts";
 import { chooseBackups, optionsToRestore } from "../restore/choose/choose-backups.ts";
-import { chooseSites } from "../restore/choose/choose-sites.ts";
+import { chooseSites, newerText } from "../restore/choose/choose-sites.ts";
 import { restoreStreams } from "../restore/restore-streams.ts";
 import { statesOf } from "../source/choose-state.ts";
 import { streamSource } from "../source/repository-source.ts";
@@ -121,7 +122,10 @@ export class BackupRepository {
     if (this.#hasKey && this.#repository.config.encryption === "none") throw notEncrypted(this.#repository.store);
     await using session = await connectTo(server, options.signal);
     const { site, sites } = await identifySite(options, this.#repository, session, { name: this.#site });
-    const { snapshot, repack } = await backupToRepository(this.#repository.ofSite(site), session, { ...options, tool });
+    const { snapshot, repack } = await backupToRepository(untilMoved(this.#repository.ofSite(site)), session, {
+      ...options,
+      tool,
+    });
     const { id, addedBytes, unexpected } = snapshot;
     const claim = doubtAbout(sites, site);
     const undecided = claim && { text: questionText(claim), hint: hintText(questionHint(claim)) };
@@ -182,6 +186,7 @@ export class BackupRepository {
     await using session = await connectTo(server, signal);
     const request = { site: this.#site, snapshot: momentOf(at).snapshot };
     const { repository, route } = await chooseSites({ signal }, this.#repository, session, request);
+    if (route?.newer) onWarning?.({ stream: "", text: newerText(route.from, route.newer) });
     for (const claim of route?.questions ?? []) onWarning?.({ stream: "", text: questionText(claim) });
     const chosen = await chooseBackups(repository, session, { ...momentOf(at), purpose: "restore", streams });
     const { states } = chosen;

@@ -16,6 +16,10 @@ export interface KnownSite extends SitePlace {
   readonly left?: readonly SeenServer[] | undefined;
   /** `moved-in`: another site has taken its servers. `removed`: somebody has deleted its backups. */
   readonly ended?: "moved-in" | "removed" | undefined;
+  /** When it last went over to other servers, by a move or by their backup; RFC 3339. */
+  readonly movedAt?: string | undefined;
+  /** The id of the site that has moved onto its servers. */
+  readonly successor?: string | undefined;
   /** What a person has to decide about its servers. */
   readonly question?: Question | undefined;
   /** A person has said that it is a site of its own. */

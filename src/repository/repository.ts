@@ -129,6 +129,11 @@ export class Repository implements Catalogue {
     return new Repository(store, this.config, this.keyRing, this.site);
   }
 
+  /** The same repository and site, with one more wrapper around the whole store. */
+  wrapped(wrap: (store: Store) => Store): Repository {
+    return this.through(wrap(this.#whole));
+  }
+
   /** The repository as one site sees it. `target`: see {@link target}. */
   ofSite(site: KnownSite, target?: KnownSite): OfSite {
     const isSameView = target?.number === site.number && target.setAside?.length === site.setAside?.length;

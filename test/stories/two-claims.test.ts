@@ -7,8 +7,10 @@ import { moveSite } from "../../src/maintenance/sites/move-site.ts";
 import { Repository } from "../../src/repository/repository.ts";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
 import { guardedStore } from "../../src/repository/store/guarded-store.ts";
+import { eventually } from "../support/eventually.ts";
 import { refusingStore } from "../support/refusing-store.ts";
 import { releasedSample } from "../support/released-samples.ts";
+import { startRelight } from "../support/relight-process.ts";
 import { numbered, type Place, read, SharedRepository, write } from "../support/sites.ts";
 import { contentOf } from "../support/two-sites/stored-snapshots.ts";
 
@@ -93,6 +95,78 @@ describe("a backup only adds", () => {
       assert.deepEqual(await shared.stored("prod"), [...real, ...later]);
     });
   }
+
+  it("ST-25: servers that a move has left are a question at a new address, also with all the site's backups", async () => {
+    await using shared = await SharedRepository.start();
+    const [east, west] = [await shared.place("n1"), await shared.place("n1")];
+    await write(east.url, real);
+    await shared.backUp(east, named);
+    await shared.ends(0, west, "restore latest");
+    await shared.ends(0, west, "site move prod");
+    await shared.backUp(west, named);
+    await east.restart({ newAddress: true });
+    assert.match(await shared.backUp(east, named), / claims prod$/);
+    await shared.ends(0, undefined, "site keep prod");
+    await write(west.url, later);
+    await shared.backUp(west, named);
+    await west.restart({ newAddress: true });
+    assert.equal(await shared.backUp(west, named), "prod");
+  });
+
+  it("ST-25: a restore after a move names the newer backup that the servers made as another site", async () => {
+    await using shared = await SharedRepository.start();
+    const { east } = await failOver(shared);
+    await shared.backUp(east, named);
+    await shared.ends(0, undefined, "site move prod --to east");
+    const printed = await shared.ends(0, await shared.place("spare"), "restore latest");
+    assert.match(printed, new RegExp(`give its id: ${(await idsOf(shared)).at(-1)}`));
+  });
+
+  it("ST-24: another name for restarted servers is a question, and hides no loss", async () => {
+    await using shared = await SharedRepository.start();
+    const place = await shared.place("n1");
+    await write(place.url, real);
+    await shared.backUp(place, named);
+    await place.api("STREAM.PURGE.ORDERS", { keep: 2 });
+    await place.restart();
+    assert.equal(await shared.backUp(place, "--site prd"), "prd claims prod");
+    await shared.ends(0, undefined, "site move prod --to prd");
+    assert.equal(await shared.backUp(place, named), "prod: messages-lost");
+  });
+
+  it("ST-26: a follower of the old servers stops at a move, and its log continues no backup of the new ones", async () => {
+    await using shared = await SharedRepository.start();
+    const [east, west] = [await shared.place("east"), await shared.place("west")];
+    await write(east.url, real);
+    const follower = startRelight(shared.directory, [
+      "backup",
+      "--follow",
+      "--site",
+      "prod",
+      "-r",
+      shared.address,
+      "-s",
+      east.url,
+    ]);
+    let hasEnded = false;
+    void follower.ended.then(() => (hasEnded = true));
+    try {
+      await eventually(async () => assert.equal((await idsOf(shared)).length, 1));
+      await shared.ends(0, west, "restore latest");
+      await write(west.url, ["west"]);
+      await shared.ends(0, west, "site move prod --yes");
+      await shared.backUp(west, named);
+      await eventually(async () => {
+        await write(east.url, ["east", "east"]);
+        assert.ok(hasEnded);
+      }, 200);
+    } finally {
+      follower.child.kill("SIGKILL");
+    }
+    assert.match((await follower.ended).stderr, /that site has moved away from there/);
+    assert.deepEqual(await shared.stored("prod"), [...real, "west"]);
+    assert.equal(await shared.backUp(west, named), "prod");
+  });
 
   it("ST-25: a site that goes back to its old host with a restore keeps its whole history", async () => {
     await using shared = await SharedRepository.start();

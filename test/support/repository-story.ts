@@ -30,7 +30,8 @@ export class RepositoryStory implements AsyncDisposable {
 
   private constructor(server: StoryServer, repository: Repository, identity: string) {
     this.server = server;
-    this.store = repository.store as DiskStore;
+    // Tests plant damage through it, so it has to delete.
+    this.store = repository.deleting as DiskStore;
     this.repository = repository;
     this.#identity = identity;
   }

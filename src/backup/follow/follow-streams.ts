@@ -39,6 +39,8 @@ export interface FollowOptions
   readonly connect: () => Promise<Connected | ConnectedSite>;
   /** What a person calls the servers. */
   readonly siteName?: string | undefined;
+  /** Ends the following at once, which then throws its reason. */
+  readonly failure?: AbortSignal | undefined;
   readonly snapshotEveryMs: number;
   readonly onSnapshot: (backup: RepositoryBackup) => void;
 }
@@ -57,6 +59,7 @@ const longestPauseMs = 16_000;
  */
 export async function followStreams(repository: Repository, options: FollowOptions): Promise<RepositoryBackup> {
   const failed = new AbortController();
+  options.failure?.addEventListener("abort", () => failed.abort(options.failure?.reason));
   const signal = AbortSignal.any([options.signal, failed.signal]);
   const { connect, snapshotEveryMs, onSnapshot, shard } = options;
   const clock = clockOf(options);
@@ -65,7 +68,8 @@ export async function followStreams(repository: Repository, options: FollowOptio
   const expectPurges = [...(options.expectPurges ?? [])];
   const onEvent: NonNullable<FollowerOptions["onEvent"]> = (event) => {
     // No retry brings a removed key back, or the old servers.
-    if (event.kind === "trouble" && isRelightError(event.error, "WRONG_KEY", "SITE_CHANGED")) failed.abort(event.error);
+    if (event.kind === "trouble" && isRelightError(event.error, "WRONG_KEY", "SITE_CHANGED", "SITE_MISMATCH"))
+      failed.abort(event.error);
     else options.onEvent?.(event);
   };
   let site: ConnectedSite | undefined;

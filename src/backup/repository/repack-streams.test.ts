@@ -189,7 +189,7 @@ describe("a repack", () => {
     const name = `packs/${snapshot.streams[0]?.packs[0]}`;
     const bytes = Buffer.from(await store.get(name));
     bytes.fill(0, 1_000, 1_010);
-    await store.delete(name);
+    await erasure.repository.deleting.delete(name);
     await store.put(name, bytes);
     await erasure.erase("S", erased);
     const { repack } = await erasure.backUp({ repack: true });

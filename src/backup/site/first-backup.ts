@@ -1,7 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import { type Hint, hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
-import { type SeenServer, serversText, shareAddress, sharePeer } from "../../jetstream/seen-server.ts";
+import { type SeenServer, serversText } from "../../jetstream/seen-server.ts";
 import { currentServers, type KnownSite } from "../../repository/known-site.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isInService, sitesWithBackups } from "../../repository/sites/pick-sites.ts";
@@ -73,13 +73,8 @@ export function movedText({
   servers,
   before,
 }: Found & { readonly before: KnownSite | undefined }): string | undefined {
-  const former = before ? currentServers(before) : [];
-  const isSameStay = before?.stays.at(-1)?.since === site.stays.at(-1)?.since;
-  const isNearby =
-    former.every(({ addresses }) => addresses.length === 0) ||
-    shareAddress(former, servers) ||
-    sharePeer(former, servers);
-  if (isSameStay || isNearby || former[0]?.domain !== servers[0]?.domain) return undefined;
+  if (before === undefined || before.movedAt === site.movedAt) return undefined;
+  const former = currentServers(before);
   return `Site ${site.name} is now ${serversText(servers)}.\nIt was ${serversText(former)}.\nIf those servers are still the site, back them up now, and Relight asks which one is`;
 }
 

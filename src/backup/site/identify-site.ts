@@ -19,7 +19,7 @@ import { LiveSite, type SiteServers } from "./live-site.ts";
 import { SiteMatcher } from "./match-site.ts";
 import { type Placement, placeServers, type Search } from "./place-servers.ts";
 import { isRelated } from "./site-kinship.ts";
-import { withStay } from "./stays.ts";
+import { hasOtherServers, withStay } from "./stays.ts";
 import { takeServers } from "./take-servers.ts";
 
 export interface SiteRequest {
@@ -107,6 +107,7 @@ async function settle(
     stays: withStay(base.stays, stay, own?.kinship),
     restoredFrom: isCopy ? [...new Set([...(base.restoredFrom ?? []), restoredFrom])] : base.restoredFrom,
   };
+  if (before && hasOtherServers(before, site)) site = { ...site, movedAt: since };
   const found = (): FoundSite => {
     const rest = sites.filter(({ number }) => number !== site.number && number !== replaced?.number);
     const all = [...rest, site].sort((a, b) => a.number - b.number);

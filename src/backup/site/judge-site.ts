@@ -59,6 +59,7 @@ export async function judgeSite(
     const isCopy = kinship.kind === "fork" && names !== "different";
     return verdict(isNamed || isCopy || shareAddress(known, live) ? "claim" : "other");
   }
+  if (!isRestored && mayBeLeft(site, live, kinship, isAtAddress)) return verdict("claim");
   if (isAtAddress || isAnonymous || kinship.kind === "continues") return verdict("site");
   const isAlike = isNamed || names === "same" || (names === "unknown" && isRelated(kinship));
   if (!isAlike) return verdict("other");
@@ -75,6 +76,13 @@ function hasLeft({ left = [], stays }: KnownSite, live: Servers, { isSameCluster
   if (compareNames(left, live) === "same" && names !== "same") return true;
   const isMember = shareAddress(known, live) || sharePeer(known, live) || (isSameCluster && names === "same");
   return shareAddress(left, live) && compareNames(left, live) !== "different" && !isMember;
+}
+
+/** Servers that a site has left may be back under its names, restarted and at another address or its own. Pure. */
+function mayBeLeft({ left = [], stays }: KnownSite, live: Servers, kinship: Kinship, isAtAddress: boolean): boolean {
+  if (left.length === 0 || compareNames(left, live) === "different" || !isRelated(kinship)) return false;
+  if (isAtAddress) return kinship.kind === "behind" && shareAddress(left, live);
+  return (kinship.sharedUntil ?? 0) <= Date.parse(stays[0]?.since ?? "");
 }
 
 /** The verdict on servers that were the site before others came. Undefined if nothing shows that they are such. */

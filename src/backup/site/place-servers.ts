@@ -3,11 +3,11 @@ import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { compareNames, type SeenServer, serversText, shareAddress } from "../../jetstream/seen-server.ts";
 import { isStillThere, type KnownSite, serversOf } from "../../repository/known-site.ts";
+import { newestEntries } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { isInService, unclearSite } from "../../repository/sites/pick-sites.ts";
 import { hasBackups } from "../../repository/sites/site-list.ts";
 import { claimOf } from "../../repository/sites/site-questions.ts";
-import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import { nameList } from "../../text/text.ts";
 import { isKnown, type Match, type SiteMatcher } from "./match-site.ts";
 import { isRelated } from "./site-kinship.ts";
@@ -111,7 +111,7 @@ async function succeeding({ repository }: Search, match: Match, vacant: Match | 
   if (match.kind === "claim") return { own: vacant, claim: match };
   if (vacant === undefined) return { own: match };
   const filledAt = (await restoresFrom(repository, match.site, vacant.site)).at(-1)?.at ?? vacant.site.stays[0]?.since;
-  const entries = await latestEntries(repository.ofSite(match.site));
+  const entries = await newestEntries(repository.ofSite(match.site));
   const haveRunSideBySide = [...entries.values()].some(({ takenAt }) => filledAt && takenAt > filledAt);
   return haveRunSideBySide ? { own: vacant, claim: match } : { own: match, replaced: vacant.site };
 }
@@ -126,11 +126,15 @@ async function withNewName(search: Search, name: string, match: Match | undefine
   const stay = site.stays.at(-1);
   const lastBackup = (await repository.ofSite(site).snapshots({ newest: true })).at(-1)?.time.toISOString() ?? "";
   // A rehearsal at the site's own address counts as the site from its restore on.
-  const isRunning = isStillThere(site, servers) && !(stay?.isRestored && lastBackup < stay.since);
-  if (site.isNamed && isRunning) throw otherName(site, servers, name);
+  if (stay?.isRestored && lastBackup < stay.since) return { name, lookalike: site };
+  const isRunning = isStillThere(site, servers);
   const isAtAddress = stay?.isGuessed || shareAddress(serversOf(site), servers);
   const isRestarted = kinship !== undefined && isRelated(kinship) && isAtAddress;
-  return !site.isNamed && (isRunning || isRestarted) ? { own: match, name } : { name, lookalike: site };
+  if (!isRunning && !isRestarted) return { name, lookalike: site };
+  if (!site.isNamed) return { own: match, name };
+  if (isRunning) throw otherName(site, servers, name);
+  // A copy of its disks behind the same address looks just like a restart.
+  return { name, claim: match };
 }
 
 const mismatch = (site: KnownSite, live: readonly SeenServer[], why: string): RelightError =>

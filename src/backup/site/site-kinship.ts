@@ -18,6 +18,8 @@ export interface Kinship {
   readonly isSameCluster?: boolean | undefined;
   /** A stream is in the cluster that had it at the backup. Through a gateway, that is not the connected one. */
   readonly isInPlace?: boolean | undefined;
+  /** The time of the newest backed-up message that the streams have had too, in ms. */
+  readonly sharedUntil?: number | undefined;
 }
 
 /** Whether the streams and the backups have messages in common, and none that contradicts. Pure. */
@@ -49,6 +51,7 @@ export async function siteKinship(
   const restored = new Set(restores.map(keyOf));
   const relations: Relation[] = [];
   let [hasStrangers, lacksSome, isInPlace] = [false, false, false];
+  let sharedUntil = 0;
   for (const one of accounts) {
     const { account, session, streams, names } = one;
     const onServer = await serverClock(repository, one);
@@ -61,6 +64,9 @@ export async function siteKinship(
       const relation = (await looking?.catch(ignoring())) ?? "nothing";
       context.signal?.throwIfAborted();
       isInPlace ||= record?.cluster !== undefined && record.cluster === info.cluster?.name;
+      if (relation === "continues" || relation === "lost") {
+        sharedUntil = Math.max(sharedUntil, Date.parse(record?.state.last_ts ?? "") || 0);
+      }
       // A restore explains whatever its stream now holds, also one that was killed after its safety snapshot.
       const isExplained = entry.isSafety || since(entry).length > 0;
       relations.push(isExplained && isContrary({ kind: relation }) ? "nothing" : relation);
@@ -83,7 +89,7 @@ export async function siteKinship(
     }),
   );
   const isSameCluster = areSame.length > 0 ? areSame.includes(true) : undefined;
-  return { kind: sumUp(relations, { hasStrangers, lacksSome }), isSameCluster, isInPlace };
+  return { kind: sumUp(relations, { hasStrangers, lacksSome }), isSameCluster, isInPlace, sharedUntil };
 }
 
 /** An empty stream tells little. A copy of a site differs from it in the streams that somebody writes to. */

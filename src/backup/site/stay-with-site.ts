@@ -1,6 +1,7 @@
 import { RelightError } from "../../errors.ts";
 import { serversText } from "../../jetstream/seen-server.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { hasMovedSince } from "../../repository/sites/until-moved.ts";
 import type { Context } from "../../system/context.ts";
 import type { AccountSource } from "../repository/accounts-of-run.ts";
 import { identifySite, type SiteRequest } from "./identify-site.ts";
@@ -18,10 +19,10 @@ export async function stayWithSite(
   const { site: own } = repository;
   if (own === undefined || [source].flat().length === 0) return;
   const { site, servers } = await identifySite(context, repository, source, { ...request, preferred: own.number });
-  if (site.number === own.number && site.setAside?.length === own.setAside?.length) return;
+  if (site.number === own.number && !hasMovedSince(own, site)) return;
   const message =
     site.number === own.number
-      ? `some snapshots of site ${own.name} have been set aside`
+      ? `site ${own.name} has moved to ${serversText(servers)}`
       : `${serversText(servers)} is site ${site.name}, and not ${own.name}`;
   throw new RelightError("SITE_CHANGED", message, { context: { site: site.name } });
 }

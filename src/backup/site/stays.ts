@@ -1,5 +1,5 @@
-import { compareNames, type SeenServer, shareAddress, shareProcess } from "../../jetstream/seen-server.ts";
-import { isUnseen, type KnownSite, type Stay, serversOf } from "../../repository/known-site.ts";
+import { compareNames, type SeenServer, shareAddress, sharePeer, shareProcess } from "../../jetstream/seen-server.ts";
+import { currentServers, isUnseen, type KnownSite, type Stay, serversOf } from "../../repository/known-site.ts";
 import { isRelated, type Kinship } from "./site-kinship.ts";
 
 type Servers = readonly SeenServer[];
@@ -18,6 +18,14 @@ export function withStay(stays: readonly Stay[], now: Stay, kinship: Kinship | u
   }
   if (last && goesOn) return [...stays.slice(0, -1), { ...last, servers: joinServers(last.servers, now.servers) }];
   return fewer([...stays.filter((stay) => !isUnseen({ stays: [stay] })), now]);
+}
+
+/** Whether a site's last stay is a new one, at another address and with no sign of the same cluster. Pure. */
+export function hasOtherServers(before: KnownSite, now: KnownSite): boolean {
+  const [former, present] = [currentServers(before), currentServers(now)];
+  const isUnknown = former.every(({ addresses }) => addresses.length === 0);
+  const isNearby = shareProcess(former, present) || shareAddress(former, present) || sharePeer(former, present);
+  return !isUnknown && !isNearby && former[0]?.domain === present[0]?.domain;
 }
 
 /** Restarts are forgotten first, so that a site remembers an old host however often the new one is restarted. */

@@ -10,8 +10,8 @@ import type { Context } from "../../system/context.ts";
 import { compareEnd } from "../repository/continue-stream.ts";
 
 /**
- * What a live stream has to do with a backup of its name. Only messages are evidence. A time of creation is none:
- * servers before 2.14 change it at a restart, and a restore may keep it.
+ * What a live stream has to do with a backup of its name. Another time of creation is no evidence:
+ * servers before 2.14 change it at a restart.
  */
 export type Relation =
   /** It has the last messages of the backup. */
@@ -57,7 +57,11 @@ export async function relationOf(
   if (isKnown && info.state.last_seq < record.state.last_seq) return "behind";
   if (isKnown) return record.live.count === 0 ? "continues" : "lost";
   // After a restart, an empty stream may tell any time for its last message.
-  if (isKnown === undefined || isEmpty) return "nothing";
+  if (isKnown === undefined || isEmpty) {
+    // All its messages have come and gone, but no other stream was created in that very nanosecond.
+    const hasGoneOn = info.created === record.created && info.state.last_seq >= record.state.last_seq;
+    return hasGoneOn && record.state.last_seq > 0 ? "lost" : "nothing";
+  }
   return beginAlike(record, info) ? "fork" : "foreign";
 }
 

@@ -21,7 +21,7 @@ export async function takeServers(repository: Repository, site: KnownSite, holde
     await recordRestore(repository.ofSite(site), round);
   }
   const ended = (await hasBackups(repository, holder)) ? "moved-in" : "removed";
-  await writeSite(repository, { ...holder, ended, question: undefined });
+  await writeSite(repository, { ...holder, ended, successor: site.id, question: undefined });
 }
 
 /** The first restore of each stream, then the second, and so on. */

@@ -205,13 +205,15 @@ const following = (
     for (;;) {
       const connected = await connect();
       const servers = "survey" in connected ? connected : connected.sessions;
-      const { repository, notices } = await siteOfServers({ signal }, whole, servers, flags);
+      const moved = new AbortController();
+      const { repository, notices } = await siteOfServers({ signal }, whole, servers, flags, (why) => moved.abort(why));
       printSiteNotices(notices);
       try {
         return await followStreams(repository, {
           ...selection,
           tool,
           signal,
+          failure: moved.signal,
           siteName: siteNameOf(flags),
           compareWithinMs: flags.compareWithin,
           snapshotEveryMs: flags.snapshotEvery,

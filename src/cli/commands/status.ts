@@ -114,6 +114,7 @@ const renderer: Renderer<readonly SiteStatus[]> = {
       if (site !== undefined) printSiteHeading(site, index);
       // Both sides of a claim have its alarm.
       printStatus({ ...status, alarms: status.alarms.filter(({ id }) => !questions.has(id)) });
+      if (status.alarms.some(({ id }) => questions.has(id))) printText("The question and its answers are above.\n");
       for (const { id, kind } of status.alarms) if (kind === "site") questions.add(id);
     }
   },

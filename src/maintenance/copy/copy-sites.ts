@@ -79,7 +79,7 @@ async function noteSites(
 
 /** Pure. */
 function updatedCopy(copy: KnownSite, original: KnownSite): KnownSite {
-  const { id, name, isNamed, stays, left, ended, question, isDormant, isConfirmed } = original;
+  const { id, name, isNamed, stays, left, movedAt, ended, successor, question, isDormant, isConfirmed } = original;
   const spans = new Map([...(copy.setAside ?? []), ...(original.setAside ?? [])].map((span) => [span.from, span]));
   const setAside = spans.size > 0 ? [...spans.values()] : undefined;
   // The target may be backed up to as well, and then knows better where the site is.
@@ -87,7 +87,21 @@ function updatedCopy(copy: KnownSite, original: KnownSite): KnownSite {
   if (isAhead) return { ...copy, id, setAside };
   // A copy deletes nothing, so the backups of a removed site stay listed in it.
   const end = ended && "moved-in";
-  return { ...copy, id, name, isNamed, stays, left, ended: end, question, isDormant, isConfirmed, setAside };
+  return {
+    ...copy,
+    id,
+    name,
+    isNamed,
+    stays,
+    left,
+    movedAt,
+    ended: end,
+    successor,
+    question,
+    isDormant,
+    isConfirmed,
+    setAside,
+  };
 }
 
 /** The site into which earlier releases have copied this one without giving it its id. */

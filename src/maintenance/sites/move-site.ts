@@ -127,7 +127,9 @@ async function move(context: Context, repository: Repository, sites: readonly Kn
   const site: KnownSite = {
     ...leavingOthers(plan.site, { since, servers }, own),
     setAside: span ? [...(plan.site.setAside ?? []), span] : plan.site.setAside,
+    movedAt: since,
     ended: undefined,
+    successor: undefined,
     isDormant: undefined,
     question: undefined,
   };

@@ -62,8 +62,11 @@ export async function continuationsOf(
     ...continuation({ record: await repository.readRecord(base.record), takenAt: base.takenAt }, chain),
     base,
   });
+  const movedAt = repository.site?.movedAt ?? "~";
+  const ofStream = chains.get(keyOf(entry)) ?? [];
+  const ofServers = entry.takenAt < movedAt ? ofStream : ofStream.filter((chain) => !isOfFormerServers(chain, movedAt));
   try {
-    return await Array.fromAsync(chains.get(keyOf(entry)) ?? [], async (chain) => {
+    return await Array.fromAsync(ofServers, async (chain) => {
       const found = await from(entry, chain);
       const [first] = chain;
       // Of two backups at about the same time, the one with the later time may have fewer messages.
@@ -75,6 +78,16 @@ export async function continuationsOf(
     if (isUnreadable(error)) return [];
     throw error;
   }
+}
+
+/** A follower stops within seconds when its site moves: see `untilMoved`. */
+const stopsWithinMs = 10_000;
+
+/** A restore keeps a stream's sequences and times, so a chain of the old servers would seem to continue the new ones'. */
+function isOfFormerServers(chain: readonly Change[], movedAt: string): boolean {
+  const [first, last] = [chain[0], chain.at(-1)];
+  const beganLater = first?.number === 0 && first.previous >= movedAt;
+  return !beganLater && Date.parse(last?.previous ?? "") < Date.parse(movedAt) + stopsWithinMs;
 }
 
 /** The backup that a chain's first change continues. Undefined if it is forgotten. */

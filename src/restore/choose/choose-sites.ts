@@ -43,7 +43,9 @@ export interface Route {
   readonly mayBeMove: boolean;
   /** A person has named both, so the restore may change streams of the other site. */
   readonly areNamed: boolean;
-  /** The open claims to either site. */
+  /** A snapshot that the site's servers made as another site before it moved to them, if it is newer than the site's. */
+  readonly newer: { readonly site: string; readonly id: string } | undefined;
+  /** The open claims to the backups' site. */
   readonly questions: readonly OpenQuestion[];
   /** Set if one of them leaves open whose messages the site's backups have, or which site the servers are. */
   readonly doubt: OpenQuestion | undefined;
@@ -98,8 +100,22 @@ export async function chooseSites(
   const doubt = isAcross
     ? claimOf(sites, to)
     : questions.find(({ other, displacedAt }) => other?.id === to.id && displacedAt);
+  const newer = isById ? undefined : await newerOfPredecessor(repository, sites, from);
   const route = { from: from.name, to: to.name, servers: serversText(found.servers), isAcross, others };
-  return { repository: repository.ofSite(from, to), route: { ...route, mayBeMove, areNamed, questions, doubt } };
+  return { repository: repository.ofSite(from, to), route: { ...route, mayBeMove, areNamed, newer, questions, doubt } };
+}
+
+async function newerOfPredecessor(
+  repository: Repository,
+  sites: readonly KnownSite[],
+  site: KnownSite,
+): Promise<Route["newer"]> {
+  const newestOf = async (one: KnownSite) => (await repository.ofSite(one).snapshots({ newest: true })).at(-1);
+  for (const former of sites.filter(({ successor, ended }) => successor === site.id && ended === "moved-in")) {
+    const [theirs, own] = [await newestOf(former), await newestOf(site)];
+    if (theirs && (!own || own.time < theirs.time)) return { site: former.name, id: theirs.id };
+  }
+  return undefined;
 }
 
 /** Throws SITE_UNCLEAR. */
@@ -157,3 +173,7 @@ export function acrossSites({ from, to, servers, mayBeMove, doubt }: Route, what
     hint: hintWith`Check the address. To bring messages of ${from} there all the same, add --site ${from} --to-site ${to}.${mayBeMove ? move : ""}`,
   });
 }
+
+/** Pure. */
+export const newerText = (from: string, { site, id }: NonNullable<Route["newer"]>): string =>
+  `${from} has had no backup since it moved. Its servers made a newer one before that, as site ${site}. To restore that one, give its id: ${id}`;
