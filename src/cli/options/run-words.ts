@@ -36,7 +36,10 @@ export const timesPrinter =
   };
 
 /** Servers of two sites may have the same names, and a run onto one must not pass for a run onto the other. */
-export const routeWords = (route: Route | undefined): readonly string[] => (route?.isAcross ? [`to ${route.to}`] : []);
+export function routeWords(route: Route | undefined): readonly string[] {
+  const site = route?.isAcross ? route.to : route?.formerly;
+  return site === undefined ? [] : [`to ${site}`];
+}
 
 /** A restore into one account. `what`: its source and its streams. */
 export function accountWords(

@@ -37,6 +37,8 @@ export interface Route {
   /** "cluster east at 10.0.0.1:4222". */
   readonly servers: string;
   readonly isAcross: boolean;
+  /** The site that the servers were before they became `to`. A restore that began then keeps that name in its record. */
+  readonly formerly: string | undefined;
   /** The sites that were passed over only because the servers have backups of their own. */
   readonly others: readonly string[];
   /** Nothing speaks against the servers' having replaced the backups' site. */
@@ -101,7 +103,8 @@ export async function chooseSites(
     ? claimOf(sites, to)
     : questions.find(({ other, displacedAt }) => other?.id === to.id && displacedAt);
   const newer = isById ? undefined : await newerOfPredecessor(repository, sites, from);
-  const route = { from: from.name, to: to.name, servers: serversText(found.servers), isAcross, others };
+  const formerly = sites.findLast(({ successor }) => successor === to.id)?.name;
+  const route = { from: from.name, to: to.name, servers: serversText(found.servers), isAcross, formerly, others };
   return { repository: repository.ofSite(from, to), route: { ...route, mayBeMove, areNamed, newer, questions, doubt } };
 }
 
