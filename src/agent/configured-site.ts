@@ -4,7 +4,7 @@ import { type FoundSite, identifySite, type SiteRequest } from "../backup/site/i
 import { asRelightError, ignoring, isRelightError, RelightError } from "../errors.ts";
 import { connectAccounts, connectSite } from "../jetstream/accounts/connect-accounts.ts";
 import { inEachAccount } from "../jetstream/accounts/in-each-account.ts";
-import { addressOf } from "../jetstream/seen-server.ts";
+import { addressOf, shareAddress } from "../jetstream/seen-server.ts";
 import { isUnseen, type KnownSite, serversOf } from "../repository/known-site.ts";
 import type { Repository } from "../repository/repository.ts";
 import { sitesAt, sitesWithBackups, unclearSite } from "../repository/sites/pick-sites.ts";
@@ -78,14 +78,17 @@ export async function siteAtStart(
     const open = sites.filter(({ ended, stays }) => !ended && stays.length > 0);
     const fitting = open.filter((site) => name === undefined || !site.isNamed);
     const there = sitesAt(fitting, addresses);
+    // The agent of servers that a site has left must not keep the lease from the agent of its new ones.
+    const named = open.find((one) => one.name === name);
+    const hasLeft = named && shareAddress(named.left ?? [], servers) && !shareAddress(serversOf(named), servers);
     const site =
-      open.find((one) => one.name === name) ??
-      there.find((one) => !isUnseen(one)) ??
-      there[0] ??
-      fitting.find(hasNoAddress);
+      (hasLeft ? undefined : named) ?? there.find((one) => !isUnseen(one)) ?? there[0] ?? fitting.find(hasNoAddress);
     if (site) return { site, sites };
-    const stays = [{ since: currentDate().toISOString(), servers }];
-    let unseen: KnownSite = { ...(await newSite(repository, sites, name)), isNamed: name ? true : undefined, stays };
+    const since = currentDate().toISOString();
+    const naming = hasLeft
+      ? { question: { kind: "name", since, name } as const }
+      : { isNamed: name ? (true as const) : undefined };
+    let unseen: KnownSite = { ...(await newSite(repository, sites, name)), ...naming, stays: [{ since, servers }] };
     // The agent raises the alarm for a store that takes nothing.
     unseen =
       (await writeSite(repository, unseen).catch(ignoring("STORE_FAILED", "STORE_DENIED", "FILE_SYSTEM"))) ?? unseen;

@@ -133,6 +133,25 @@ describe("agents of two sites in one repository", () => {
     assert.deepEqual((await shared.json<"snapshots">(undefined, "snapshots --site eu")).snapshots.length, 1);
   });
 
+  it("ST-32: the agent of dead servers that a site has left leaves the site to the new agent", async () => {
+    await using shared = await SharedRepository.start();
+    const [east, west] = [await shared.place("east"), await shared.place("west")];
+    await write(east.url, numbered("real", 20));
+    await shared.backUp(east, "--site prod");
+    await east[Symbol.asyncDispose]();
+    await shared.ends(0, west, "restore latest");
+    await shared.ends(0, west, "site move prod");
+    const start = (name: string, place: Place) =>
+      new AgentProcess(shared.directory, fileOf(shared, name), settingsOf(shared, place, "site: prod"));
+    await using old = start("east", east);
+    await old.says("backup-failed");
+    await write(west.url, ["real 21"]);
+    await using fresh = start("west", west);
+    await fresh.says("backup", /1 stream/);
+    assert.deepEqual(await shared.stored("prod"), numbered("real", 21));
+    await shared.ends(0, undefined, "status --site prod");
+  });
+
   it("ST-32: an agent and a follower begin anew if their address leads to another site", async () => {
     await using shared = await SharedRepository.start();
     const [prod, staging] = [await shared.place("prod"), await shared.place("staging")];

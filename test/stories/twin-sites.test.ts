@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { LocalCluster } from "../../src/drill/servers/local-cluster.ts";
 import { runRelight } from "../support/relight-process.ts";
 import { addStream } from "../support/site/fill-site.ts";
 import { commandsIn } from "../support/site/site-commands.ts";
@@ -86,6 +87,40 @@ describe("sites whose names do not tell them apart", () => {
       assert.deepEqual([await read(prod.url), await read(staging.url)], [real, test]);
     });
   }
+
+  it("ST-21: so is an old host that returns under the names and the address of its replacement", async () => {
+    await using shared = await SharedRepository.start();
+    const [east, west] = [await shared.place("nats-0"), await shared.place("nats-0")];
+    let behind = east;
+    await using service = await switchedAddress(() => behind.url);
+    await write(east.url, real);
+    await shared.backUp(service, "--site prod");
+    behind = west;
+    await shared.ends(0, service, "restore latest");
+    await write(west.url, test);
+    await write(west.url, ["paid"], "PAYMENTS");
+    assert.equal(await shared.backUp(service, "--site prod"), "prod");
+    await east.restart();
+    behind = east;
+    assert.equal(await shared.backUp(service, "--site prod"), "nats-0 claims prod");
+    // One of two changed streams is no failback.
+    await shared.ends(0, service, "restore latest PAYMENTS --site prod --to-site nats-0");
+    assert.match(await shared.ends(0, undefined, "site move prod --to nats-0"), /Set aside.*: 1 snapshot/);
+    assert.equal(await shared.backUp(service, "--site prod"), "prod");
+  });
+
+  it("ST-21: no member of a cluster that a site has left takes it back before its next backup", async () => {
+    await using shared = await SharedRepository.start();
+    await using east = await LocalCluster.start({ version: "2.15" });
+    await using west = await LocalCluster.start({ version: "2.15" });
+    await Promise.all([east.ready(), west.ready()]);
+    await write(east.url, real, "ORDERS", 3);
+    await shared.backUp(east.servers[0], "--site prod");
+    await shared.ends(0, west.servers[0], "restore latest");
+    await shared.ends(0, west.servers[0], "site move prod --yes");
+    assert.match(await shared.ends(1, east.servers[1], "backup --site prod"), /has moved away from there/);
+    assert.equal(await shared.backUp(west.servers[1], "--site prod"), "prod");
+  });
 
   it("ST-21: so are two sites of other operators, each with its own accounts", widens, async () => {
     await using prod = await TestSite.start({ accounts: ["SHOP"] });

@@ -69,8 +69,8 @@ export async function judgeSite(
 }
 
 /** Servers that a site has left keep its data, and may keep running. Pure. */
-function hasLeft({ left = [], stays }: KnownSite, live: Servers, { isSameCluster }: Kinship): boolean {
-  if (shareProcess(left, live)) return true;
+function hasLeft({ left = [], stays }: KnownSite, live: Servers, { isSameCluster, isLeftCluster }: Kinship): boolean {
+  if (isLeftCluster || shareProcess(left, live)) return true;
   const known = serversOf({ stays });
   const names = compareNames(known, live);
   if (compareNames(left, live) === "same" && names !== "same") return true;
@@ -133,6 +133,9 @@ async function earlierStay(
   const bySign = byProcess >= 0 ? byProcess : byAddress;
   const differs = isContrary(kinship) || kinship.kind === "behind" || kinship.isSameCluster === false;
   if (bySign >= 0 && (differs || kinship.kind === "nothing") && (await continuesStay(bySign))) return bySign;
+  // The servers that a restore has replaced may be back under the same names and address.
+  const replaced = stays.findLastIndex(({ isRestored }) => isRestored) - 1;
+  if (kinship.kind === "behind" && replaced >= 0 && (await continuesStay(replaced))) return replaced;
   if (!isContrary(kinship)) return -1;
   for (let at = stays.length - 2; at >= Math.max(0, stays.length - 1 - mostStaysCompared); at--) {
     if (await continuesStay(at)) return at;

@@ -16,6 +16,8 @@ export interface Kinship {
   readonly kind: Relation | "no-backups";
   /** Whether the streams have the Raft groups of the backup, which no restore keeps. Undefined if none is known. */
   readonly isSameCluster?: boolean | undefined;
+  /** They have those Raft groups, but the site has left the cluster since that backup. */
+  readonly isLeftCluster?: boolean | undefined;
   /** A stream is in the cluster that had it at the backup. Through a gateway, that is not the connected one. */
   readonly isInPlace?: boolean | undefined;
   /** The time of the newest backed-up message that the streams have had too, in ms. */
@@ -81,15 +83,17 @@ export async function siteKinship(
       return runs.some((run) => isBackup(run) && wouldList(run) && Date.parse(state.first_ts) < onServer(run.started));
     });
   }
-  const { raftGroups = {} } = runs.findLast(isBackup) ?? {};
+  const { raftGroups = {}, serverIds = [] } = runs.findLast(isBackup) ?? {};
   const areSame = accounts.flatMap(({ account, streams }) =>
     streams.flatMap(({ config, cluster }) => {
       const group = raftGroups[keyOf({ account, stream: config.name })];
       return group && cluster?.raft_group ? group === cluster.raft_group : [];
     }),
   );
-  const isSameCluster = areSame.length > 0 ? areSame.includes(true) : undefined;
-  return { kind: sumUp(relations, { hasStrangers, lacksSome }), isSameCluster, isInPlace, sharedUntil };
+  const isSame = areSame.length > 0 ? areSame.includes(true) : undefined;
+  const isOfLeftServers = repository.site?.left?.some(({ id }) => serverIds.includes(id));
+  const cluster = isOfLeftServers ? { isLeftCluster: isSame } : { isSameCluster: isSame };
+  return { kind: sumUp(relations, { hasStrangers, lacksSome }), ...cluster, isInPlace, sharedUntil };
 }
 
 /** An empty stream tells little. A copy of a site differs from it in the streams that somebody writes to. */

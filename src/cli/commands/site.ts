@@ -138,7 +138,7 @@ function registerMove(parent: Command): void {
             );
           }
           if (!dryRun && replaced.length + setAside > 0)
-            printText(`Back up now: until then, \`latest\` is an earlier backup of ${site}.\n`);
+            printText(`Back up now: until then, \`latest\` of ${site} is not the last backup of these servers.\n`);
         },
         json: ({ setAside, ...moved }, exitCode) =>
           printSummary("site move", exitCode, { dry_run: dryRun, site, ...moved, set_aside: setAside }),

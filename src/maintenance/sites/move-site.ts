@@ -13,6 +13,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { siteNamed } from "../../repository/sites/pick-sites.ts";
 import { hasBackups, noteGuessedSites, readSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
 import { claimOf } from "../../repository/sites/site-questions.ts";
+import { keyOf, lastRuns, mergeEntries } from "../../repository/snapshots/latest-entries.ts";
 import type { SetAside } from "../../repository/store/set-aside.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { nameList } from "../../text/text.ts";
@@ -95,9 +96,7 @@ async function planMove(
   const match = isThere ? undefined : await matcher?.judge(site);
   const claim = holders.map((one) => claimOf(sites, one)).find((one) => one?.other === site);
   const displacedAt = isThere ? undefined : (claim?.displacedAt ?? match?.displacedAt);
-  // A restore that has brought the site's backups to these servers has made them their history too.
-  const restores = (await Array.fromAsync(holders, (one) => restoresFrom(repository, site, one))).flat();
-  const isFailback = restores.some(({ copyOf }) => copyOf === undefined);
+  const isFailback = displacedAt !== undefined && (await wasBroughtBack(repository, site, holders, displacedAt));
   const isRecognised = isThere || (best?.kind === "site" && best.site === site && best.kinship?.kind !== "nothing");
   return {
     site,
@@ -107,6 +106,18 @@ async function planMove(
     asideFrom: isFailback ? undefined : displacedAt,
     isRefuted: matcher?.refuted.includes(site) === true,
   };
+}
+
+/** Whether restores have brought the holders every stream that has changed since then. That makes it their history. */
+async function wasBroughtBack(repository: Repository, site: KnownSite, holders: readonly KnownSite[], since: string) {
+  const restores = (await Array.fromAsync(holders, (one) => restoresFrom(repository, site, one))).flat();
+  const restored = new Set(restores.filter(({ copyOf }) => copyOf === undefined).map(keyOf));
+  const entriesAt = async (until?: Date) => mergeEntries(await lastRuns(repository.ofSite(site), { until }));
+  const [before, now] = [await entriesAt(new Date(Date.parse(since) - 1)), await entriesAt()];
+  const changed = [...now].filter(
+    ([key, one]) => !one.vanishedAt && one.lastSequence !== before.get(key)?.lastSequence,
+  );
+  return restored.size > 0 && changed.every(([key]) => restored.has(key));
 }
 
 async function doubtOf(repository: Repository, { site, holders, isRefuted }: MovePlan): Promise<string | undefined> {
