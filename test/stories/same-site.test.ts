@@ -106,6 +106,17 @@ describe("a site stays the same", () => {
     });
   }
 
+  it("ST-10: if two hosts take turns on one disk", async () => {
+    await using shared = await SharedRepository.start();
+    const place = await shared.place("a");
+    for (const name of ["b", "a", "b"]) {
+      await write(place.url, [`before ${name}`]);
+      assert.equal(await shared.backUp(place), "a");
+      await place.restart({ name });
+      await shared.backUp(place);
+    }
+  });
+
   it("ST-16: through each cluster behind a gateway, also after a loss", async () => {
     await using shared = await SharedRepository.start();
     await using clusters = await startGateways();

@@ -109,6 +109,47 @@ describe("sites whose names do not tell them apart", () => {
     assert.equal(await shared.backUp(service, "--site prod"), "prod");
   });
 
+  for (const step of ["site move prod", "forget --keep-last 1"]) {
+    it(`ST-21: so is one whose last messages no backup has any more, after ${step}`, async () => {
+      await using shared = await SharedRepository.start();
+      const [east, west] = [await shared.place("nats-0"), await shared.place("nats-0")];
+      let behind = east;
+      await using service = await switchedAddress(() => behind.url);
+      await east.api("STREAM.CREATE.KEYS", { name: "KEYS", subjects: ["KEYS"], max_msgs: 1 });
+      await write(east.url, ["old"], "KEYS");
+      await write(east.url, real);
+      await shared.backUp(service, "--site prod");
+      behind = west;
+      await shared.ends(0, service, "restore latest");
+      await write(west.url, ["new", "newer"], "KEYS");
+      if (step.startsWith("site")) await shared.ends(0, service, step);
+      await shared.backUp(service, "--site prod");
+      if (step.startsWith("forget")) await shared.ends(0, undefined, step);
+      await east.restart();
+      behind = east;
+      assert.equal(await shared.backUp(service, "--site prod"), "nats-0 claims prod");
+      assert.deepEqual(await shared.stored("prod", "latest", "KEYS"), ["newer"]);
+    });
+  }
+
+  it("ST-23: production that has lost a stream is not the staging site that it has seeded", async () => {
+    await using shared = await SharedRepository.start();
+    const [prod, staging] = [await shared.place("nats-0"), await shared.place("nats-0")];
+    let behind = prod;
+    await using service = await switchedAddress(() => behind.url);
+    await write(prod.url, ["item"], "CATALOG");
+    await write(prod.url, ["cached"], "CACHE");
+    await write(prod.url, real);
+    await shared.backUp(service, "--site prod");
+    await shared.ends(0, staging, "restore latest CATALOG");
+    behind = staging;
+    await shared.backUp(service, "--site staging");
+    await prod.api("STREAM.DELETE.CACHE");
+    await prod.restart();
+    behind = prod;
+    assert.equal(await shared.backUp(service, "--site prod"), "prod: vanished");
+  });
+
   it("ST-21: no member of a cluster that a site has left takes it back before its next backup", async () => {
     await using shared = await SharedRepository.start();
     await using east = await LocalCluster.start({ version: "2.15" });

@@ -118,6 +118,8 @@ async function earlierStay(
   const last = stays.at(-1)?.servers ?? [];
   const continuesStay = async (at: number): Promise<boolean> => {
     const then = stays[at + 1] && (await evidence.kinship(stays[at + 1]?.since));
+    // Retention may have left no backup of that time.
+    if (then?.kind === "no-backups") return kinship.kind === "behind";
     return then !== undefined && then.isSameCluster !== false && (isRelated(then) || then.isSameCluster === true);
   };
   const byProcess = lastWith((servers) => shareProcess(servers, live));
@@ -126,7 +128,9 @@ async function earlierStay(
   if (kinship.isSameCluster || sharePeer(last, live)) return -1;
   if (compareNames(last, live) === "different" && !kinship.isInPlace) {
     const byName = lastWith((servers) => compareNames(servers, live) === "same");
-    if (byName >= 0) return byName;
+    // Two hosts that take turns on one disk have each other's messages.
+    const hasLater = (kinship.sharedUntil ?? 0) > Date.parse(stays[byName + 1]?.since ?? "");
+    if (byName >= 0 && !(kinship.kind === "continues" && hasLater)) return byName;
   }
   if (kinship.kind === "continues" && kinship.isSameCluster === undefined) return -1;
   const byAddress = shareAddress(last, live) ? -1 : lastWith((servers) => shareAddress(servers, live));

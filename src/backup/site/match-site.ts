@@ -56,9 +56,15 @@ export class SiteMatcher {
     if (latest) return [{ site: latest, kind: "site" }];
     const judged = await Array.fromAsync(open, (site) => this.judge(site));
     const fitting = judged.filter(({ kind }) => kind === "site" || kind === "claim");
-    const topWeight = Math.max(...fitting.map((match) => weightOf(match, servers)));
-    const top = fitting.filter((match) => weightOf(match, servers) === topWeight);
-    const chosen = top.find(({ site }) => site.number === preferred);
+    // A site that was seeded from another one shares only old messages with that one's servers.
+    const heaviest = heaviestOf(
+      heaviestOf(fitting, (match) => weightOf(match, servers)),
+      ({ kinship }) => kinship?.sharedUntil ?? 0,
+    );
+    const top = heaviestOf(heaviest, likenessOf);
+    const chosen = heaviest.find(
+      (one) => one.site.number === preferred && (top.includes(one) || (one.kinship && isRelated(one.kinship))),
+    );
     if (top.length < 2 || chosen) return chosen ? [chosen] : top;
     const areInUse = await Array.fromAsync(
       top,
@@ -93,10 +99,16 @@ function weightOf({ site, kind, kinship, displacedAt }: Match, live: readonly Se
     compareNames(known, live) === "same",
     isAtAddress,
     kind === "site" && (isAtAddress || hasMessages),
-    kinship?.kind === "continues",
     hasMessages,
-    // A site without backups must not take servers that may be another one after a total loss.
-    kinship?.kind !== "no-backups",
   ];
   return signs.reduce((weight, isThere) => 2 * weight + Number(isThere), 0);
+}
+
+/** A site without backups must not take servers that may be another one after a total loss. Pure. */
+const likenessOf = ({ kinship }: Match): number =>
+  kinship?.kind === "continues" ? 2 : Number(kinship?.kind !== "no-backups");
+
+function heaviestOf(matches: readonly Match[], weigh: (match: Match) => number): readonly Match[] {
+  const most = Math.max(...matches.map(weigh));
+  return matches.filter((match) => weigh(match) === most);
 }

@@ -13,7 +13,7 @@ import { type Relation, relationOf } from "./stream-kinship.ts";
 /** What the live streams have to do with the backups of a site. */
 export interface Kinship {
   /** `no-backups`: the site has no stream to compare with. */
-  readonly kind: Relation | "no-backups";
+  readonly kind: Exclude<Relation, "earlier"> | "no-backups";
   /** Whether the streams have the Raft groups of the backup, which no restore keeps. Undefined if none is known. */
   readonly isSameCluster?: boolean | undefined;
   /** They have those Raft groups, but the site has left the cluster since that backup. */
@@ -71,7 +71,7 @@ export async function siteKinship(
       }
       // A restore explains whatever its stream now holds, also one that was killed after its safety snapshot.
       const isExplained = entry.isSafety || since(entry).length > 0;
-      relations.push(isExplained && isContrary({ kind: relation }) ? "nothing" : relation);
+      relations.push(isExplained && ["fork", "foreign", "earlier"].includes(relation) ? "nothing" : relation);
     }
     lacksSome ||= (byAccount.get(account) ?? []).some(({ stream, vanishedAt }) => !vanishedAt && !names.has(stream));
     const isKnown = byAccount.has(account);
@@ -109,14 +109,14 @@ const isBackup = ({ server, site, blocked }: Snapshot): boolean =>
 function sumUp(
   relations: readonly Relation[],
   { hasStrangers, lacksSome }: { readonly hasStrangers: boolean; readonly lacksSome: boolean },
-): Relation {
+): Kinship["kind"] {
   const { continues = [], lost = [], behind = [], fork = [], foreign = [] } = Object.groupBy(relations, (one) => one);
   const related = continues.length + lost.length + behind.length;
   if (fork.length > 0) return "fork";
   // Somebody may have replaced single streams by hand.
   if (foreign.length > related || (related === 0 && hasStrangers)) return "foreign";
   if (related === 0) return "nothing";
-  if (behind.length > 0) return "behind";
+  if (behind.length > 0 || relations.includes("earlier")) return "behind";
   return continues.length > 0 && foreign.length === 0 && !lacksSome ? "continues" : "lost";
 }
 

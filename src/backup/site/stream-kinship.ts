@@ -20,6 +20,8 @@ export type Relation =
   | "lost"
   /** It has earlier messages of the backup, and ends before it. */
   | "behind"
+  /** It ended before the backup, which no longer tells whether it had the same messages. */
+  | "earlier"
   /** At the time of the backup it had messages that the backed-up stream never had. `fork`: both began as one. */
   | "fork"
   | "foreign"
@@ -58,6 +60,7 @@ export async function relationOf(
   if (isKnown) return record.live.count === 0 ? "continues" : "lost";
   // After a restart, an empty stream may tell any time for its last message.
   if (isKnown === undefined || isEmpty) {
+    if (message && info.state.last_seq < record.state.last_seq) return "earlier";
     // All its messages have come and gone, but no other stream was created in that very nanosecond.
     const hasGoneOn = info.created === record.created && info.state.last_seq >= record.state.last_seq;
     return hasGoneOn && record.state.last_seq > 0 ? "lost" : "nothing";
