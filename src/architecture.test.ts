@@ -25,7 +25,7 @@ const order: Readonly<Record<string, string>> = {
   repository: "verify retention runs restores sites reports log leases keys snapshots packs store",
   "repository/store": "azure gcs s3 disk remote",
   restore:
-    "repository site shards choose undo update merge append extract create replace swap journal safety copies pending keys publish send compare job plan",
+    "repository site shards choose undo update merge append extract create replace swap journal safety copies pending keys publish send compare job around plan",
   source: "merge",
   system: "workers files",
   web: "ui server",

@@ -390,6 +390,11 @@ const entries = {
     meaning: "The server reported success, but the stream differs from the archive.",
     hint: "Look at the differences in the message before you use the stream.",
   },
+  NO_ROOM_LEFT: {
+    exit: ExitCode.incomplete,
+    meaning: "An append has left old messages out, because they would have pushed live ones out. The others are back.",
+    hint: "Raise the stream's limits, or wait until it has room. Then run the same command again: it adds nothing twice.",
+  },
   KEYS_LEFT: {
     exit: ExitCode.incomplete,
     meaning:

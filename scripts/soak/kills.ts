@@ -1,5 +1,5 @@
 // npm run soak -- kills: kills each kind of restore at every request that it makes, one after another. A new host then
-// runs the same command, and an independent reader checks the servers.
+// runs the same command, and an independent reader checks the servers. Undos and merges run beside bystanders.
 // The last line is "N of N killed jobs were finished".
 //   --job restore,undo            --source repository|directory     --server-version 2.15,2.10     --servers 1|3
 //   --requests 10-20              --every 5 (each fifth kill)       --parallel 4                   --verbose
@@ -48,7 +48,11 @@ const [firstRequest, lastRequest] = [Number(from), dash ? Number(to || Number.PO
 const versions = values["server-version"].split(",");
 const sizes = chosen("servers", ["1", "3"]).map((size) => (size === "1" ? 1 : 3));
 const sources = chosen("source", ["repository", "directory"]);
-const shared = { sameHost: values["same-host"], firstProgram: values.first && resolve(values.first) };
+const shared = {
+  withBystanders: true,
+  sameHost: values["same-host"],
+  firstProgram: values.first && resolve(values.first),
+};
 const all = sizes.flatMap((size) =>
   versions.flatMap((version) =>
     chosen("job", Object.keys(jobs) as JobName[]).flatMap((job): readonly JobChoices[] => {

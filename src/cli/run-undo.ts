@@ -9,18 +9,21 @@ import type { Repository } from "../repository/repository.ts";
 import { keyOf, latestEntries } from "../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { chooseBackups, limitsWithoutRoom, optionsToRestore } from "../restore/choose/choose-backups.ts";
+import { RepositoryJournal } from "../restore/journal/repository-journal.ts";
 import { entryWord } from "../restore/plan/keys-plan.ts";
-import type { RestorePlan } from "../restore/plan/restore-plan.ts";
+import type { RestorePlan, StreamRestoreEvent } from "../restore/plan/restore-plan.ts";
 import { restoreSources } from "../restore/restore-sources.ts";
+import { cancelUndo } from "../restore/undo/cancel-undo.ts";
 import { type Accident, Accidents } from "../restore/undo/find-accidents.ts";
 import { accidentText } from "../restore/undo/merge-report.ts";
-import { exitCodeOf } from "../results/exit-code-of.ts";
+import { exitCodeOfRestore } from "../results/restore-result-json.ts";
 import { type StreamState, statesAt } from "../source/choose-state.ts";
 import type { Context } from "../system/context.ts";
 import { nameList } from "../text/text.ts";
 import { engineOptions } from "./engine-options.ts";
 import type { RestoreFlags } from "./options/restore-options.ts";
-import type { ListedAccidents, NextTry, UndoEvent, UndoneStream } from "./output/undo-report.ts";
+import { printMessage } from "./output/print-text.ts";
+import type { CancelledStream, ListedAccidents, NextTry, UndoEvent, UndoneStream } from "./output/undo-report.ts";
 import type { SessionContext } from "./run-command.ts";
 
 export interface UndoFlags
@@ -76,7 +79,6 @@ export async function undoStream(
   const skipped = results[0]?.status === "skipped" ? results[0].plan : undefined;
   const limits = skipped ? limitsWithoutRoom(chosen, skipped) : [];
   const refusal = limits.length > 0 ? noRoom(name, limits, to) : undefined;
-  const errors = results.flatMap((result) => ("error" in result ? [result.error] : []));
   const isBucketWhole = skipped?.keys && !skipped.config.mirror && accidents.length === 0;
   const nextTry = isBucketWhole && !to ? await beforeLastWrite(session, repository, entry, skipped, keys) : undefined;
   return {
@@ -88,7 +90,28 @@ export async function undoStream(
     nextTry:
       nextTry ??
       (skipped && (to ? await beforeAccident(session, repository, entry, to) : beforeQueuePurge(entry, skipped))),
-    exitCode: refusal?.exitCode ?? exitCodeOf(errors, results.length),
+    exitCode: refusal?.exitCode ?? exitCodeOfRestore(results),
+  };
+}
+
+/** `relight undo <stream> --cancel`. Throws what `cancelUndo` throws. */
+export async function cancelStream(
+  { session, signal }: SessionContext,
+  repository: Repository,
+  name: string,
+  { dryRun = false }: UndoFlags,
+): Promise<CancelledStream> {
+  const stream = name.slice(name.lastIndexOf("/") + 1);
+  const openJournal = (): Promise<RepositoryJournal> => RepositoryJournal.open(repository.target, session);
+  const onNotice = (event: StreamRestoreEvent): void =>
+    void (event.kind === "notice" && printMessage(`${event.text}\n`));
+  const cancelled = await cancelUndo({ signal, onEvent: onNotice }, session, stream, { openJournal, dryRun });
+  return {
+    kind: "cancelled",
+    stream,
+    dryRun,
+    ...cancelled,
+    exitCode: cancelled.faults.length > 0 ? ExitCode.incomplete : ExitCode.ok,
   };
 }
 

@@ -27,6 +27,10 @@ describe("a message's own time to live", () => {
       assert.equal(ttl(value), undefined, value);
   });
 
+  it("has one spelling, as for a server", () => {
+    assert.equal(messageTtl(new TextEncoder().encode("NATS/1.0\r\nNats-Ttl: 5\r\n\r\n")), undefined);
+  });
+
   it("is looked for at the start of a line only", () => {
     assert.equal(messageTtl(new TextEncoder().encode("NATS/1.0\r\nX: Nats-TTL: 5\r\n\r\n")), undefined);
   });

@@ -1,6 +1,6 @@
 import { goUnits, parseDuration } from "../time/duration.ts";
 
-const name = /\r\nNats-TTL:[ \t]*([^\r\n]*)/i;
+const name = /\r\nNats-TTL:[ \t]*([^\r\n]*)/;
 const utf8 = new TextDecoder();
 
 /**

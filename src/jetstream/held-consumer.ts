@@ -5,27 +5,46 @@ import type { ConsumerConfig } from "./api-types.ts";
  * gets "consumer deleted", which ends a nats.go worker for good. The description keeps the real setting, for whoever comes
  * after a kill.
  */
-const mark = /^held by a swap of relight; max_expires was (\d+)(?:; (.*))?$/s;
+const heldMark = /^held by a swap of relight; max_expires was (\d+)(?:; (.*))?$/s;
+/** A refused pull is no activity, so a held consumer also gets a longer `inactive_threshold`, until its worker is back. */
+const keptMark = /^kept by a swap of relight; inactive_threshold was (\d+)(?:; (.*))?$/s;
 /** The least that servers accept. */
 const heldExpiresNs = 1_000_000;
 
-export const isHeld = ({ description }: ConsumerConfig): boolean => mark.test(String(description ?? ""));
+export const isHeld = ({ description }: ConsumerConfig): boolean => heldMark.test(String(description ?? ""));
 
-/** Pure. */
-export function held(config: ConsumerConfig): ConsumerConfig {
-  const { max_expires = 0, description } = withoutHold(config);
-  const own = description ? `; ${description}` : "";
+/** Whether it has another `inactive_threshold` than its own. Pure. */
+export const isKept = (config: ConsumerConfig): boolean => keptMark.test(String(takingPulls(config).description ?? ""));
+
+const marked = (mark: string, { description }: ConsumerConfig): string =>
+  description ? `${mark}; ${description}` : mark;
+
+/** `keptNs`: the `inactive_threshold` that it gets, if it has a shorter one. Pure. */
+export function held(config: ConsumerConfig, keptNs: number): ConsumerConfig {
+  const own = withoutHold(config);
+  const threshold = Number(own.inactive_threshold ?? 0);
+  const description = marked(`kept by a swap of relight; inactive_threshold was ${threshold}`, own);
+  const kept = threshold > 0 && threshold < keptNs ? { ...own, inactive_threshold: keptNs, description } : own;
   return {
-    ...config,
+    ...kept,
     max_expires: heldExpiresNs,
-    description: `held by a swap of relight; max_expires was ${max_expires}${own}`,
+    description: marked(`held by a swap of relight; max_expires was ${own.max_expires ?? 0}`, kept),
   };
 }
 
-/** The consumer's own configuration. Pure. */
-export function withoutHold(config: ConsumerConfig): ConsumerConfig {
-  const [, expires, description] = mark.exec(String(config.description ?? "")) ?? [];
+/** The consumer with its own `max_expires`. It may still be kept. Pure. */
+export function takingPulls(config: ConsumerConfig): ConsumerConfig {
+  const [, expires, description] = heldMark.exec(String(config.description ?? "")) ?? [];
   if (expires === undefined) return config;
   const { max_expires: _held, description: _mark, ...rest } = config;
   return { ...rest, ...(expires !== "0" && { max_expires: Number(expires) }), ...(description && { description }) };
+}
+
+/** The consumer's own configuration. Pure. */
+export function withoutHold(given: ConsumerConfig): ConsumerConfig {
+  const config = takingPulls(given);
+  const [, threshold, description] = keptMark.exec(String(config.description ?? "")) ?? [];
+  if (threshold === undefined) return config;
+  const { description: _mark, ...rest } = config;
+  return { ...rest, inactive_threshold: Number(threshold), ...(description && { description }) };
 }

@@ -34,8 +34,10 @@ export const timings = {
   listedButNotFound: { withinMs: 3_000, everyMs: 250 },
   /** A pull that waits for messages ends after 30 s, unless its client has chosen otherwise. */
   pullsEnd: { withinMs: 40_000, everyMs: 100 },
-  /** Until the clients of a consumer pull again, or their server has noticed that they listen. */
-  clientsReturn: { withinMs: 5_000, everyMs: 50, longestPauseMs: 250 },
+  /** Until the clients of a consumer pull again that try at once, or their server has noticed that they listen. */
+  clientsReturn: { withinMs: 2_000, everyMs: 50, longestPauseMs: 250 },
+  /** Until a worker pulls again that waits for a missed heartbeat. */
+  workersReturn: { withinMs: 60_000, everyMs: 250 },
   /** A connection that has lost its server tries each one at this pace. It is enough for a server to restart. */
   reconnect: { withinMs: 30_000, everyMs: 500 },
   /** A connection whose user is refused: the next user may not be ready, or a server that starts may lack the account. */

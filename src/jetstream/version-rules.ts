@@ -56,6 +56,8 @@ export interface VersionRules {
    * copies the same messages again (2.10; not 2.11.11).
    */
   readonly repeatsSourceRequests: boolean;
+  /** A mirror tests the `Nats-Expected-*` headers of what it copies, and stops for good at one that fails (before 2.11.5). */
+  readonly mirrorTestsExpectations: boolean;
   /** A request can set a consumer to a sequence (2.14). */
   readonly resetsConsumers: boolean;
   /** Creates a stream although a minority of its servers is offline (2.12). */
@@ -100,6 +102,7 @@ export function versionRules(version: ServerVersion): VersionRules {
     restoresDuplicateWindow: isAtLeast(version, 2, 15, 3),
     limitsWaitForSnapshot: !isAtLeast(version, 2, 10),
     reservesArchive: isAtLeast(version, 2, 11, 1) || (is210 && version.patch >= 27),
+    mirrorTestsExpectations: !isAtLeast(version, 2, 11, 5),
     stagesArchive: !isAtLeast(version, 2, 12, 6),
     copiesByDurable: isAtLeast(version, 2, 14),
     repeatsSourceRequests: !isAtLeast(version, 2, 11, 11),

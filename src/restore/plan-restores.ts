@@ -1,14 +1,17 @@
 import { RelightError } from "../errors.ts";
+import { hasErrCode } from "../jetstream/api-error.ts";
+import { ApiErrorCode } from "../jetstream/api-error-codes.ts";
 import { withoutAside } from "../jetstream/aside.ts";
 import type { BackupSource } from "../source/backup-source.ts";
 import { createStream } from "./create/creation.ts";
 import type { ExecutedRestore } from "./execute-restore.ts";
 import { inOrder, streamTask } from "./job/schedule.ts";
 import { HostJournal } from "./journal/host-journal.ts";
-import { type PreparedRestore, refusal } from "./plan/prepare-restore.ts";
+import { type PreparedRestore, refusal, withContent } from "./plan/prepare-restore.ts";
 import { verifyRestore } from "./plan/read-content.ts";
 import { replicaWait } from "./plan/replicas-behind.ts";
 import { originNames } from "./plan/schedule.ts";
+import { asTight, reservationPriority } from "./plan/share-quota.ts";
 import { targetStreams } from "./plan/target-streams.ts";
 import { isNameTaken, planJob } from "./plan-job.ts";
 import { type ReplaceJob, Replacement } from "./replace/replacement.ts";
@@ -92,7 +95,9 @@ class Restores implements Work {
           after: isSecond ? [key] : after,
           prepared,
           plan: prepared.plan,
-          priority: options.priority?.(prepared.source) ?? 0,
+          priority:
+            (options.priority?.(prepared.source) ?? 0) +
+            (prepared.target.tight ? 0 : reservationPriority(prepared.plan.config)),
           weight: weightOf(prepared, options.parallel),
           run: () => this.#restore(prepared),
         };
@@ -204,7 +209,11 @@ class Restores implements Work {
       return { stream, status: "restored", plan: done.plan, done };
     } catch (error) {
       if (error instanceof PlanChanged) return await this.#carryOut(error.verified);
-      throw error;
+      // The server may have room for `max_bytes`, but not for the archive beside it.
+      const target =
+        plan.action === "create" && isOutOfRoom(error) ? asTight(prepared.target, plan.config) : prepared.target;
+      if (target === prepared.target || prepared.target.tight?.has(stream)) throw error;
+      return await this.#carryOut(withContent({ ...prepared, target }, content));
     }
   }
 
@@ -218,6 +227,8 @@ class Restores implements Work {
     return await (await begun).finish();
   }
 }
+
+const isOutOfRoom = hasErrCode(ApiErrorCode.storageExceeded, ApiErrorCode.insufficientResources);
 
 /** A directory, unless a snapshot was asked for or no directory can be written. */
 function replaceSafety({ session, place, context, options }: RestoreJob): SafetyBackups {

@@ -1,12 +1,16 @@
+import type { StreamInfo } from "../jetstream/api-types.ts";
 import type { Session } from "../jetstream/session.ts";
 import { StreamLock } from "../jetstream/stream-lock.ts";
 import type { BackupSource } from "../source/backup-source.ts";
 import { clockOf, type EventContext } from "../system/context.ts";
 import { GarbageNudge } from "../system/files/garbage-nudge.ts";
 import { ResourceStack } from "../system/resource-stack.ts";
+import type { CopyPatience } from "./around/check-copies.ts";
+import { checkSurroundings, noteSurroundings, type Surroundings } from "./around/surroundings.ts";
 import { JobMeter } from "./job/job-meter.ts";
 import { inOrder, runTasks, type Task } from "./job/schedule.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";
+import { joinFindings } from "./plan/fault.ts";
 import type { PreparedRestore } from "./plan/prepare-restore.ts";
 import type { RestorePlan, RestoreTarget, StreamRestoreEvent } from "./plan/restore-plan.ts";
 import { RestoreLog } from "./restore-log.ts";
@@ -14,6 +18,7 @@ import { known, type StreamRestoreResult } from "./restore-result.ts";
 import type { RunOptions } from "./run-options.ts";
 import { SafetyPlace } from "./safety/safety-place.ts";
 import { Connections } from "./send/connections.ts";
+import { withStoppedStreams } from "./send/full-disk.ts";
 
 /** What a job does to one stream. */
 export interface StreamTask extends Task {
@@ -54,6 +59,7 @@ export class RestoreJob implements AsyncDisposable {
   readonly #opened = new ResourceStack();
   /** Counts streams. V8 would let the heap of thousands grow to several times what it holds. */
   readonly #garbage = new GarbageNudge({ everyBytes: 100 });
+  readonly #copyPatience: CopyPatience = { leftMs: 3_000 };
   #meter: JobMeter | undefined;
 
   constructor(session: Session, options: RunOptions) {
@@ -72,7 +78,8 @@ export class RestoreJob implements AsyncDisposable {
     this.place = options.safety ?? new SafetyPlace(options);
   }
 
-  settle(result: StreamRestoreResult): void {
+  settle(given: StreamRestoreResult): void {
+    const result = "error" in given ? { ...given, error: withStoppedStreams(given.error) } : given;
     this.results.push(result);
     this.options.onResult?.(result);
     this.#garbage.used(1);
@@ -92,7 +99,18 @@ export class RestoreJob implements AsyncDisposable {
         prepared && action !== "skip" && action !== "refuse" ? [[stream, prepared.backup.storedBytes] as const] : [],
       );
       this.#meter = new JobMeter(sizes, onProgress);
-      await runTasks(tasks, { capacity: dryRun ? 1 : parallel, work: (task) => this.#runTask(task) });
+      const changed = new Set(tasks.map(({ plan }) => plan.stream));
+      let listing: Promise<readonly StreamInfo[]> | undefined;
+      // Listed only now, because streams may have come while the plan was shown.
+      const bystanders: Bystanders = {
+        changed,
+        streams: () =>
+          (listing ??= this.session.api.streams().then(
+            ({ streams }) => streams,
+            () => [],
+          )),
+      };
+      await runTasks(tasks, { capacity: dryRun ? 1 : parallel, work: (task) => this.#runTask(task, bystanders) });
       const places = new Map(inOrder(tasks).map(({ plan }, at) => [plan.stream, at]));
       const placeOf = ({ stream }: StreamRestoreResult): number => places.get(stream) ?? 0;
       for (const result of this.results.splice(before).sort((a, b) => placeOf(a) - placeOf(b)))
@@ -106,15 +124,41 @@ export class RestoreJob implements AsyncDisposable {
     return this.#opened.disposeAsync();
   }
 
-  async #runTask({ plan, run }: StreamTask): Promise<void> {
+  async #runTask({ plan, run }: StreamTask, bystanders: Bystanders): Promise<void> {
     try {
+      const before = await this.#surroundingsOf(plan, bystanders);
       const result = await run();
-      if (result) this.settle(result);
+      if (result) this.settle(before && result.status === "restored" ? await this.#checked(result, before) : result);
     } catch (error) {
       this.fail(plan.stream, error, plan);
     }
     this.#meter?.finish(plan.stream);
   }
+
+  /** Undefined unless the plan changes a live stream. A copy that the job restores too has a result of its own. */
+  async #surroundingsOf({ stream, action }: RestorePlan, bystanders: Bystanders): Promise<Surroundings | undefined> {
+    if (this.options.dryRun || (action !== "merge" && action !== "replace")) return undefined;
+    const streams = await bystanders.streams();
+    const live = streams.find(({ config }) => config.name === stream);
+    const others = streams.filter(({ config }) => !bystanders.changed.has(config.name));
+    return live && (await noteSurroundings(this.session.api, live, others));
+  }
+
+  async #checked(result: Restored, before: Surroundings): Promise<Restored> {
+    const { done } = result;
+    const after = { plan: result.plan, info: done.info, patience: this.#copyPatience };
+    const found = joinFindings([done.outcome, await checkSurroundings(this.context, this.session.api, before, after)]);
+    return { ...result, done: { ...done, outcome: { ...done.outcome, ...found } } };
+  }
+}
+
+type Restored = Extract<StreamRestoreResult, { readonly status: "restored" }>;
+
+interface Bystanders {
+  /** The names of the streams that the job changes. */
+  readonly changed: ReadonlySet<string>;
+  /** All streams of the account, or none if they cannot be listed. */
+  readonly streams: () => Promise<readonly StreamInfo[]>;
 }
 
 /** The account, and what killed restores have noted of it, once the job holds its streams. */

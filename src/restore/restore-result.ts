@@ -23,3 +23,7 @@ export function known(error: unknown, signal: AbortSignal | undefined): RelightE
   }
   return asRelightError(error);
 }
+
+/** Whether something around a restored stream is known to be wrong. Pure. */
+export const hasFaults = (result: StreamRestoreResult): boolean =>
+  result.status === "restored" && (result.done.outcome.faults?.length ?? 0) > 0;

@@ -1,6 +1,8 @@
-import type { ExitCode, RelightError } from "../errors.ts";
+import { ExitCode, type RelightError } from "../errors.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
+import type { Fault } from "../restore/plan/fault.ts";
 import type { KeysOutcome } from "../restore/plan/keys-plan.ts";
+import { hasFaults } from "../restore/restore-result.ts";
 import type { StreamRestoreResult } from "../restore/restore-streams.ts";
 import type { ConfigurationRestoreResult } from "../restore/update/restore-configuration.ts";
 import type { UpdateResult } from "../restore/update/update-streams.ts";
@@ -28,6 +30,8 @@ interface RestoredJson {
   readonly seconds: number;
   readonly info: StreamInfo;
   readonly notes: readonly string[];
+  /** What is known to be wrong with its consumers, its copies or its room. With any, the exit code is 3. */
+  readonly faults?: readonly Fault[] | undefined;
   readonly consumers: readonly ConsumerOutcome[];
   /** The directory of the safety backup of the stream that was replaced. */
   readonly safety?: string | undefined;
@@ -59,6 +63,7 @@ export function restoreResultJson(result: StreamRestoreResult): RestoreResultJso
       seconds,
       info,
       notes,
+      faults: outcome.faults?.length ? outcome.faults : undefined,
       consumers,
       safety,
       safety_snapshot,
@@ -99,8 +104,10 @@ export function unreadableBackupJson(failure: {
 }
 
 export function exitCodeOfRestore(results: readonly StreamRestoreResult[]): ExitCode {
-  return exitCodeOf(
-    results.flatMap((result) => ("error" in result ? [result.error] : [])),
-    results.length,
+  return (
+    exitCodeOf(
+      results.flatMap((result) => ("error" in result ? [result.error] : [])),
+      results.length,
+    ) || (results.some(hasFaults) ? ExitCode.incomplete : ExitCode.ok)
   );
 }

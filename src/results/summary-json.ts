@@ -17,6 +17,7 @@ import type { Snapshot, Unexpected } from "../repository/snapshots/snapshot.ts";
 import type { ThawResult } from "../repository/verify/archived-objects.ts";
 import type { VerifiedRepository } from "../repository/verify/verify-repository.ts";
 import type { ExtractReport } from "../restore/extract/extract-archive.ts";
+import type { Fault } from "../restore/plan/fault.ts";
 import type { Accident } from "../restore/undo/find-accidents.ts";
 import type { LostMessages } from "../source/stream-reader.ts";
 import type { Change } from "../web/server/changes/change-log.ts";
@@ -64,6 +65,10 @@ interface Summaries {
     /** Of all streams, or of the named one. Each stream's last one is first, and that is the one that is undone. */
     readonly accidents: readonly (Accident & { readonly account?: string | undefined })[];
     readonly streams: readonly RestoreResultJson[];
+    /** Only with `--cancel`. `was_begun` is false if no undo of the stream was unfinished. */
+    readonly cancelled?:
+      | { readonly was_begun: boolean; readonly faults: readonly Fault[]; readonly notes: readonly string[] }
+      | undefined;
   };
   "account backup": {
     readonly directory: string;

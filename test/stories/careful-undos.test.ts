@@ -138,16 +138,17 @@ describe("what an undo says, and what it leaves alone", () => {
     const client = stage.nc.subscribe("to.g", { callback: () => {} });
     stage.nc.subscribe("$JS.API.STREAM.DELETE.G", { max: 1, callback: () => client.unsubscribe() });
     await eventually(async () => assert.equal((await consumerOf("G")).push_bound, true));
-    assert.match(await stage.expect(0, "undo", "G", "--yes"), /the clients of consumer "work" have not returned/);
+    assert.match(
+      await stage.expect(0, "undo", "G", "--yes"),
+      /workers of consumer "work" pause.*no worker is back yet at consumer "work"/s,
+    );
   });
 });
 
 it("MG-40: the plans of an undo and a replacement say what the user's permissions rule out for workers", async () => {
-  const denied = {
-    silent: { publish: { deny: ["$JS.API.CONSUMER.CREATE.S.work"] } },
-    deaf: { subscribe: { deny: ["$JS.API.>"] } },
-  };
-  const limited = Object.entries(denied).map(([user, permissions]) => ({ user, password: "secret", permissions }));
+  const limited = [
+    { user: "silent", password: "secret", permissions: { publish: { deny: ["$JS.API.CONSUMER.CREATE.S.work"] } } },
+  ];
   const accounts = [{ name: "APP", jetstream: true, users: [{ user: "app", password: "secret" }, ...limited] }];
   await using stage = await UndoStage.start({ version: "2.15", accounts, noAuthUser: "app" });
   await stage.create("S");
@@ -162,7 +163,6 @@ it("MG-40: the plans of an undo and a replacement say what the user's permission
     const planFor = (user: string): Promise<string> =>
       stage.expect(0, ...words.split(" "), "--dry-run", "--user", user, "--password", "secret");
     assert.match(await planFor("silent"), /consumer "work" may stop until they are restarted/);
-    assert.match(await planFor("deaf"), /consumer "work" return up to 30 s late/);
     assert.doesNotMatch(await planFor("app"), /this user may not/);
   }
 });

@@ -156,7 +156,7 @@ async function fullDisk(setting: Setting): Promise<boolean> {
   if (setting.size === 3) {
     await using stage = await UndoStage.start(setting);
     await purged(stage, 100, 1);
-    assert.match(await stage.expect(0, ...undo(setting, "S")), /Whether their disks have that room is unknown/);
+    assert.match(await stage.expect(0, ...undo(setting, "S")), /Relight cannot see their disks/);
     return true;
   }
   using disk = SmallDisk.mount(20);
@@ -165,7 +165,11 @@ async function fullDisk(setting: Setting): Promise<boolean> {
   // An older server needs the room twice for a swap.
   const isStaged = minorOf(setting) < 12 && setting.way === "swap";
   await purged(stage, isStaged ? 100 : 1_000, 1_200);
-  await expectRefusal(stage, setting, /on the server's disk, .*there is no room/);
+  await expectRefusal(
+    stage,
+    setting,
+    /on the server's disk, .*no room.*other streams may have stopped.*restart that nats-server/s,
+  );
   return true;
 }
 

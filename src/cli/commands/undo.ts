@@ -1,4 +1,4 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import type { AccountSource } from "../../backup/repository/accounts-of-run.ts";
 import { RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
@@ -27,6 +27,7 @@ interface Flags extends RepositoryFlags {
   readonly to?: Date;
   readonly key?: readonly string[];
   readonly append?: boolean;
+  readonly cancel?: boolean;
   readonly liftMaxAge?: boolean;
   readonly safetyDir?: string;
   readonly yes?: boolean;
@@ -60,6 +61,12 @@ export function registerUndo(parent: Command): void {
         "--safety-dir <dir>",
         "where to put the safety backup if the repository cannot take it (default with --as-of: the current directory)",
       )
+      .addOption(
+        new Option(
+          "--cancel",
+          "end a killed undo that has not saved the stream yet, and release its consumers",
+        ).conflicts(["to", "key", "append", "liftMaxAge"]),
+      )
       .addOption(toSiteOption())
       .addOption(yesOption())
       .addOption(dryRunOption("show the plan; change nothing"))
@@ -74,8 +81,8 @@ export function registerUndo(parent: Command): void {
       "undo ORDERS --to 2026-12-18T03:10:00Z --dry-run",
       "undo KV_conf --to 2h --key 'db.*'",
     ) +
-      "\nExit codes: 0 undone, or nothing to undo, 1 failed or refused, 2 not asked for lack of a terminal, 3 some keys\n" +
-      "were left alone, 11 another process merges the stream, 130 cancelled.\n",
+      "\nExit codes: 0 undone, or nothing to undo, 1 failed or refused, 2 not asked for lack of a terminal, 3 something\n" +
+      "was left out, or is wrong with a consumer, a copy or the room, 11 another process merges the stream, 130 cancelled.\n",
   );
   addSiteOptions(addConnectionOptions(command)).action((stream: string | undefined, flags: Flags) =>
     performCommand(command, {
@@ -87,7 +94,8 @@ export function registerUndo(parent: Command): void {
   );
 }
 
-function checkFlags(stream: string | undefined, { to, key }: Flags): void {
+function checkFlags(stream: string | undefined, { to, key, cancel }: Flags): void {
+  if (stream === undefined && cancel) throw new RelightError("USAGE", "--cancel needs the name of a stream");
   if (stream === undefined && to) {
     throw new RelightError("USAGE", "--to needs the name of a stream", {
       hint: hintWith`For all streams: ${suggested`relight restore ${to.toISOString()} --if-exists merge`}`,
@@ -105,7 +113,7 @@ async function undo(context: CommandContext<UndoEvent>, stream: string | undefin
   const { command, signal, use, onEvent } = context;
   // A list of accidents changes nothing.
   const sites = await restoreSites(context, { ...flags, dryRun: flags.dryRun || stream === undefined });
-  const { listAccidents, undoStream } = await import("../run-undo.ts");
+  const { cancelStream, listAccidents, undoStream } = await import("../run-undo.ts");
   const open = async (servers?: AccountSource): Promise<ChosenSites> => {
     const { acrossSites, isGuarded } = await import("../../restore/choose/choose-sites.ts");
     const chosen = await sites(servers);
@@ -126,6 +134,7 @@ async function undo(context: CommandContext<UndoEvent>, stream: string | undefin
   return await withSession<UndoResult>(context, { pending, restores }, async (connected) => {
     const { repository, route } = await open(connected.session);
     if (stream === undefined) return { ...(await listAccidents(context, connected.session, repository)), route };
+    if (flags.cancel) return { ...(await cancelStream(connected, repository, stream, flags)), route };
     const own = safetyDir ? { ...flags, safetyDir } : flags;
     return { ...(await undoStream({ ...connected, onEvent }, repository, stream, own)), route };
   });

@@ -1,7 +1,12 @@
 import { type ExitCode, RelightError } from "../../errors.ts";
 import type { AccountBackupEvent, RestoredAccountBackup } from "../../restore/restore-account-backup.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
-import { configurationResultJson, restoreResultJson, unreadableBackupJson } from "../../results/restore-result-json.ts";
+import {
+  configurationResultJson,
+  exitCodeOfRestore,
+  restoreResultJson,
+  unreadableBackupJson,
+} from "../../results/restore-result-json.ts";
 import { countText } from "../../text/text.ts";
 import { printJson, printMessage, printSummary, printText, reportError } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
@@ -15,7 +20,7 @@ function tally({ unreadable, configured, results }: RestoredAccountBackup): { er
 
 export function exitCodeOfAccountBackup(restored: RestoredAccountBackup): ExitCode {
   const { errors, total } = tally(restored);
-  return exitCodeOf(errors, total);
+  return exitCodeOf(errors, total) || exitCodeOfRestore(restored.results);
 }
 
 /** Renders `relight account restore`. */

@@ -1,5 +1,6 @@
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
+import { faultLines } from "../../restore/plan/fault.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-result.ts";
 import { foldedRemarks, manyMergesLines, manyMergesWarnings } from "../../restore/undo/many-merges.ts";
@@ -24,6 +25,12 @@ export function printManyResults(results: readonly StreamRestoreResult[]): void 
   if (skipped.length > 0) printText(`  Nothing had to come back into ${countText(skipped.length, "stream")}.\n`);
   const notes = done.flatMap(({ plan: { stream }, outcome }) => outcome.notes.map((text) => ({ stream, text })));
   for (const note of [...manyMergesWarnings(skipped), ...foldedRemarks(notes)]) printText(`  note: ${note}\n`);
+  for (const { plan, outcome } of done)
+    printText(
+      faultLines(outcome, `${plan.stream}: `)
+        .map((line) => `  ${line}\n`)
+        .join(""),
+    );
   for (const { safety } of done) if (safety) printText(`  A stream as it was is in ${safety}\n`);
   if (done.some(({ safetySnapshot }) => safetySnapshot))
     printText(suggest(hintWith`  The streams as they were are in held snapshots: ${suggested`relight snapshots`}\n`));

@@ -135,7 +135,7 @@ function eventText(event: Exclude<StreamRestoreEvent, { kind: "checking" | "send
     case "blocking":
       return "publishers get errors from now on";
     case "opened":
-      return "publishers are served again";
+      return "the stream has its subjects back";
     case "putting-back":
     case "put-back":
       return "the restore failed; restoring the safety backup";

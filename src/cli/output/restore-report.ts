@@ -1,6 +1,7 @@
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { ExecutedRestore } from "../../restore/execute-restore.ts";
+import { faultLines } from "../../restore/plan/fault.ts";
 import type { KeysPlan } from "../../restore/plan/keys-plan.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
@@ -39,6 +40,11 @@ export function printRestoreResult(result: StreamRestoreResult): void {
       );
       printList("Changed from the backup:", plan.changes);
       printList("Notes:", done.outcome.notes);
+      printText(
+        faultLines(done.outcome)
+          .map((line) => `${line}\n`)
+          .join(""),
+      );
       const exact = done.outcome.consumers.filter((consumer) => consumer.outcome === "exact").length;
       if (plan.expected.consumers.length > 0) {
         printText(`Consumers: ${exact} of ${plan.expected.consumers.length} exactly where they were\n`);

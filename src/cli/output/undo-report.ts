@@ -3,8 +3,10 @@ import type { ExitCode, RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { Route } from "../../restore/choose/choose-sites.ts";
+import { faultLines } from "../../restore/plan/fault.ts";
 import type { RestoreEvent } from "../../restore/restore-sources.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
+import type { CancelledUndo } from "../../restore/undo/cancel-undo.ts";
 import type { Accident } from "../../restore/undo/find-accidents.ts";
 import { fewMerges } from "../../restore/undo/many-merges.ts";
 import { accidentText } from "../../restore/undo/merge-report.ts";
@@ -47,7 +49,14 @@ export interface UndoneStream extends StreamAccidents {
   readonly exitCode: ExitCode;
 }
 
-export type UndoResult = (ListedAccidents | UndoneStream) & { readonly route?: Route | undefined };
+export interface CancelledStream extends CancelledUndo {
+  readonly kind: "cancelled";
+  readonly stream: string;
+  readonly dryRun: boolean;
+  readonly exitCode: ExitCode;
+}
+
+export type UndoResult = (ListedAccidents | UndoneStream | CancelledStream) & { readonly route?: Route | undefined };
 
 /** `accident`: the one that is about to be undone. */
 export type UndoEvent = RestoreEvent | { readonly kind: "accident"; readonly accident: Accident };
@@ -58,21 +67,37 @@ export const undoRenderer: Renderer<UndoResult, UndoEvent> = {
   eventText: (event, screen) =>
     event.kind === "accident" ? printText(`${accidentText(event.accident)}.\n`) : merge.eventText(event, screen),
   eventJson: (event) => event.kind !== "accident" && merge.eventJson(event),
-  text: (result) => (result.kind === "listed" ? printListed(result) : printUndone(result)),
-  json: (result, exitCode) =>
-    printSummary(
-      "undo",
-      exitCode,
-      result.kind === "listed"
-        ? { ...routeJson(result.route), accidents: result.streams.flatMap(({ accidents }) => accidents), streams: [] }
-        : { ...routeJson(result.route), accidents: result.accidents, streams: result.results.map(restoreResultJson) },
-    ),
+  text: (result) => {
+    if (result.kind === "listed") printListed(result);
+    else if (result.kind === "undone") printUndone(result);
+    else printCancelled(result);
+  },
+  json: (result, exitCode) => printSummary("undo", exitCode, { ...routeJson(result.route), ...undoJson(result) }),
   remarks: (result) => {
     if (result.kind === "undone" && result.refusal) reportError(result.refusal);
     for (const { account, error } of result.kind === "listed" ? result.failedAccounts : [])
       printMessage(`relight: ${account} was not looked at: ${error.message}\n`);
   },
 };
+
+function undoJson(result: UndoResult) {
+  if (result.kind === "undone") return { accidents: result.accidents, streams: result.results.map(restoreResultJson) };
+  if (result.kind === "listed") return { accidents: result.streams.flatMap(({ accidents }) => accidents), streams: [] };
+  const { wasBegun, faults, notes } = result;
+  return { accidents: [], streams: [], cancelled: { was_begun: wasBegun, faults, notes } };
+}
+
+function printCancelled({ stream, wasBegun, dryRun, ...findings }: CancelledStream): void {
+  if (!wasBegun) {
+    printText(`No undo of "${stream}" is unfinished. Nothing was changed.\n`);
+    return;
+  }
+  printText(
+    `The undo of "${stream}" ${dryRun ? "would be" : "is"} cancelled. The stream keeps the messages that it has.\n`,
+  );
+  for (const line of [...faultLines(findings), ...findings.notes.map((note) => `note: ${note}`)])
+    printText(`  ${line}\n`);
+}
 
 function printListed({ streams }: ListedAccidents): void {
   if (streams.length === 0) printText("No stream has lost anything that a backup has.\n");

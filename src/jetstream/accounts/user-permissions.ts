@@ -34,8 +34,8 @@ export function userPermissions({ purpose, domain, inboxPrefix = "_INBOX", publi
   // Restores hold their lock here. A backup asks it whether the restore of a blocked stream is alive.
   const lock = [...new Set(["_INBOX", inboxPrefix])].map((prefix) => `${prefix}.relight-turn`);
   const subscribe = [`${inboxPrefix}.>`, ...(inboxPrefix === "_INBOX" ? [] : ["_INBOX.relight-turn"])];
-  // A merge listens for the receipts of an append, and for the pulls of workers.
-  const heard = ["_RELIGHT.APPEND.>", "$JS.API.CONSUMER.MSG.NEXT.>"];
+  // A merge listens for the receipts of an append.
+  const heard = ["_RELIGHT.APPEND.>"];
   if (purpose !== "backup" && publishes) return { publish: [">"], subscribe: [...subscribe, ...heard] };
   // A server checks the subject of its own domain after it has mapped it to $JS.API.
   const prefixes = domain === null ? ["$JS.API"] : ["$JS.API", `$JS.${domain}.API`];

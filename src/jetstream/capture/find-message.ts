@@ -14,6 +14,8 @@ export interface MessageQuery {
 
 export interface FoundMessage {
   readonly seq: number;
+  /** Undefined if a consumer has read it. */
+  readonly subject?: string;
   /** Milliseconds since 1970. */
   readonly timeMs: number;
   /** The header block in Latin-1. The server may have added a field. */
@@ -35,11 +37,17 @@ export async function findMessage(
 ): Promise<FoundMessage | undefined> {
   if (!mayGetMessages(api, info)) return findByConsumer(api, info, query);
   try {
-    type Message = { readonly seq: number; readonly time: string; readonly hdrs?: string; readonly data?: string };
+    type Message = {
+      readonly seq: number;
+      readonly subject: string;
+      readonly time: string;
+      readonly hdrs?: string;
+      readonly data?: string;
+    };
     const { message } = await api.request<{ readonly message: Message }>(`STREAM.MSG.GET.${info.config.name}`, query);
-    const { seq, time, hdrs = "", data = "" } = message;
+    const { seq, subject, time, hdrs = "", data = "" } = message;
     const headers = Buffer.from(hdrs, "base64").toString("latin1");
-    return { seq, timeMs: Date.parse(time), headers, payload: Buffer.from(data, "base64") };
+    return { seq, subject, timeMs: Date.parse(time), headers, payload: Buffer.from(data, "base64") };
   } catch (error) {
     if (isRelightError(error, "API_ERROR")) return undefined;
     throw error;

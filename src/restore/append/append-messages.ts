@@ -1,9 +1,10 @@
-import { asRelightError, isRelightError } from "../../errors.ts";
+import { isDeepStrictEqual } from "node:util";
+import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
 import { consumerFacts } from "../../formats/directory/archive-facts.ts";
 import { type Message, messagesOf } from "../../formats/message-batches.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { gotNoAnswer } from "../../jetstream/api-error.ts";
-import type { AccountInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import type { AccountInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { maxPayloadOf } from "../../jetstream/link-limit.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -12,15 +13,19 @@ import { type Appended, joinAppended } from "../../repository/restores/appended.
 import { type History, readOnly } from "../../source/merge/history.ts";
 import { type Context, clockOf, type EventContext, throwIfCancelled } from "../../system/context.ts";
 import { pause } from "../../system/until.ts";
+import { countText } from "../../text/text.ts";
 import { serverNow } from "../keys/prepare-keys.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { recreatedConsumer } from "../publish/recreate-consumers.ts";
 import { findLed } from "../swap/find-led.ts";
 import { againHint, planOutdated, withOutcome } from "../swap/swap-errors.ts";
 import { AppendWindow } from "./append-window.ts";
+import { type Appending, appendedHeaders } from "./appended-message.ts";
 import { type EarlierAppends, findAppended } from "./earlier-appends.ts";
-import type { PlannedAppend } from "./plan-append.ts";
+import { type Admitted, admit, hasLimits, readHeld } from "./live-room.ts";
+import { type PlannedAppend, storedSize } from "./plan-append.ts";
 import { appendedAt, Receipts } from "./receipts.ts";
+import { SubjectProof } from "./subject-proof.ts";
 
 export interface AppendJob {
   readonly session: Session;
@@ -44,7 +49,7 @@ const freshMs = 250;
  * Publishes lost messages at the end of the live stream, each once. A try that gets no answer is followed by another,
  * which finds what is left as a run after a kill does.
  *
- * Throws PLAN_OUTDATED, LOCKED, RESTORE_FAILED, PERMISSION_DENIED, TIMEOUT, CANCELLED, and what the source throws.
+ * Throws PLAN_OUTDATED, LOCKED, NO_ROOM_LEFT, RESTORE_FAILED, PERMISSION_DENIED, TIMEOUT, CANCELLED, and what the source throws.
  */
 export async function appendMessages(
   context: EventContext<StreamRestoreEvent>,
@@ -65,7 +70,8 @@ export async function appendMessages(
   };
   for (;;) {
     try {
-      await appendWhatIsLeft(context, job, planned, { seen, onBack });
+      const withoutRoom = await appendWhatIsLeft(context, job, planned, { seen, onBack });
+      if (withoutRoom > 0) throw noRoomLeft(stream, withoutRoom);
       return { info: (await findLed(session, stream, context)) ?? seen, notes };
     } catch (error) {
       const isPassing = gotNoAnswer(error) || isRelightError(error, "CONNECTION_LOST", "STREAM_NOT_FOUND");
@@ -73,25 +79,36 @@ export async function appendMessages(
       if (isRelightError(error, "LOCKED", "PLAN_OUTDATED")) throw error;
       if (!isPassing || isOver) {
         const outcome = `at least ${back} of ${planned.sequences.count} messages are back, and nothing was deleted`;
-        throw withOutcome(error, outcome, isRelightError(error, "PERMISSION_DENIED") ? {} : { hint: againHint });
+        throw withOutcome(error, outcome, hasOwnHint(error) ? {} : { hint: againHint });
       }
       await pause(context, timings.election.longestPauseMs);
     }
   }
 }
 
+const hasOwnHint = (error: unknown): boolean =>
+  isRelightError(error, "PERMISSION_DENIED", "NO_ROOM_LEFT") || asRelightError(error).context.isMapped === true;
+
+const noRoomLeft = (stream: string, count: number): RelightError =>
+  new RelightError(
+    "NO_ROOM_LEFT",
+    `"${stream}" has got new messages since the plan, so its limits have no room for ${countText(count, "old one")}`,
+    { context: { stream } },
+  );
+
+/** Returns how many messages the stream's limits had no room for. */
 async function appendWhatIsLeft(
   context: EventContext<StreamRestoreEvent>,
   { session, account, earlier, historyOf }: AppendJob,
   { older, sequences }: PlannedAppend,
   { seen, onBack }: { readonly seen: StreamInfo; readonly onBack: (count: number) => void },
-): Promise<void> {
+): Promise<number> {
   const clock = clockOf(context);
   const { config, created } = seen;
   const stream = config.name;
   const isQueue = removesAcknowledged(config);
   const info = await findLed(session, stream, context);
-  if (info?.created !== created) throw planOutdated(stream);
+  if (info?.created !== created || hasOtherRules(config, info.config)) throw planOutdated(stream);
   using window = new AppendWindow(context, session.api, stream);
   const receipts = await Receipts.open(session, config, account, sequences.count);
   const nothing: Appended = { created, at: [], originals: [] };
@@ -106,27 +123,57 @@ async function appendWhatIsLeft(
   // A step has to fit into one message.
   const size = Math.max(1, Math.min(most.messages, Math.floor(maxPayloadOf(session.api) / 100)));
   const [began, now] = [clock.now(), serverNow(info)];
-  for await (const messages of inWindows(context, older, left, size)) {
-    onBack(back);
-    throwIfCancelled(context);
-    // On a slow link every step is late, so one counts that is about as quick as the one before.
-    for (let [allowedMs, tookMs] = [0, freshMs / 2]; tookMs > allowedMs; ) {
-      const from = clock.now();
-      await receipts.write(context, { ...stored, after });
-      [allowedMs, tookMs] = [2 * tookMs, clock.now() - from];
-    }
+  const appending = (): Appending => {
     const passed = BigInt(Math.round(clock.now() - began)) * 1_000_000n;
-    const to = { stream, token: receipts.token, allowsTtl: config.allow_msg_ttl === true, now: now + passed };
-    const places = await window.send(messages, to);
-    stored = joinAppended(messages.map((one, at) => appendedAt(created, one, places[at] as number)))[0] ?? nothing;
-    // The messages themselves show what a stream with limits has got.
-    if (!isQueue) stored = { ...stored, originals: [] };
-    after = Math.max(after, ...places);
-    back += messages.length;
+    return { token: receipts.token, allowsTtl: config.allow_msg_ttl === true, now: now + passed };
+  };
+  const sizeOf = (one: Message): number =>
+    storedSize(config, one, appendedHeaders(one, appending()).length + one.payload.length);
+  const proof = new SubjectProof(session.api, info);
+  let [last, reserve] = [{ sequence: info.state.last_seq, back }, 0];
+  /** The limits are read just before each write, because publishers go on. */
+  const withRoom = async (messages: readonly Message[]): Promise<Admitted<Message>> => {
+    if (!hasLimits(info.config)) return { now: messages, later: [] };
+    const held = await readHeld(session.api, info.config, messages);
+    const foreign = held.info.state.last_seq - last.sequence - (back - last.back);
+    [last, reserve] = [{ sequence: held.info.state.last_seq, back }, Math.max(reserve, 2 * foreign)];
+    return admit(held.info.config, held, messages, { sizeOf, reserve });
+  };
+  for await (let rest of inWindows(context, older, left, size)) {
+    while (rest.length > 0) {
+      onBack(back);
+      throwIfCancelled(context);
+      const count = proof.sendable(rest);
+      let admitted: Admitted<Message> = { now: [], later: [] };
+      // On a slow link every step is late, so one counts that is about as quick as the one before.
+      for (let [allowedMs, tookMs] = [0, freshMs / 2]; tookMs > allowedMs; ) {
+        const from = clock.now();
+        await receipts.write(context, { ...stored, after });
+        admitted = await withRoom(rest.slice(0, count));
+        [allowedMs, tookMs] = [2 * tookMs, clock.now() - from];
+      }
+      const { now: messages, later } = admitted;
+      rest = [...later, ...rest.slice(count)];
+      const places = await window.send(messages, appending());
+      if (messages[0]) await proof.check(messages[0], places[0] as number);
+      stored = joinAppended(messages.map((one, at) => appendedAt(created, one, places[at] as number)))[0] ?? nothing;
+      // The messages themselves show what a stream with limits has got.
+      if (!isQueue) stored = { ...stored, originals: [] };
+      after = Math.max(after, ...places);
+      back += messages.length;
+    }
   }
-  await receipts.write(context, stored);
+  // An append that has left messages out stays unfinished, so that the next run goes on with it.
+  await receipts.write(context, back < sequences.count ? { ...stored, after } : stored);
   onBack(back);
+  return sequences.count - back;
 }
+
+/** Whether somebody has changed what a publish to the stream does, since the plan was made. Pure. */
+const hasOtherRules = (planned: StreamConfig, now: StreamConfig): boolean =>
+  (["subjects", "subject_transform", "republish", "retention", "no_ack"] as const).some(
+    (key) => !isDeepStrictEqual(planned[key], now[key]),
+  );
 
 async function* inWindows(
   { signal }: Context,

@@ -8,6 +8,7 @@ import { type Context, clockOf } from "../../system/context.ts";
 import { rawHeaders } from "../publish/message-publisher.ts";
 import { type Appending, appendedHeaders } from "./appended-message.ts";
 import { anyReceiptSubject, receiptSubject } from "./receipts.ts";
+import { mapped } from "./subject-proof.ts";
 
 /** The server has not stored the message, and may take it in a moment. */
 const busy: readonly unknown[] = [
@@ -80,8 +81,10 @@ export class AppendWindow implements Disposable {
 
   #receive(reply: string, payload: Uint8Array): void {
     const { stream, seq, error } = ackIn(payload);
-    if (this.#stored.get(reply) !== 0 || (stream !== this.#stream && !error?.err_code)) return;
-    if (error) {
+    if (this.#stored.get(reply) !== 0 || (!stream && !error?.err_code)) return;
+    if (seq && stream !== this.#stream) {
+      this.#fail(mapped(Number(reply.split(".").at(-1)), "its subject", `in "${stream}", as sequence ${seq}`));
+    } else if (error) {
       const message = `the server refused message ${reply.split(".").at(-1)}: ${error.description}`;
       const code = busy.includes(error.err_code) ? "TIMEOUT" : "RESTORE_FAILED";
       this.#fail(new RelightError(code, message, { context: { stream: this.#stream, errCode: error.err_code } }));

@@ -16,7 +16,6 @@ export const originalHeaders = {
 export type Original = Pick<Message, "sequence" | "time">;
 
 export interface Appending {
-  readonly stream: string;
   /** Runs that work on the same append share it, so the server drops a message that both send. */
   readonly token: string;
   readonly allowsTtl: boolean;
@@ -31,7 +30,6 @@ export function appendedHeaders({ sequence, time, headers }: Message, to: Append
   const left = typeof ttl === "bigint" ? `${Math.max(1, Math.ceil(Number(time + ttl - to.now) / 1e9))}s` : ttl;
   const fields = {
     "Nats-Msg-Id": `relight-${to.token}-${time}-${sequence}`,
-    "Nats-Expected-Stream": Buffer.from(to.stream).toString("latin1"),
     "Nats-TTL": left,
     [originalHeaders.sequence]: String(sequence),
     [originalHeaders.time]: isoTime(time),

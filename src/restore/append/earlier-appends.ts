@@ -34,7 +34,11 @@ export class EarlierAppends {
   #target: RestoreTarget | undefined;
   #records: Promise<ReadonlyMap<string, readonly RestoreRecord[]>> | undefined;
 
-  constructor(session: Session, repository: Repository | undefined, target: RestoreTarget) {
+  readonly #againIfGone: boolean;
+
+  /** `againIfGone`: a person wants back what a finished append has given a queue, if the queue no longer has it. */
+  constructor(session: Session, repository: Repository | undefined, target: RestoreTarget, againIfGone = false) {
+    this.#againIfGone = againIfGone;
     this.#session = session;
     this.#repository = repository;
     this.#target = target;
@@ -66,6 +70,7 @@ export class EarlierAppends {
       if (renumbered) spans = spans.union(shifted(spans, renumbered.by));
       if (action === "merge") got = got.map((one) => ({ ...one, created: after.created }));
     }
+    if (this.#againIfGone) got = [];
     add(receipts?.appended);
     const isQueue = removesAcknowledged(config);
     const own = got.filter((one) => isQueue && Date.parse(one.created) === Date.parse(created));

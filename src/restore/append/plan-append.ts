@@ -14,6 +14,7 @@ import type { Context } from "../../system/context.ts";
 import { serverNow } from "../keys/prepare-keys.ts";
 import { limitRefusals } from "../plan/account-limits.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
+import { fullWarnings } from "../plan/full-stream.ts";
 import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
 import { fieldOf } from "../publish/acted-upon-headers.ts";
 import { appendWarnings, messageChecker, unwantedRefusal } from "./append-checks.ts";
@@ -53,7 +54,7 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
   const { merge, live, target, copies } = given;
   const { older, alignment, returning } = merge;
   const { config } = live.info;
-  const to = { stream: config.name, token: "0".repeat(9), allowsTtl: true, now: serverNow(live.info) };
+  const to = { token: "0".repeat(9), allowsTtl: true, now: serverNow(live.info) };
   const read = (only: SequenceRanges, take: (message: Message, bytes: number) => void): Promise<void> =>
     drain(
       readOnly(
@@ -103,6 +104,11 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
   });
   const { count: messages, first: firstSequence, last: lastSequence } = tooMany;
   const notBack = `${consumerNames(staysGone)}: lost with the earlier stream, and only a swap brings that back`;
+  const { state } = live.info;
+  const after = {
+    messages: state.messages + sequences.count,
+    bytes: state.bytes + bytes - sequences.count * receiptBytes(config.name),
+  };
   return {
     older,
     sequences,
@@ -111,11 +117,15 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
     comingBack,
     consumers,
     refusals: against ? [against] : roomRefusals(config, bytes, target),
-    warnings: [...appendWarnings({ config, copies, hasRollups }), ...(staysGone.length > 0 ? [notBack] : [])],
+    warnings: [
+      ...fullWarnings(config, after, true),
+      ...appendWarnings({ config, copies, hasRollups }),
+      ...(staysGone.length > 0 ? [notBack] : []),
+    ],
   };
 }
 
-const storedSize = (config: StreamConfig, { subject }: Message, bytes: number): number =>
+export const storedSize = (config: StreamConfig, { subject }: Message, bytes: number): number =>
   overheadBytes(config, true) + Buffer.byteLength(subject) + bytes;
 
 /** The oldest messages give way, so that no live one has to. */

@@ -13,6 +13,7 @@ import { retry } from "../../system/until.ts";
 import type { LeftKey } from "../plan/keys-plan.ts";
 import { rawHeaders } from "../publish/message-publisher.ts";
 import { entryPrefix } from "./bucket-entry.ts";
+import { withoutExpectingNew } from "./entry-headers.ts";
 
 /** Why a write was not stored. Undefined: it was. */
 export type NotWritten = Omit<LeftKey, "key"> | undefined;
@@ -24,6 +25,8 @@ const noAnswer = ["TIMEOUT", "JETSTREAM_UNAVAILABLE", "CONNECTION_LOST", "STREAM
 
 export interface Writing {
   readonly kind: BucketKind;
+  /** A mirror keeps purged keys, and would stop for good at a write that expects its key to be new. */
+  readonly hasStrictMirror?: boolean | undefined;
   /** Gets the size of each payload that the server has acknowledged. */
   readonly onStored: (bytes: number) => void;
 }
@@ -58,7 +61,11 @@ export class BucketWriter {
     let isBusy = false;
     const write = async (): Promise<NotWritten> => {
       isBusy = false;
-      const error = await this.#publish(subject, headers, payload);
+      const unconditional = this.#options.hasStrictMirror ? withoutExpectingNew(headers) : undefined;
+      if (unconditional && (await getMessage(this.#api, this.#info.config.name, { last_by_subj: subject }))) {
+        return mayBeStored && (await this.#isLast(subject, payload)) ? undefined : changedMeanwhile;
+      }
+      const error = await this.#publish(subject, unconditional ?? headers, payload);
       if (error?.err_code === ApiErrorCode.wrongLastSequence) {
         return mayBeStored && (await this.#isLast(subject, payload)) ? undefined : changedMeanwhile;
       }

@@ -21,3 +21,11 @@ export function conditionalHeaders(revision: number, fields: readonly HeaderFiel
   const lines = all.map(({ name, value }) => `${name}: ${value}\r\n`).join("");
   return Buffer.from(`NATS/1.0\r\n${lines}${own}\r\n`, "latin1");
 }
+
+/** The same headers without their condition, if that is a key without any entry. Otherwise undefined. Pure. */
+export function withoutExpectingNew(headers: Uint8Array): Uint8Array | undefined {
+  const text = Buffer.from(headers).toString("latin1");
+  const rest = text.replace(/^(NATS\/1\.0\r\n)Nats-Expected-Last-Subject-Sequence: 0\r\n/, "$1");
+  if (rest === text) return undefined;
+  return rest === "NATS/1.0\r\n\r\n" ? new Uint8Array(0) : Buffer.from(rest, "latin1");
+}

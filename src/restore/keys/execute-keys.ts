@@ -1,6 +1,7 @@
-import { asRelightError, RelightError } from "../../errors.ts";
+import { asRelightError, ignoring, RelightError } from "../../errors.ts";
 import { withCure } from "../../hints/released-field.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
 import type { Context } from "../../system/context.ts";
 import { countText, groupDigits } from "../../text/text.ts";
 import { byKey, entryWord, type KeysOutcome, type KeysPlan, type LeftKey } from "../plan/keys-plan.ts";
@@ -55,7 +56,11 @@ export async function executeKeys(
     prepared,
     info,
     settle,
-    writer: new BucketWriter(context, api, info, { kind, onStored }),
+    writer: new BucketWriter(context, api, info, {
+      kind,
+      onStored,
+      hasStrictMirror: writes.length > 0 && (await hasStrictMirror(api, stream)),
+    }),
   };
   try {
     const notes = kind === "objects" ? await writeObjects(run) : await writeValues(run).then(() => []);
@@ -107,4 +112,11 @@ export function keysShortfall({ stream, kind, to }: KeysPlan, left: readonly Lef
         : "Correct what is listed with each, then run the same command again.",
     },
   );
+}
+
+/** Whether a mirror of the account would test the writes' conditions again. Throws what listing the streams throws. */
+export async function hasStrictMirror(api: JetStreamApi, stream: string): Promise<boolean> {
+  if (!versionRules(api.serverVersion).mirrorTestsExpectations) return false;
+  const { streams = [] } = (await api.streams().catch(ignoring("PERMISSION_DENIED"))) ?? {};
+  return streams.some(({ config }) => config.mirror?.name === stream && !config.mirror.external);
 }

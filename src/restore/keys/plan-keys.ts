@@ -5,10 +5,11 @@ import { isText } from "../../formats/subjects/subject-text.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
 import { groupDigits } from "../../text/text.ts";
-import { byKey, isWrite, type KeysPlan, type PlannedKey } from "../plan/keys-plan.ts";
+import { byKey, entryWord, isWrite, type KeysPlan, type PlannedKey } from "../plan/keys-plan.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 import { type BucketEntry, endOfLife } from "./bucket-entry.ts";
+import { deletionDoubts } from "./deletion-doubts.ts";
 import { conditionalHeaders } from "./entry-headers.ts";
 import type { KeySelection } from "./key-selection.ts";
 import { keysRefusals, keysWarnings } from "./keys-checks.ts";
@@ -90,7 +91,12 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
     ...kept,
   };
   const refusals = keysRefusals(checked);
-  const warnings = refusals.length > 0 ? [] : [...(gap ? [gap.warning] : []), ...keysWarnings(checked)];
+  const revivals = writes.flatMap(({ live: marker, old }) => {
+    const deletion = deletionOf(marker, situation);
+    return marker && old && deletion ? { marker, value: old.entry, after: deletion.after } : [];
+  });
+  const doubts = to ? [] : deletionDoubts(revivals, [...backups, live], entryWord(kind));
+  const warnings = refusals.length > 0 ? [] : [...(gap ? [gap.warning] : []), ...doubts, ...keysWarnings(checked)];
   return { plan, warnings, refusals, writes };
 }
 
@@ -116,11 +122,15 @@ function oldEntries(places: readonly BucketContents[], situation: KeysSituation)
   return olds;
 }
 
+/** The mass deletion that an entry belongs to, if it is a delete marker. */
+const deletionOf = (entry: BucketEntry | undefined, { deletions = [] }: KeysSituation) =>
+  deletions.find(
+    ({ after, upTo }) => entry && entry.fingerprint === undefined && entry.sequence > after && entry.sequence <= upTo,
+  );
+
 /** Whether an entry is one of the deletions that are taken back. */
-const isAccident = (entry: BucketEntry | undefined, { deletions = [] }: KeysSituation): boolean =>
-  entry !== undefined &&
-  entry.fingerprint === undefined &&
-  deletions.some(({ after, upTo }) => entry.sequence > after && entry.sequence <= upTo);
+const isAccident = (entry: BucketEntry | undefined, situation: KeysSituation): boolean =>
+  deletionOf(entry, situation) !== undefined;
 
 /** Undefined if the key was deleted, or had expired at the moment. */
 function ifPresent(old: OldEntry | undefined, { to, live }: KeysSituation): OldEntry | undefined {

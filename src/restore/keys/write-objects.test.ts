@@ -91,12 +91,15 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2
       const options = { backups: [await backUp(store)], to: await thisMoment() };
       await store.put("a", "bad");
       const { api } = story.session;
-      const withoutPurges: typeof api = Object.assign(Object.create(api), {
-        request: (subject: string, body: unknown) =>
-          api.request(subject.replace("PURGE", "NOTHING"), body, {
-            timeoutMs: subject.includes("PURGE") ? 50 : api.timeoutMs,
-          }),
-      });
+      const withoutPurges: typeof api = Object.assign(
+        Object.create(api, { serverVersion: { value: api.serverVersion }, streams: { value: () => api.streams() } }),
+        {
+          request: (subject: string, body: unknown) =>
+            api.request(subject.replace("PURGE", "NOTHING"), body, {
+              timeoutMs: subject.includes("PURGE") ? 50 : api.timeoutMs,
+            }),
+        },
+      );
       const { notes } = await executeKeys(withoutPurges, await prepare(store, options));
       assert.match(notes.join(), /chunks of 1 object/);
       for (const nuid of ["relight0123456789abcde", "UPLOADING"]) await store.publish(store.chunksOf(nuid), "half");

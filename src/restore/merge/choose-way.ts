@@ -1,5 +1,6 @@
 import { hintOf, isRelightError, RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { Context } from "../../system/context.ts";
 import { streamRefusal } from "../append/append-checks.ts";
 import { type PlannedAppend, planAppend } from "../append/plan-append.ts";
@@ -38,12 +39,12 @@ export async function chooseWay(context: Context, swap: PlannedMerge, choice: Ch
   const { live, merge, unfinished } = swap;
   const { plan } = swap.prepared;
   if (!live || swap.work !== "swap") return swap;
-  const impossible = streamRefusal(live.info, unfinished !== undefined);
+  const impossible = streamRefusal(live.info, Boolean(unfinished?.saved.length));
   const renumbers = merge.alignment.newer.last > 0 && live.lastSequence > 0;
   const renumbersJobs = renumbers && live.info.config.retention === "workqueue";
   // Only a swap changes settings, and gives the copies the sequences of their backups.
   const needsSwap = changesSettings(options) || relatives.copies.length + relatives.backedUp.length > 0;
-  const isWanted = options.append ?? (isBegun || (renumbersJobs && !needsSwap));
+  const isWanted = options.append ?? (isBegun || (renumbersJobs && !needsSwap && !unfinished));
   const wasCreatedAnew = plan.merge?.found === "created-anew";
   const copies = [...new Set(relatives.copies.map(copyName))];
   // The plan's entries come last. They also count the repeats of a consumer whose exact state is unknown.
@@ -56,11 +57,13 @@ export async function chooseWay(context: Context, swap: PlannedMerge, choice: Ch
   if (append && refusals.length === 0) return withPlan(swap, appendPlan(plan, append, swap, options), append);
   if (options.append) return withPlan(swap, { ...plan, action: "refuse", warnings: [], refusals });
   const mayAppend = refusals.length === 0;
+  const cancel = shellCommand`relight undo ${plan.stream} --cancel`;
+  const mayCancel = unfinished?.saved.length === 0 ? [`to release its consumers and leave it as it is: ${cancel}`] : [];
   const offering = (one: Refusal): Refusal => (mayAppend ? { ...one, hint: `${one.hint} ${appendOffer}` } : one);
   return withPlan(swap, {
     ...plan,
     refusals: plan.refusals.map(offering),
-    warnings: [...(renumbers ? lateAckWarnings(live) : []), ...plan.warnings],
+    warnings: [...(renumbers ? lateAckWarnings(live) : []), ...plan.warnings, ...mayCancel],
     merge: plan.merge && { ...plan.merge, mayAppend },
   });
 }

@@ -28,12 +28,14 @@ export interface LackingMessages {
 /** Finds the messages that the stream lacks, and has not lost. Throws what reading throws. */
 export async function findLeftOut(context: Context, session: Session, given: LackingMessages): Promise<LeftOut[]> {
   const { older, lacking, alignment, live, appends } = given;
-  const appended =
-    live && appends
-      ? await findAppended(context, appends, { older, lacking, live, fork: alignment.fork })
-      : new SequenceRanges();
+  const search = { older, lacking, fork: alignment.fork };
+  const find = async (known: KnownAppends | undefined): Promise<SequenceRanges> =>
+    live && known ? await findAppended(context, known, { ...search, live }) : new SequenceRanges();
+  const appended = await find(appends && { ...appends, originals: [] });
+  const gone = appends?.originals.length ? (await find(appends)).difference(appended) : new SequenceRanges();
   return [
     { why: "appended", sequences: appended },
+    { why: "gone", sequences: gone },
     { why: "fired", sequences: await findFired(context, session, given) },
   ];
 }

@@ -67,7 +67,13 @@ export async function mergeStream(
   const replicas = await replicaNotes(session, info, { ...context, wait: replicaWait() });
   replicas.push(...restartNotes(info));
   if (!sent) {
-    const outcome = { mismatches: [], notes: [...swapped.notes, ...replicas], consumers: [], arrived: 0 };
+    const outcome = {
+      mismatches: [],
+      notes: [...swapped.notes, ...replicas],
+      consumers: [],
+      arrived: 0,
+      faults: swapped.faults,
+    };
     return { planned, done: { plan: planned.prepared.plan, info, doubts: [], seconds: 0, outcome } };
   }
   const { merge, notes } = swapSummary(planned, content, swapped);
@@ -76,6 +82,7 @@ export async function mergeStream(
     ...sent,
     outcome: {
       ...sent.outcome,
+      faults: swapped.faults,
       notes: [...notes, ...replicas, ...(await content.copies.wake(context)), ...sent.outcome.notes],
     },
     info,

@@ -1,28 +1,35 @@
-import { asRelightError, RelightError } from "../../errors.ts";
-import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
+import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import { isHeld, isKept } from "../../jetstream/held-consumer.ts";
 import { leftoversOf, originOf } from "../../jetstream/restore-leftovers.ts";
+import { holdSnapshot } from "../../repository/retention/holds.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { verifyMerge } from "../../source/merge/merge-histories.ts";
 import { clockOf, uncancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { appendMessages } from "../append/append-messages.ts";
 import { EarlierAppends } from "../append/earlier-appends.ts";
+import { hasLimits } from "../append/live-room.ts";
 import type { PlannedAppend } from "../append/plan-append.ts";
 import { keptReceiptsNote, readReceipts, removeReceipts } from "../append/receipts.ts";
 import { inOrder, streamTask, type Task } from "../job/schedule.ts";
+import { joinFindings, notesWithFaults } from "../plan/fault.ts";
 import { refusal } from "../plan/prepare-restore.ts";
 import type { RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { roomForSwap, smallRoomBytes } from "../plan/room-needed.ts";
+import { reservationPriority } from "../plan/share-quota.ts";
 import type { Ground, RestoreJob, StreamTask, Work } from "../restore-job.ts";
 import { known, type StreamRestoreResult } from "../restore-result.ts";
 import type { RunOptions } from "../run-options.ts";
+import { takeSafetySnapshot } from "../safety/safety-snapshot.ts";
 import { placeFields } from "../safety/saved-stream.ts";
 import { requireRestorable } from "../swap/may-restore.ts";
 import { leftPlaceholders, withoutStreams } from "../swap/name-keeper.ts";
 import { proveRoom } from "../swap/prove-room.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import type { SwapSafety } from "../swap/swap-safety.ts";
-import { releaseConsumers } from "../swap/workers.ts";
+import { withdrawSwap } from "../swap/withdraw-swap.ts";
+import { releaseHeld } from "../swap/workers.ts";
 import { withAppendOffer } from "./choose-way.ts";
 import { type LiveHistory, liveHistory } from "./live-history.ts";
 import { withReadOnlyHint } from "./merge-safety.ts";
@@ -93,13 +100,20 @@ export class StreamMerges implements Work {
       byStream,
       options,
     );
-    const appends = new EarlierAppends(session, options.repository ?? options.recordIn, target);
+    const appends = new EarlierAppends(
+      session,
+      options.repository ?? options.recordIn,
+      target,
+      options.bucket?.to !== undefined,
+    );
     const related = new RelatedMerges(shared, clear, { ...options, cut, journal: shared.journal, appends });
     const planned = await related.planAll(new Map(streams), atOnce.planned, (stream, error) => {
       if (context.signal?.aborted) throw known(error, context.signal);
       job.fail(stream, error);
     });
-    const ordered = inOrder(planned.map((one) => ({ ...taskOf(job, one), one }))).map(({ one }) => one);
+    const ordered = inOrder(planned.map((one) => ({ ...taskOf(job, one, clear.tight !== undefined), one }))).map(
+      ({ one }) => one,
+    );
     for (const { prepared } of ordered) {
       const { plan } = prepared;
       const { stream, action } = plan;
@@ -109,7 +123,7 @@ export class StreamMerges implements Work {
       else if (options.dryRun) job.settle({ stream, status: "planned", plan, isVerified: false });
     }
     const accepted = options.dryRun ? [] : ordered.filter(({ prepared }) => prepared.plan.action !== "refuse");
-    return new StreamMerges(job, target, shared, { related, appends }, accepted);
+    return new StreamMerges(job, { ...target, tight: clear.tight }, shared, { related, appends }, accepted);
   }
 
   get asked(): readonly RestorePlan[] {
@@ -118,9 +132,13 @@ export class StreamMerges implements Work {
 
   async begin(): Promise<readonly StreamTask[]> {
     await this.#clearTemporary();
-    // A swap that was killed before it blocked anybody leaves only these.
-    for (const { live } of this.#planned.filter(({ work }) => work === "none")) {
-      await releaseConsumers(this.#job.context, this.#job.session.api, live?.reported ?? []);
+    // A swap that was killed before it blocked anybody, or after it opened the stream, leaves only these.
+    const isMarked = ({ config }: ConsumerInfo): boolean => isHeld(config) || isKept(config);
+    for (const { work, live, append, config } of this.#planned) {
+      if (work !== "none" || append || !live?.reported.some(isMarked)) continue;
+      const findings = await releaseHeld(this.#job.context, this.#job.session.api, config.name);
+      for (const text of notesWithFaults(findings))
+        this.#job.context.onEvent?.({ kind: "notice", stream: config.name, text });
     }
     for (const one of this.#planned.filter((one) => !hasWork(one))) await this.#endWithoutWork(one);
     const work = this.#planned.filter(hasWork);
@@ -132,7 +150,7 @@ export class StreamMerges implements Work {
     ];
     for (const { config } of ready) this.#ready.add(config.name);
     return ready.map((one) => ({
-      ...taskOf(this.#job, one),
+      ...taskOf(this.#job, one, this.#target.tight !== undefined),
       prepared: one.prepared,
       plan: one.prepared.plan,
       run: () => (one.append ? this.#append(one, one.append) : this.#merge(one)),
@@ -255,7 +273,7 @@ export class StreamMerges implements Work {
     const room = roomForSwap(target.version, live.info, merged.description.facts);
     await proveRoom(this.#job.context, this.#shared, live.info, room).catch(async (error: unknown) => {
       await this.#shared.journal.withdraw(plan.stream);
-      throw room.stages > 0 ? withAppendOffer(error, plan) : error;
+      throw room.stages > 0 || target.clustered ? withAppendOffer(error, plan) : error;
     });
   }
 
@@ -267,6 +285,11 @@ export class StreamMerges implements Work {
     const clock = clockOf(context);
     const started = clock.now();
     await proveRoom(context, this.#shared, seen, { grows: append.bytes, stages: 0 });
+    const { journal } = this.#shared;
+    const isHolding =
+      planned.unfinished || planned.live?.reported.some(({ config }) => isHeld(config) || isKept(config));
+    const released = isHolding ? await withdrawSwap(context, session.api, journal, seen.config) : {};
+    const saved = await this.#saveBeforeAppend(seen);
     if (plan.config.max_age !== seen.config.max_age) {
       await session.api.updateStream({ ...(await session.api.streamInfo(stream)).config, max_age: 0 });
     }
@@ -277,9 +300,31 @@ export class StreamMerges implements Work {
     await this.#related.end(stream, async () => {
       all.push(...(await this.#record({ ...planned, hasReceipts: true }, { info })));
     });
-    const outcome = { mismatches: [], notes: all, consumers: [], arrived: 0 };
+    const outcome = { mismatches: [], consumers: [], arrived: 0, ...joinFindings([released, saved, { notes: all }]) };
     const seconds = (clock.now() - started) / 1000;
-    return { stream, status: "restored", plan, done: { plan, info, outcome, doubts: [], seconds, refusedSeconds: 0 } };
+    return {
+      stream,
+      status: "restored",
+      plan,
+      done: { plan, info, outcome, doubts: [], seconds, refusedSeconds: 0, safetySnapshot: saved.snapshot },
+    };
+  }
+
+  /** Only a stream's limits can cost it live messages, once the old ones have taken its room. */
+  async #saveBeforeAppend({
+    config,
+  }: StreamInfo): Promise<{ readonly snapshot?: string; readonly notes?: readonly string[] }> {
+    const { session, context, options } = this.#job;
+    const { repository, tool } = options;
+    if (!repository || repository.store.asOf || !hasLimits(config)) return {};
+    try {
+      const live = [await session.api.streamInfo(config.name)];
+      const { id } = await takeSafetySnapshot(repository, session, live, { tool, signal: context.signal });
+      return { snapshot: await holdSnapshot(repository, id) };
+    } catch (error) {
+      if (!isRelightError(error, "STORE_DENIED", "FILE_SYSTEM")) throw error;
+      return { notes: [`the live stream was not backed up first: ${error.message}`] };
+    }
   }
 
   /** Records a merge, and with it what the receipts of appends say. Returns a note if those have to stay. */
@@ -302,9 +347,11 @@ const hasWork = ({ work, append }: PlannedMerge): boolean => work !== "none" || 
 const temporaryOf = ({ streams }: RestoreTarget, stream: string): readonly string[] =>
   leftoversOf(streams, stream).flatMap(({ kind, name }) => (kind === "origin" ? name : []));
 
-const taskOf = ({ options }: RestoreJob, one: PlannedMerge): Task => ({
+/** `isOrdered`: the account's limits have given the streams an order already. */
+const taskOf = ({ options }: RestoreJob, one: PlannedMerge, isOrdered: boolean): Task => ({
   ...streamTask(one.config),
-  priority: options.priority?.(one.prepared.source) ?? 0,
+  priority:
+    (options.priority?.(one.prepared.source) ?? 0) + (one.live || isOrdered ? 0 : reservationPriority(one.config)),
   weight: weightOf(one),
 });
 

@@ -3,6 +3,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, streamSource } from "../../source/repository-source.ts";
 import { shortNameList } from "../../text/text.ts";
+import { hasStrictMirror } from "../keys/execute-keys.ts";
 import { type PreparedKeys, prepareKeys } from "../keys/prepare-keys.ts";
 import type { BucketBackup } from "../keys/read-contents.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
@@ -45,6 +46,7 @@ export async function planBucket(session: Session, bucket: LiveBucket, options: 
   const durables = described.flatMap(({ facts }) => facts.consumers.filter((one) => one.config.durable_name));
   const warnings = [
     ...keys.warnings,
+    ...(action === "merge" ? await conditionWarnings(session, keys) : []),
     ...(followsOrigin ? [`it is a mirror, and copies what comes back in "${config.mirror?.name}"`] : []),
     ...((other ?? replicas ?? cluster ?? tags?.[0] ?? storage) ? ["a live bucket keeps its settings"] : []),
     ...(await missingConsumers(session, keys.info, new Set(durables.map(({ name }) => name)))),
@@ -104,4 +106,19 @@ async function missingConsumers({ api }: Session, info: StreamInfo, backedUp: Re
   return gone.length > 0
     ? [`these consumers of the backup are gone, and do not come back: ${shortNameList(gone)}`]
     : [];
+}
+
+/** A server stores a write's condition with it, and tests that again wherever the message goes next. */
+async function conditionWarnings({ api }: Session, { info: { config }, writes }: PreparedKeys): Promise<string[]> {
+  const isUnguarded = writes.some(({ live }) => !live) && (await hasStrictMirror(api, config.name));
+  return [
+    ...(isUnguarded
+      ? [
+          "its mirror would stop at a write that expects a new key, so such keys are only looked up first; stop programs that may create them now",
+        ]
+      : []),
+    ...(config.republish
+      ? ["a stream that stores what it republishes may refuse these writes, because they expect a revision"]
+      : []),
+  ];
 }

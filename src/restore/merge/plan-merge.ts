@@ -19,8 +19,10 @@ import type { EarlierAppends } from "../append/earlier-appends.ts";
 import type { SwapJournal, UnfinishedMerge } from "../journal/swap-journal.ts";
 import { controllerWarnings } from "../plan/controller-warnings.ts";
 import type { Elsewhere } from "../plan/elsewhere.ts";
+import { fullWarnings } from "../plan/full-stream.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
 import type { MergePlan, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
+import { asTight, sizeOf } from "../plan/share-quota.ts";
 import { workerWarnings } from "../plan/workers-in-use.ts";
 import { isDeaf } from "../swap/block-publishers.ts";
 import { findLed, reportedConsumers } from "../swap/find-led.ts";
@@ -29,6 +31,7 @@ import { findLeftOut } from "./left-out.ts";
 import { type LiveHistory, liveHistory, noHistory } from "./live-history.ts";
 import { MergeSteps } from "./merge-steps.ts";
 import { mergeWarnings, summaryOf } from "./merge-summary.ts";
+import { owedByFilter } from "./owed-by-filter.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 import type { Relatives } from "./relatives.ts";
 import { blockRefusals, withSuccessorHint } from "./swap-checks.ts";
@@ -156,7 +159,10 @@ async function planOnce(
   const merged = applyMerge(merge, newer);
 
   const description = { ...merged.description, config: own };
-  const prepared = prepareRestore(merged.source, description, target, { ...options, cut: undefined });
+  const prepared = prepareRestore(merged.source, description, live ? target : asTight(target, config), {
+    ...options,
+    cut: undefined,
+  });
   // Its messages name sequences of its origin that change. A stream with sources that has lived on is only a copy.
   const follows = newer !== live && (Boolean(own.mirror) || found.alignment.relation !== "continued");
   const isUnusable = live && asideStage(live.info.config) && (await isDeaf(session, live.info));
@@ -167,11 +173,12 @@ async function planOnce(
     { merge, merged, live, fromCopies, consumed: isConsumed ? found.returning.count : 0 },
     target,
   );
-  const { plan } = prepared;
+  const { plan, facts } = prepared;
   const killed = options.elsewhere?.wasTakenAway(stream) ? undefined : unfinished;
   const warnings = [
     ...mergeWarnings({ merge, live, config, unfinished: killed, version: target.version }),
-    ...(work === "swap" ? await workerWarnings(session.api, stream, summary.waiting) : []),
+    ...(work === "swap" ? await workerWarnings(session.api, stream, live?.reported ?? []) : []),
+    ...fullWarnings(plan.config, { messages: facts.messages, bytes: sizeOf(facts) }),
     ...(work === "swap" && live ? controllerWarnings(session.api) : []),
     ...steps.warnings,
     ...plan.warnings,
@@ -240,6 +247,13 @@ async function onlyConsumed(
     gone: returning,
     before,
     after,
+    owed: await owedByFilter(
+      older,
+      alignment.older.placedIn(returning, older.sequences),
+      live.info.config,
+      before,
+      after,
+    ),
     spansMerge: restoredUpTo >= older.lastSequence,
     unseen: unseenAfter(
       // A merge can skip sequences, which no message had.

@@ -15,6 +15,8 @@ export interface Consumption {
     readonly state?: Pick<NonNullable<ConsumerFacts["state"]>, "delivered" | "pending"> | undefined | null;
   }[];
   readonly after: readonly ConsumerInfo[];
+  /** By consumer with a filter: how many of the messages that are gone it had not got at the first moment. */
+  readonly owed?: ReadonlyMap<string, number> | undefined;
   /** `after` was read before the messages, as a backup does. It lacks the last deliveries. */
   readonly isEarly?: boolean | undefined;
   /** A merge lies in between. An acknowledgement from before it can remove a message without a delivery. */
@@ -36,6 +38,7 @@ export function wereConsumed({
   unseen,
   before,
   after,
+  owed,
   isEarly,
   spansMerge,
 }: Consumption): boolean {
@@ -52,7 +55,8 @@ export function wereConsumed({
   // An interest stream drops what nobody wants, but a consumer without a filter wants everything.
   const hasHadAll = (one: ConsumerInfo): boolean => {
     const state = states.get(one.name);
-    if (!state || !subjectsOf(one.config).includes(">")) return true;
+    if (!state) return true;
+    if (!subjectsOf(one.config).includes(">")) return (owed?.get(one.name) ?? 0) <= deliveredSince(one);
     return gone.above(state.delivered.stream_seq).count + unseen <= deliveredSince(one);
   };
   return gone.count <= acknowledged && after.every(hasHadAll);

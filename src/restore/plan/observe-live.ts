@@ -6,7 +6,8 @@ import { liveContent } from "./live-content.ts";
 import { copiesNow, unlessCancelled } from "./live-copies.ts";
 import { isOrdered } from "./plan-consumers.ts";
 import { type PreparedRestore, withContent } from "./prepare-restore.ts";
-import { withWaitingPulls, workerWarnings } from "./workers-in-use.ts";
+import { roomWarnings } from "./room-needed.ts";
+import { workerWarnings } from "./workers-in-use.ts";
 
 /** Plans a replacement again with what the live stream holds, and with who reads it. Throws CANCELLED. */
 export async function withLiveContent(
@@ -19,7 +20,11 @@ export async function withLiveContent(
   const { name } = existing.config;
   const listed = existing.state.consumer_count > 0 ? await api.consumers(name).catch(unlessCancelled) : undefined;
   const consumers = listed?.consumers ?? [];
-  const workers = [...(await workerWarnings(api, name, withWaitingPulls(consumers))), ...controllerWarnings(api)];
+  const workers = [
+    ...(await workerWarnings(api, name, consumers)),
+    ...controllerWarnings(api),
+    ...roomWarnings(api, existing, prepared.facts),
+  ];
   const hasOrdered = consumers.some(({ config }) => isOrdered({ config }) && !isOwnConsumer(config));
   const live = { ...prepared.live, existing, content, workers, hasOrdered };
   return withContent({ ...prepared, live }, prepared.content);

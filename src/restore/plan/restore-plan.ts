@@ -59,7 +59,7 @@ export interface RestoreTarget {
   /** What the fullest server can still reserve on disk after the run. Only the system account can tell. */
   readonly unreservedBytes?: number | undefined;
   /** The streams of the run that have no room for an archive beside all reservations: see `shareQuota`. */
-  readonly tight?: ReadonlySet<string>;
+  readonly tight?: ReadonlySet<string> | undefined;
   readonly maxPayload: number;
 }
 

@@ -1,7 +1,9 @@
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
-import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
+import { formatBytes } from "../../text/text.ts";
 
 /** What each server of a live stream needs beyond what the stream takes now, in bytes. */
 export interface Room {
@@ -9,6 +11,8 @@ export interface Room {
   readonly grows: number;
   /** For a moment, on its disk: older servers keep the archive beside the stream that they build from it. */
   readonly stages: number;
+  /** A restore needs all its bytes within what no `max_bytes` has reserved. Undefined for a publish, which needs none. */
+  readonly unreserved?: number | undefined;
 }
 
 /** A server with less room than this is full whatever a restore does, so it is not worth a test. */
@@ -18,5 +22,30 @@ export const smallRoomBytes = 256 * 1024;
 export function roomForSwap(version: ServerVersion, { config, state }: StreamInfo, facts: ArchiveFacts): Room {
   const bytes = facts.bytes ?? facts.decodedBytes;
   const isStaged = versionRules(version).stagesArchive && config.storage !== "memory";
-  return { grows: Math.max(0, bytes - state.bytes), stages: isStaged ? Math.max(bytes, state.bytes) : 0 };
+  return {
+    grows: Math.max(0, bytes - state.bytes),
+    stages: isStaged ? Math.max(bytes, state.bytes) : 0,
+    unreserved: Math.max(bytes, state.bytes),
+  };
+}
+
+/** What a plan says of the room that it needs beyond the live stream's. Undefined if that is too little to test. Pure. */
+export function roomText(bytes: number, config: StreamConfig, isClustered: boolean): string | undefined {
+  if (bytes < smallRoomBytes) return undefined;
+  const needs = `${isClustered ? "each of its servers" : "the server"} needs ${formatBytes(bytes)} more room`;
+  if (config.storage === "memory") return `${needs}, which is tested first`;
+  return isClustered
+    ? `${needs}; their limits are tested first, but Relight cannot see their disks`
+    : `${needs}, and Relight cannot see its disk; look at that first, because a full disk can stop other streams`;
+}
+
+/** For the plan of a replacement. Pure. */
+export function roomWarnings(
+  api: Pick<JetStreamApi, "serverVersion" | "topology">,
+  live: StreamInfo,
+  facts: ArchiveFacts,
+): readonly string[] {
+  const { grows, stages } = roomForSwap(api.serverVersion, live, facts);
+  const text = roomText(grows + stages, live.config, api.topology === "cluster");
+  return text ? [text] : [];
 }

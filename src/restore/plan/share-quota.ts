@@ -66,6 +66,18 @@ export function shareQuota<Item>(
   return { target: { ...target, tight }, ordered: items.toSorted((a, b) => borrowed(b) - borrowed(a)) };
 }
 
+/** The same target, on which a stream gets its `max_bytes` only after its messages. Pure. */
+export function asTight(target: RestoreTarget, config: StreamConfig): RestoreTarget {
+  if (reserveOf(config) === 0 || !versionRules(target.version).reservesArchive) return target;
+  return { ...target, tight: new Set([...(target.tight ?? []), config.name]) };
+}
+
+/**
+ * What a stream adds to its priority. A server restores only into room that no `max_bytes` has reserved, and no request
+ * tells how much that is. So streams that reserve some come after those that do not. Pure.
+ */
+export const reservationPriority = (config: StreamConfig): number => (reserveOf(config) > 0 ? -0.5 : 0);
+
 /** The limit that a stream counts against. Without tiers, each of its replicas does. */
 function poolOf({ account }: RestoreTarget, config: StreamConfig): { pool: string; copies: number; limit: number } {
   const replicas = config.num_replicas || 1;

@@ -1,8 +1,9 @@
-import { ignoring, isRelightError } from "../../errors.ts";
+import { isRelightError } from "../../errors.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { isHeld } from "../../jetstream/held-consumer.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { currentDate } from "../../system/context.ts";
 import { consumerNames } from "./consumer-names.ts";
 import { isOrdered } from "./plan-consumers.ts";
 
@@ -10,6 +11,9 @@ import { isOrdered } from "./plan-consumers.ts";
 const recentMs = 60_000;
 
 export const isReader = ({ config }: ConsumerInfo): boolean => !isOwnConsumer(config) && !isOrdered({ config });
+
+export const isListening = ({ num_waiting, push_bound }: ConsumerInfo): boolean =>
+  num_waiting > 0 || push_bound === true;
 
 /** The pull consumers that a client seems to use. Ordered ones are created again by their clients. Pure. */
 export const consumersInUse = (consumers: readonly ConsumerInfo[], now: number): ConsumerInfo[] =>
@@ -19,9 +23,11 @@ export const consumersInUse = (consumers: readonly ConsumerInfo[], now: number):
     return isReader(one) && !one.config.deliver_subject && (one.num_waiting > 0 || isRecent || isHeld(one.config));
   });
 
-/** Clients send their pulls here. A server maps the subject of a domain to the one without. */
-export const pullSubject = (stream: string, consumer = "*"): string =>
-  `$JS.API.CONSUMER.MSG.NEXT.${stream}.${consumer}`;
+/** The names of the consumers that seem to have workers, with pulls or by push. Pure. */
+export const withWorkers = (consumers: readonly ConsumerInfo[], now: number): string[] =>
+  [
+    ...new Set([...consumersInUse(consumers, now), ...consumers.filter((one) => isReader(one) && isListening(one))]),
+  ].map(({ name }) => name);
 
 /** The names of the consumers for which a pull waits. Pure. */
 export const withWaitingPulls = (consumers: readonly ConsumerInfo[]): string[] =>
@@ -30,26 +36,24 @@ export const withWaitingPulls = (consumers: readonly ConsumerInfo[]): string[] =
 /** Without the permission, a server behind a leaf connection says nothing. */
 const answerMs = 2_000;
 
-/** Says what this user cannot do for the clients that wait for messages. It changes nothing. */
-export async function workerWarnings(api: JetStreamApi, stream: string, waiting: readonly string[]): Promise<string[]> {
-  const [first] = waiting;
-  if (first === undefined) return [];
-  const whose = `the clients of ${consumerNames(waiting.map((name) => ({ name })))}`;
+/** Names the consumers with workers, and says what a swap means for those. It changes nothing. */
+export async function workerWarnings(
+  api: JetStreamApi,
+  stream: string,
+  consumers: readonly ConsumerInfo[],
+): Promise<string[]> {
+  const names = withWorkers(consumers, currentDate().getTime());
+  if (names.length === 0) return [];
+  const whose = `the workers of ${consumerNames(names.map((name) => ({ name })))}`;
+  const [first] = withWaitingPulls(consumers);
   // The server refuses an empty request.
-  const mayUpdate = await api.request(`CONSUMER.CREATE.${stream}.${first}`, undefined, { timeoutMs: answerMs }).then(
-    () => true,
-    (error: unknown) => isRelightError(error, "API_ERROR"),
-  );
-  if (!mayUpdate) return [`${whose} may stop until they are restarted, because this user may not update consumers`];
-  let mayListen = true;
-  const subscription = api.connection.subscribe(pullSubject(stream), {
-    callback: (error) => {
-      mayListen &&= !error;
-    },
-  });
-  await api.connection.flush().catch(ignoring());
-  subscription.unsubscribe();
-  return mayListen
-    ? []
-    : [`${whose} return up to 30 s late, because this user may not subscribe to ${pullSubject(stream)}`];
+  const mayUpdate =
+    first === undefined ||
+    (await api.request(`CONSUMER.CREATE.${stream}.${first}`, undefined, { timeoutMs: answerMs }).then(
+      () => true,
+      (error: unknown) => isRelightError(error, "API_ERROR"),
+    ));
+  return mayUpdate
+    ? [`${whose} pause for up to a minute; some clients end instead, such as Rust's and .NET's, and need a restart`]
+    : [`${whose} may stop until they are restarted, because this user may not update consumers`];
 }

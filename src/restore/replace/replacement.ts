@@ -95,7 +95,7 @@ export class Replacement implements SwapContent {
       ...restartNotes(info),
       ...(await wakeCopies(this.#context, session.api, plan.copies ?? [], live.copies)),
     ];
-    const outcome = { ...done.outcome, notes: [...done.outcome.notes, ...notes] };
+    const outcome = { ...done.outcome, notes: [...done.outcome.notes, ...notes], faults: swapped.faults };
     return { ...done, plan, info, seconds, outcome, ...(first && placeFields(first.place)) };
   }
 

@@ -5,6 +5,7 @@ import type { ConsumerOutcome } from "../../source/backup-source.ts";
 import { type ComparedConsumer, withPosition } from "../compare/compare-consumers.ts";
 import { compareStream } from "../compare/compare-stream.ts";
 import { type Deviation, judgeDeviations } from "../compare/deviation.ts";
+import type { Fault } from "../plan/fault.ts";
 import { idleLimit } from "../plan/plan-lifetimes.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 
@@ -12,6 +13,8 @@ export interface RestoreOutcome {
   /** Differences that make the restore a failure. */
   readonly mismatches: readonly string[];
   readonly notes: readonly string[];
+  /** The stream has its messages, but something around it is known to be wrong. */
+  readonly faults?: readonly Fault[] | undefined;
   readonly consumers: readonly ConsumerOutcome[];
   /** New messages that arrived after the restore. */
   readonly arrived: number;

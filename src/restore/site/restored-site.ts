@@ -1,4 +1,5 @@
 import type { RelightError } from "../../errors.ts";
+import { hasFaults } from "../restore-result.ts";
 import type { SiteComparison } from "./compare-site.ts";
 import type { Remainder, SitePlan } from "./site-plan.ts";
 import type { SiteStreamResult } from "./site-run.ts";
@@ -27,5 +28,6 @@ export function isComplete(restored: RestoredSite, whatFits: boolean): boolean {
   const { plan, isCarriedOut, comparison, remainders } = restored;
   if ((!plan.fits && !whatFits) || remainders.some(({ code }) => code === "lost")) return false;
   if (!isCarriedOut) return [...plan.accounts, ...plan.streams].every(({ action }) => action !== "refuse");
-  return comparison?.differences.length === 0 && siteErrors(restored).length === 0;
+  const isUnharmed = !restored.results.some(({ detail }) => detail && hasFaults(detail));
+  return isUnharmed && comparison?.differences.length === 0 && siteErrors(restored).length === 0;
 }

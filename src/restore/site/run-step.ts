@@ -6,6 +6,7 @@ import { timings } from "../../jetstream/timings.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { pause } from "../../system/until.ts";
 import { withLeftovers } from "../create/find-leftovers.ts";
+import { notesWithFaults } from "../plan/fault.ts";
 import { setInterestRetention } from "../plan/interest-last.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
 import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
@@ -200,6 +201,9 @@ function outcomeOf(detail: StreamRestoreResult, savedIn: string | undefined): St
     return { status: "back", messages: detail.plan.expected.messages, notes: [], detail };
   const { info, outcome, safetySnapshot = savedIn } = detail.done;
   // On a site that runs, publishers and origins are expected to add messages.
-  const notes = [...warningsOf(detail.plan), ...outcome.notes.filter((text) => text !== outcome.arrivedNote)];
+  const notes = [
+    ...warningsOf(detail.plan),
+    ...notesWithFaults(outcome).filter((text) => text !== outcome.arrivedNote),
+  ];
   return { status: "restored", messages: info.state.messages, notes, safetySnapshot, detail };
 }

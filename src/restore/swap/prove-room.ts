@@ -13,15 +13,19 @@ import { restoreStream } from "../../jetstream/restore.ts";
 import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import { type Context, type EventContext, throwIfCancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
+import { pause } from "../../system/until.ts";
 import { formatBytes } from "../../text/text.ts";
 import { limitsFor } from "../plan/account-limits.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { type Room, smallRoomBytes } from "../plan/room-needed.ts";
+import { isDiskFull } from "../send/full-disk.ts";
 import type { SwapJob } from "./swap-job.ts";
 
 type Job = Pick<SwapJob, "session" | "lock">;
 
 const mebibyte = 1024 * 1024;
+/** Servers tell each other of a new reservation within a second. */
+const usageToldMs = 2_000;
 
 /**
  * Tests that the servers of a live stream have the room, before anything is changed. No request tells a user of an
@@ -42,30 +46,56 @@ export async function proveRoom(
   const limit = config.storage === "memory" ? "max_memory_store" : "max_file_store";
   const require = async (bytes: number, where: string, fits: () => Promise<boolean>): Promise<void> => {
     if (bytes < smallRoomBytes) return;
-    const needs = `the restore of "${stream}" needs ${formatBytes(bytes)} more ${where}`;
+    const needs = `the restore of "${stream}" needs ${formatBytes(bytes)} ${where}`;
     const isEnough = await fits().catch((error: unknown) => {
       throwIfCancelled(context);
+      if (isDiskFull(error)) {
+        const message = `${needs}, and the disk has no room for that; the stream was not changed`;
+        throw new RelightError("RESTORE_REFUSED", message, {
+          context: { stream, bytes, isDiskFull: true },
+          hint: makeRoom,
+        });
+      }
       const text = `it is unknown whether there is room: ${needs}, and the test failed: ${asRelightError(error).message}`;
       context.onEvent?.({ kind: "notice", stream, text });
     });
     if (isEnough !== false) return;
     throw new RelightError("RESTORE_REFUSED", `${needs}, and there is no room for that; nothing was changed`, {
       context: { stream, bytes },
-      hint: "Make room on the server, or raise its limit. A restore with --subject or --from-seq brings back only a part.",
+      hint: where === unreserved ? `Raise ${limit}, or lower the max_bytes of another stream.` : makeRoom,
     });
   };
-  const within = `within the server's ${limit}`;
+  const within = `more within the server's ${limit}`;
+  const unreserved = `of the server's ${limit} that no max_bytes has reserved`;
   if (api.connection.info?.cluster) {
     // With `max_bytes`, the servers have reserved its room already.
-    if ((config.max_bytes ?? -1) <= 0) await require(room.grows, within, () => mayPlace(api, config, room.grows));
+    if ((config.max_bytes ?? -1) > 0) return;
+    const whole = room.unreserved ?? 0;
+    await require(whole, unreserved, async () => {
+      if (await isUnreserved(api, config, whole)) return true;
+      // The meta leader has refused for its own store, and other servers may have room.
+      await pause(context, usageToldMs);
+      return await mayPlace(api, config, whole);
+    });
+    await require(room.grows, within, async () => {
+      if (await mayPlace(api, config, room.grows)) return true;
+      if (room.unreserved !== undefined || (await isUnreserved(api, config, room.grows))) return false;
+      throw new RelightError(
+        "RESTORE_FAILED",
+        "other streams have reserved the room, which hides how much of it is used",
+      );
+    });
     return;
   }
   await require(room.grows, within, () => mayReserve(api, config, room.grows));
   // The disk comes first: a stream that meets a full disk stops JetStream, and a restore only fails.
-  const where = room.stages > 0 ? `on the server's disk, and ${within}` : "on the server's disk";
+  const where = room.stages > 0 ? `more on the server's disk, and within its ${limit}` : "more on the server's disk";
   await require(onDisk, where, () => mayUnpack(context, job, stream, room));
   await require(room.grows, within, () => mayStore(context, api, config, room.grows));
 }
+
+const makeRoom =
+  "Make room on the server, or raise its limit. A restore with --subject or --from-seq brings back only a part.";
 
 /** Asks to restore the live stream with so large a reservation that it stands for all that the account stores. */
 async function mayReserve(api: JetStreamApi, live: StreamConfig, bytes: number): Promise<boolean> {
@@ -90,6 +120,17 @@ function mayPlace(api: JetStreamApi, live: StreamConfig, bytes: number): Promise
       if (!hasErrCode(ApiErrorCode.noPeers)(error) || !/insufficient storage/.test(String(error))) throw error;
       return false;
     },
+  );
+}
+
+/** A placement fails for room that is used or reserved. An update of `max_bytes` counts only what is reserved. */
+function isUnreserved(api: JetStreamApi, live: StreamConfig, bytes: number): Promise<boolean> {
+  const isFull = hasErrCode(ApiErrorCode.storageExceeded, ApiErrorCode.memoryExceeded);
+  return withTemporary(api, live, { num_replicas: live.num_replicas ?? 1 }, (_subject, config) =>
+    api.updateStream({ ...config, max_bytes: bytes }).then(
+      () => true,
+      (error: unknown) => (isFull(error) ? false : Promise.reject(error)),
+    ),
   );
 }
 
@@ -121,17 +162,19 @@ async function withTemporary(
   api: JetStreamApi,
   { name, storage = "file", placement }: StreamConfig,
   settings: Partial<StreamConfig>,
-  use: (subject: string) => Promise<boolean>,
+  use: (subject: string, config: StreamConfig) => Promise<boolean>,
 ): Promise<boolean> {
   const id = nuid.next();
   const subject = interimNames.originSubject(id);
   const config = { name: interimNames.origin(name, id), subjects: [subject], storage, ...(placement && { placement }) };
   const remove = (): Promise<void> => api.deleteStream(config.name);
+  // A user who may not delete it must not create it.
+  await remove();
   await api.request(`STREAM.CREATE.${config.name}`, { ...config, ...settings }).catch(async (error: unknown) => {
     if (isRelightError(error, "TIMEOUT")) await remove();
     throw error;
   });
-  return await use(subject).finally(remove);
+  return await use(subject, { ...config, ...settings }).finally(remove);
 }
 
 /** Restores an archive that has one large file of zeros, and no stream. The server unpacks it, refuses it and deletes it. */
@@ -147,11 +190,12 @@ async function mayUnpack({ signal }: Context, { session, lock }: Job, stream: st
     return true;
   } catch (error) {
     if (!isRelightError(error, "RESTORE_FAILED")) throw error;
-    // All failures of a restore have one code, so only the words of the server's system tell a full disk.
-    if (/no space left|not enough space|disk quota|storage failure/i.test(error.message)) return false;
+    if (isDiskFull(error)) throw error;
     // One that stages the archive stops early, or answers in plain text, only if it has no room.
     const hasStopped = room.stages > 0 && (error.context.noReceiver === true || error.cause instanceof SyntaxError);
-    if (hasStopped || hasErrCode(ApiErrorCode.insufficientResources)(error)) return false;
+    if (hasStopped) throw new RelightError(error.code, error.message, { context: { isDiskFull: true } });
+    // A publish needs no unreserved room, and the other tests show whether there is any at all.
+    if (hasErrCode(ApiErrorCode.insufficientResources)(error)) return room.unreserved === undefined;
     if (!hasErrCode(ApiErrorCode.streamRestoreFailed)(error)) throw error;
     return true;
   } finally {

@@ -1,12 +1,13 @@
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage, withoutAside } from "../../jetstream/aside.ts";
-import { isHeld } from "../../jetstream/held-consumer.ts";
+import { isHeld, isKept } from "../../jetstream/held-consumer.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { clockOf, type EventContext, throwIfCancelled, uncancelled } from "../../system/context.ts";
 import type { Patience } from "../../system/until.ts";
 import { executeRestore } from "../execute-restore.ts";
+import { type Findings, joinFindings } from "../plan/fault.ts";
 import { type PreparedRestore, refusal } from "../plan/prepare-restore.ts";
 import { awaitQuorum, replicaLag, replicaWait } from "../plan/replicas-behind.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
@@ -33,7 +34,7 @@ import { Workers } from "./workers.ts";
 type SwapContext = EventContext<StreamRestoreEvent>;
 
 /** The steps of one swap on a real server. Each checks its own ground, because a lock is only a courtesy. */
-export class ServerSteps implements SwapSteps, Disposable {
+export class ServerSteps implements SwapSteps {
   readonly facts: ServerFact[];
   /** The stream as the last look or step has left it. */
   info: StreamInfo | undefined;
@@ -54,19 +55,16 @@ export class ServerSteps implements SwapSteps, Disposable {
     if (order.isContinued) this.#workers.expectHeld();
   }
 
-  [Symbol.dispose](): void {
-    this.#workers[Symbol.dispose]();
-  }
-
   /** Call it once the stream is open. Returns what people should know of its clients and its origins. Never throws. */
-  async lookAround(): Promise<string[]> {
+  async lookAround(): Promise<Findings> {
     const { entry, work } = this.order;
     const { api } = this.#job.session;
     const origins =
       work === "create"
         ? []
         : [releaseOrigins(uncancelled(this.#context), api, entry.config), resumeMirrorOfQueue(api, entry.config)];
-    return (await Promise.all([this.#workers.findGone(), ...origins])).flat();
+    const notes = (await Promise.all(origins)).flat();
+    return joinFindings([await this.#workers.awaitReturn(), { notes }]);
   }
 
   get order(): SwapOrder {
@@ -93,7 +91,7 @@ export class ServerSteps implements SwapSteps, Disposable {
     throwIfCancelled(context);
     await keepAtOrigins(session.api, found.config);
     if (this.order.keeps) await pauseMirrorOfQueue(context, session.api, found.config);
-    if (found.state.consumer_count > 0 && (await this.#workers.hold(context, patience))) {
+    if (found.state.consumer_count > 0 && (await this.#workers.hold(context, patience, found.config))) {
       // That took long, so the stream may be another one by now.
       if (stateOf(this.facts, await this.#lookAtOnce()) !== "serving" || this.info?.created !== found.created) return;
     }
@@ -247,7 +245,7 @@ export class ServerSteps implements SwapSteps, Disposable {
 
   /** A safety backup has the consumers as the swap has held them. */
   #noteHeld({ facts }: PreparedRestore): void {
-    if (facts.consumers.some(({ config }) => isHeld(config))) this.#workers.expectHeld();
+    if (facts.consumers.some(({ config }) => isHeld(config) || isKept(config))) this.#workers.expectHeld();
   }
 
   /** A merge can be cancelled until it deletes. A replacement can be until its end, and then puts the old stream back. */

@@ -3,6 +3,7 @@ import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Context, EventContext } from "../../system/context.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
+import { type Fault, joinFindings, notesWithFaults } from "../plan/fault.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { placeFields } from "../safety/saved-stream.ts";
 import type { SwapAim } from "./next-step.ts";
@@ -27,6 +28,7 @@ export interface Swapped {
   readonly overtaken: readonly string[];
   /** What people should know of the stream's clients and origins. */
   readonly notes: readonly string[];
+  readonly faults: readonly Fault[];
 }
 
 /**
@@ -64,17 +66,19 @@ export class Swap {
   }
 
   async #reach(aim: SwapAim): Promise<Swapped> {
-    using steps = this.#steps;
+    const steps = this.#steps;
     const end = await runSwap(this.#context, steps, aim);
     const isOpen = end === "given-up" || (end === "done" && aim === "swap");
-    const notes = isOpen ? await steps.lookAround() : [];
-    if (end !== "done") throw end === "given-up" ? await this.#givenUp(notes) : this.#stopped();
+    const { notes, faults } = isOpen ? await steps.lookAround() : joinFindings([]);
+    if (end !== "done")
+      throw end === "given-up" ? await this.#givenUp(notesWithFaults({ notes, faults })) : this.#stopped();
     const { facts, info } = steps;
     const deleted = new Map(allOf(facts, "deleting").map(({ taken, consumers }) => [taken, consumers]));
     const overtaken = allOf(facts, "setback").flatMap(({ error }) => asRelightError(error).context.overtaken ?? []);
     return {
       info,
       notes,
+      faults,
       sent: allOf(since(facts, "planned"), "restored").at(-1)?.done,
       deleted: takenStreams(facts).map((taken) => ({ taken, consumers: deleted.get(taken) ?? [] })),
       blockedAt: allOf(facts, "blocked").find(({ isTight, stream }) => isTight || stream.isMirror)?.at,

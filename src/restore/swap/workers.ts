@@ -1,49 +1,32 @@
-import type { Msg, Subscription } from "@nats-io/nats-core";
 import { ignoring, isRelightError } from "../../errors.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { gotNoAnswer, hasErrCode } from "../../jetstream/api-error.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
-import type { ConsumerConfig, ConsumerInfo } from "../../jetstream/api-types.ts";
-import { held, isHeld, withoutHold } from "../../jetstream/held-consumer.ts";
+import type { ConsumerConfig, ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
+import { held, isHeld, isKept, takingPulls, withoutHold } from "../../jetstream/held-consumer.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { isAtLeast } from "../../jetstream/server-version.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { type Context, clockOf, type EventContext, uncancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { type Patience, retry, until } from "../../system/until.ts";
+import { spanText } from "../../time/duration.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
+import type { Fault, Findings } from "../plan/fault.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
-import { consumersInUse, isReader, pullSubject } from "../plan/workers-in-use.ts";
+import { consumersInUse, isListening, withWorkers } from "../plan/workers-in-use.ts";
+import { keptMs } from "./keep-at-origins.ts";
 
 const atOnce = 16;
-/** A client that fetches takes a new reply subject for each pull, and tries again at once when one is refused. */
-const mostPulls = 2_000;
 /** A hold that takes longer than this is announced. */
 const quickly: Patience = { withinMs: 1_000, everyMs: 50 };
+/** A consumer with a shorter `inactive_threshold` could expire before its worker has pulled again. */
+const safeThresholdNs = 2 * timings.workersReturn.withinMs * 1e6;
 
-const isListening = ({ num_waiting, push_bound }: ConsumerInfo): boolean => num_waiting > 0 || push_bound === true;
-
-/** Gives held consumers their own settings back. Returns a note for each that the server refuses. Throws TIMEOUT. */
-export async function releaseConsumers(
-  context: Context,
-  api: JetStreamApi,
-  consumers: readonly ConsumerInfo[],
-): Promise<string[]> {
-  const notes: string[] = [];
-  const release = (one: ConsumerInfo): Promise<void> =>
-    retry(context, timings.election, () => update(api, one, withoutHold(one.config)), gotNoAnswer).catch(
-      (error: unknown) => {
-        if (!isRelightError(error, "API_ERROR", "PERMISSION_DENIED")) throw error;
-        notes.push(
-          `consumer "${one.name}" refuses pulls until it gets the max_expires of its description: ${error.message}`,
-        );
-      },
-    );
-  await inParallel(
-    consumers.filter(({ config }) => isHeld(config)),
-    atOnce,
-    release,
-  );
-  return notes;
+/** Whether the server would delete it sooner than a worker may need to return. Pure. */
+function isShortLived({ config }: ConsumerInfo): boolean {
+  const threshold = Number(withoutHold(config).inactive_threshold ?? 0);
+  return threshold > 0 && threshold < safeThresholdNs && !config.deliver_subject;
 }
 
 async function update(api: JetStreamApi, { stream_name, name }: ConsumerInfo, config: ConsumerConfig): Promise<void> {
@@ -52,20 +35,17 @@ async function update(api: JetStreamApi, { stream_name, name }: ConsumerInfo, co
 }
 
 /**
- * Keeps the clients of a stream's consumers alive through its swap. It holds the consumers until no pull waits, keeps the
- * pulls that the server refuses meanwhile, and sends those again at the end.
+ * Keeps a stream's consumers, and as many of their workers as it can, through its swap. It holds the consumers until no
+ * pull waits. Workers return by themselves.
  */
-export class Workers implements Disposable {
+export class Workers {
   readonly #context: EventContext<StreamRestoreEvent>;
   readonly #api: JetStreamApi;
   readonly #stream: string;
-  /** The last pull of each client, by its reply subject. */
-  readonly #pulls = new Map<string, { readonly pull: Msg; readonly at: number }>();
-  /** The consumers that had a client. */
+  /** The consumers that had a worker. */
   readonly #used = new Set<string>();
-  #subscription: Subscription | undefined;
   #mayBeHeld = false;
-  #notes: readonly string[] = [];
+  readonly #faults: Fault[] = [];
   /** The deliveries of each consumer when it was released. */
   #released = new Map<string, number>();
 
@@ -81,20 +61,22 @@ export class Workers implements Disposable {
   }
 
   /**
-   * Call it before the stream is blocked, because a pull can wait for long. A consumer that cannot be held is passed over.
-   * Returns whether it had to do anything. Throws CANCELLED.
+   * Call it before the stream is blocked, because a pull can wait for long. A consumer that cannot be held and kept is
+   * passed over. Returns whether it had to do anything. Throws CANCELLED.
    */
-  async hold(context: Context, patience: Patience): Promise<boolean> {
+  async hold(context: Context, patience: Patience, { consumer_limits: limits }: StreamConfig): Promise<boolean> {
     const api = this.#api;
     const all = await this.#list();
-    for (const { name } of all.filter((one) => isReader(one) && isListening(one))) this.#used.add(name);
-    const inUse = consumersInUse(all, clockOf(this.#context).now());
+    const now = clockOf(this.#context).now();
+    for (const name of withWorkers(all, now)) this.#used.add(name);
+    const limitNs = (limits as { readonly inactive_threshold?: number } | undefined)?.inactive_threshold;
+    const keptNs = Math.min(keptMs * 1e6, limitNs || Number.POSITIVE_INFINITY);
+    const inUse = consumersInUse(all, now).filter((one) => keptNs >= safeThresholdNs || !isShortLived(one));
     if (inUse.length === 0) return false;
     this.#mayBeHeld = true;
-    await this.#listen();
     let waiting: ConsumerInfo[] = [];
     await inParallel(inUse, atOnce, async (one) => {
-      if (!(await update(api, one, held(one.config)).then(() => true, ignoring()))) return;
+      if (!(await update(api, one, held(one.config, keptNs)).then(() => true, ignoring()))) return;
       const now = await this.#ask(one.name);
       if (now?.num_waiting === 0) return;
       waiting.push(one);
@@ -109,65 +91,88 @@ export class Workers implements Disposable {
       return waiting.length === 0;
     };
     if ((await until(context, quickly, haveEnded)) || patience.withinMs === 0) return true;
-    const text = `waiting up to ${patience.withinMs / 1000} s for the pulls of ${consumerNames(waiting)} to end`;
-    this.#context.onEvent?.({ kind: "notice", stream: this.#stream, text });
+    this.#tell(`waiting up to ${patience.withinMs / 1000} s for the pulls of ${consumerNames(waiting)} to end`);
     await until(context, patience, haveEnded);
     return true;
   }
 
-  /** Call it before the stream is opened, so that no kill leaves an open stream with held consumers. Throws what the API throws. */
+  /**
+   * Lets the consumers take pulls again. Call it before the stream is opened, so that no kill leaves an open stream with
+   * held consumers. Throws what the API throws.
+   */
   async release(): Promise<void> {
     if (!this.#mayBeHeld) return;
-    const context = uncancelled(this.#context);
     const ask = (): ReturnType<JetStreamApi["consumers"]> => this.#api.consumers(this.#stream);
-    const { consumers } = await until(context, timings.election, ask, ({ missing }) => missing.length === 0);
+    const { consumers } = await until(
+      uncancelled(this.#context),
+      timings.election,
+      ask,
+      ({ missing }) => missing.length === 0,
+    );
     this.#released = new Map(consumers.map(({ name, delivered }) => [name, delivered.consumer_seq]));
-    this.#notes = await releaseConsumers(context, this.#api, consumers);
-    this[Symbol.dispose]();
-    const now = clockOf(context).monotonic();
-    for (const [reply, { pull, at }] of this.#pulls) {
-      // A client that hears nothing pulls again by then.
-      if (now - at < timings.pullsEnd.withinMs) this.#api.connection.publish(pull.subject, pull.data, { reply });
-    }
-    this.#pulls.clear();
-  }
-
-  /** Looks at the open stream. Returns notes on the consumers that are still held, or whose clients have not returned. Never throws. */
-  async findGone(): Promise<string[]> {
-    const gone = new Set(this.#used);
-    const areBack = async (): Promise<boolean> => {
-      for (const one of gone.size > 0 ? await this.#list() : []) {
-        const before = this.#released.get(one.name) ?? Number.POSITIVE_INFINITY;
-        if (isListening(one) || one.delivered.consumer_seq > before) gone.delete(one.name);
-      }
-      return gone.size === 0;
-    };
-    if (await until(uncancelled(this.#context), timings.clientsReturn, areBack)) return [...this.#notes];
-    const names = consumerNames([...gone].sort().map((name) => ({ name })));
-    return [
-      ...this.#notes,
-      `the clients of ${names} have not returned; restart those that take no messages within a minute`,
-    ];
-  }
-
-  [Symbol.dispose](): void {
-    if (!this.#api.connection.isClosed()) this.#subscription?.unsubscribe();
-    this.#subscription = undefined;
-  }
-
-  /** Without the permission, clients return at their next missed heartbeat. */
-  async #listen(): Promise<void> {
-    const { connection } = this.#api;
-    this.#subscription ??= connection.subscribe(pullSubject(this.#stream), {
-      callback: (error, pull) => {
-        // One that does not wait has had its answer.
-        if (error || !pull.reply || /"no_wait":\s*true/.test(pull.string())) return;
-        this.#pulls.set(pull.reply, { pull, at: clockOf(this.#context).monotonic() });
-        const [oldest = ""] = this.#pulls.keys();
-        if (this.#pulls.size > mostPulls) this.#pulls.delete(oldest);
-      },
+    const marked = consumers.filter(({ config }) => isHeld(config) || isKept(config));
+    await inParallel(marked, atOnce, async (one) => {
+      this.#used.add(one.name);
+      await this.#setBack(one, isShortLived(one) ? takingPulls(one.config) : withoutHold(one.config));
     });
-    await connection.flush().catch(() => {});
+  }
+
+  /**
+   * Looks which workers have returned to the open stream. It waits for those whose consumers would expire, and then gives
+   * these their own `inactive_threshold` back. Never throws.
+   */
+  async awaitReturn(): Promise<Findings> {
+    const away = new Map<string, ConsumerInfo | undefined>([...this.#used].map((name) => [name, undefined]));
+    const look = async (): Promise<boolean> => {
+      for (const one of away.size > 0 ? await this.#list() : []) {
+        if (!away.has(one.name)) continue;
+        away.set(one.name, one);
+        const before = this.#released.get(one.name) ?? Number.POSITIVE_INFINITY;
+        if (!isListening(one) && one.delivered.consumer_seq <= before) continue;
+        away.delete(one.name);
+        if (isKept(one.config)) await this.#setBack(one, withoutHold(one.config)).catch(ignoring());
+      }
+      return away.size === 0;
+    };
+    const expiring = (): readonly ConsumerInfo[] =>
+      [...away.values()].flatMap((one) => (one && isShortLived(one) ? one : []));
+    await until(uncancelled(this.#context), timings.clientsReturn, look);
+    if (expiring().length > 0) {
+      this.#tell(
+        `waiting up to ${timings.workersReturn.withinMs / 1000} s for the workers of ${consumerNames(expiring())}`,
+      );
+      const areBack = async (): Promise<boolean> => (await look()) || expiring().length === 0;
+      // The stream is complete, so Ctrl-C only ends the wait.
+      await until(this.#context, timings.workersReturn, areBack).catch(() => {});
+    }
+    const namesOf = (names: readonly string[]): string => consumerNames(names.toSorted().map((name) => ({ name })));
+    const back = [...this.#used].filter((name) => !away.has(name));
+    const unseen = [...away].flatMap(([name, one]) => (one && isShortLived(one) ? [] : name));
+    return {
+      faults: [...this.#faults, ...expiring().map(stillKept)],
+      notes: [
+        ...(back.length > 0 ? [`a worker is back at ${namesOf(back)}; any other one there may need a restart`] : []),
+        ...(unseen.length > 0
+          ? [`no worker is back yet at ${namesOf(unseen)}; restart those that take no messages within a minute`]
+          : []),
+      ],
+    };
+  }
+
+  /** Throws TIMEOUT. */
+  async #setBack(one: ConsumerInfo, config: ConsumerConfig): Promise<void> {
+    const setting = (): Promise<void> => update(this.#api, one, config);
+    await retry(uncancelled(this.#context), timings.election, setting, gotNoAnswer).catch((error: unknown) => {
+      if (!isRelightError(error, "API_ERROR", "PERMISSION_DENIED")) throw error;
+      this.#faults.push({
+        text: `consumer "${one.name}" still has the settings of the swap: ${error.message}`,
+        hint: "Give it the settings that its description names.",
+      });
+    });
+  }
+
+  #tell(text: string): void {
+    this.#context.onEvent?.({ kind: "notice", stream: this.#stream, text });
   }
 
   async #list(): Promise<readonly ConsumerInfo[]> {
@@ -182,4 +187,26 @@ export class Workers implements Disposable {
     const isGone = hasErrCode(ApiErrorCode.consumerNotFound, ApiErrorCode.streamNotFound);
     return asked.catch((error: unknown) => (isGone(error) ? { num_waiting: 0, config: {} } : undefined));
   }
+}
+
+function stillKept({ stream_name: stream, name, config }: ConsumerInfo): Fault {
+  const lasts = spanText(Number(config.inactive_threshold) / 1e6);
+  return {
+    text: `no worker has returned to consumer "${name}", which the server deletes after ${lasts} without one`,
+    hint: isKept(config)
+      ? `Restart its worker. Then this gives it its own inactive_threshold back: ${shellCommand`relight undo ${stream} --cancel`}`
+      : "Restart its worker.",
+  };
+}
+
+/** Ends the hold that a killed swap has left on a stream's consumers. Throws what the API throws. */
+export async function releaseHeld(
+  context: EventContext<StreamRestoreEvent>,
+  api: JetStreamApi,
+  stream: string,
+): Promise<Findings> {
+  const workers = new Workers(context, api, stream);
+  workers.expectHeld();
+  await workers.release();
+  return await workers.awaitReturn();
 }

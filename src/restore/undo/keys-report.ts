@@ -3,6 +3,7 @@ import { countText, formatBytes, groupDigits, nameList, shortNameList, timeText 
 import { visibleText } from "../../text/visible-text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
+import { faultLines } from "../plan/fault.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 
 /** So many keys of each group get a line. */
@@ -57,6 +58,7 @@ export function keysResultText(plan: KeysPlan, outcome: KeysOutcome, done: Execu
     ...(parts.length > 0 ? [`${nameList(parts)}.`] : []),
     ...(left.length > 0 ? [`${said(plan, left.length, ["was", "were"])} left alone:`] : []),
     ...keyLines(left, ({ reason }) => reason),
+    ...faultLines(done.outcome),
     ...done.outcome.notes.map((note) => `note: ${note}`),
     ...(done.safety ? [`What it had before is in ${done.safety}`] : []),
     ...(done.safetySnapshot ? [`What it had before is in the held snapshot ${done.safetySnapshot}.`] : []),

@@ -71,5 +71,23 @@ function consumersExplain(
   // Messages may have come and gone since the consumers were read.
   const reached = consumers.reduce((last, one) => Math.max(last, one.delivered.stream_seq), known.state.last_seq);
   const unseen = Math.max(0, cameAndWent - (isEarly ? unseenAfter(reached, live, info.state.last_seq) : 0));
-  return wereConsumed({ config: info.config, gone, unseen, before, after: consumers, isEarly });
+  // Limits remove pending messages too, and only the messages would tell whose those were.
+  const { max_age, max_msgs, max_bytes, max_msgs_per_subject } = info.config;
+  const isUnlimited = [max_age, max_msgs, max_bytes, max_msgs_per_subject].every((limit) => !(Number(limit) > 0));
+  const pendingNow = new Map(consumers.map(({ name, num_pending }) => [name, num_pending]));
+  const owed = new Map(
+    known.consumers.map(({ name, num_pending }) => [
+      name,
+      Math.min(gone.count, num_pending - (pendingNow.get(name) ?? 0)),
+    ]),
+  );
+  return wereConsumed({
+    config: info.config,
+    gone,
+    unseen,
+    before,
+    after: consumers,
+    owed: isUnlimited ? owed : undefined,
+    isEarly,
+  });
 }

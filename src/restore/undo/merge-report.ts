@@ -1,10 +1,11 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
-import { countText, formatBytes, groupDigits, timeText } from "../../text/text.ts";
+import { countText, groupDigits, timeText } from "../../text/text.ts";
 import { formatSeconds, spanText } from "../../time/duration.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
+import { faultLines } from "../plan/fault.ts";
 import type { MergePlan, MessageSpan, RestorePlan } from "../plan/restore-plan.ts";
-import { smallRoomBytes } from "../plan/room-needed.ts";
+import { roomText } from "../plan/room-needed.ts";
 import type { Accident } from "./find-accidents.ts";
 
 /** So many consumers get a line of their own. */
@@ -85,11 +86,8 @@ const swapLines = ({ refusedSeconds, waiting }: MergePlan): string[] => [
 ];
 
 function roomLines({ config }: RestorePlan, { roomBytes, isClustered }: MergePlan): string[] {
-  if (roomBytes < smallRoomBytes) return [];
-  const bytes = formatBytes(roomBytes);
-  if (!isClustered) return [`The server needs ${bytes} more room. That is tested first.`];
-  const unknown = config.storage === "memory" ? "" : " Whether their disks have that room is unknown.";
-  return [`Each of its servers needs ${bytes} more room. Their limits are tested first.${unknown}`];
+  const text = roomText(roomBytes, config, isClustered);
+  return text ? [`${text.charAt(0).toUpperCase()}${text.slice(1)}.`] : [];
 }
 
 /** What the plan's fields say, and people have to be told. */
@@ -121,6 +119,7 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
         ? []
         : [`Publishers got errors for ${formatSeconds(refusedSeconds)}.`]),
       ...(isPlanShown ? [] : [...generalWarnings(plan, merge), ...plan.warnings].map((one) => `warning: ${one}`)),
+      ...faultLines(outcome),
       ...outcome.notes.map((note) => `note: ${note}`),
       ...(safety ? [`The stream as it was is in ${safety}`] : []),
       ...(safetySnapshot ? [`The stream as it was is in the held snapshot ${safetySnapshot}.`] : []),
@@ -144,13 +143,18 @@ function stayingLines({ expected }: RestorePlan, { staying, renumbered, returnin
   ];
 }
 
+const leftOutTexts: Readonly<Record<MergePlan["leftOut"][number]["why"], (span: MessageSpan) => string>> = {
+  appended: (span) =>
+    `Back already: ${countText(span.messages, "message")} (old ${sequencesText(span)}), at the end of the stream.`,
+  gone: (span) =>
+    `Left out: ${countText(span.messages, "message")} (old ${sequencesText(span)}) that an earlier undo appended, and that the stream no longer has. If no worker took them, an undo with --to brings them back.`,
+  fired: (span) =>
+    `Left out: ${countText(span.messages, "one-time schedule")} (${sequencesText(span)}) that may have fired.`,
+};
+
 function leftOutLines({ removedAgain, inNoBackup, consumed, leftOut }: MergePlan): string[] {
   return [
-    ...leftOut.map((one) =>
-      one.why === "appended"
-        ? `Back already: ${countText(one.messages, "message")} (old ${sequencesText(one)}), at the end of the stream.`
-        : `Left out: ${countText(one.messages, "one-time schedule")} (${sequencesText(one)}) that may have fired.`,
-    ),
+    ...leftOut.map((one) => leftOutTexts[one.why](one)),
     ...removedAgain.map((one) => {
       const limit = one.limit === "ttl" ? "their time to live" : one.limit;
       return `Left out: ${countText(one.messages, "message")} (${sequencesText(one)}) that ${limit} would remove at once.`;

@@ -35,7 +35,8 @@ export interface Merge {
 /** Messages that the newer history lacks, and has not lost. */
 export interface LeftOut {
   /** `appended`: they are back already, at the end of the stream. `fired`: one-time schedules whose time has come. */
-  readonly why: "appended" | "fired";
+  /** `gone`: they were appended to a queue, whose workers or a purge have removed them since. */
+  readonly why: "appended" | "gone" | "fired";
   /** As the older history numbers them. */
   readonly sequences: SequenceRanges;
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { RawBucket } from "../bucket-clients.ts";
+import { republish } from "../bystanders/bystanders.ts";
 import { patiently, requestMs } from "../histories/patiently.ts";
 import { jsRequest } from "../js-request.ts";
 import { readConsumers } from "../read-consumers.ts";
@@ -31,7 +32,7 @@ export class Application implements AsyncDisposable {
     this.stream = isKeys ? "KV_conf" : "ORDERS";
     this.bucket = isKeys ? new RawBucket(nc, this.stream) : undefined;
     const subjects = [isKeys ? "$KV.conf.>" : "ORDERS.>"];
-    this.#config = { name: this.stream, subjects, num_replicas: round.setting.servers, ...round.config };
+    this.#config = { name: this.stream, subjects, num_replicas: round.setting.servers, republish, ...round.config };
     const subjectOf = (number: number, text: string): string =>
       isKeys ? `$KV.conf.app.${text}` : `ORDERS.${"ab"[number % 2]}`;
     const publisher = (name: string, on: NatsConnection): Publisher =>

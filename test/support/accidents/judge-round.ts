@@ -36,6 +36,7 @@ export const excuseReasons = {
   "killed run": "a consumer acknowledged messages while a run was at work that was then killed",
   "controller first": "a controller made a consumer before the restore did, and the result said so",
   "needed --to": "the purge of a queue looked like work that was done",
+  "named bystander": "the result named what was wrong with a bystander, and had the exit code 3",
 } as const;
 export type Excuse = keyof typeof excuseReasons;
 

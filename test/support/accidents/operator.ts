@@ -10,6 +10,8 @@ const commandMs = 150_000;
 /** Runs the commands of a round, each as on another host, and notes what they say. */
 export class Operator {
   readonly story: string[] = [];
+  /** What commands have called wrong, with the exit code 3. */
+  faults = "";
   readonly #directory: string;
   readonly #account: string;
   readonly #port: number;
@@ -48,14 +50,14 @@ export class Operator {
     ]);
   }
 
-  /** Returns whether it has restored a stream. Throws unless it ends with 0. */
+  /** Returns whether it has restored a stream. Throws unless it ends with 0, or with 3 and names what is wrong. */
   async undo(words: readonly string[]): Promise<boolean> {
     const { child, ended } = startRelight(await this.#home(), [...words, "--yes", "--json", ...this.#flags]);
     const limit = setTimeout(() => child.kill("SIGKILL"), commandMs);
     const run = await ended.finally(() => clearTimeout(limit));
     if (run.signal) throw new Error(`${words[0]} did not end; it had said: ${run.stderr} ${run.stdout.slice(-2_000)}`);
     this.#notePlan(run);
-    this.#check(words, run, [0]);
+    this.#checkUndo(words, run);
     return run.stdout.includes('"status":"restored"');
   }
 
@@ -65,7 +67,7 @@ export class Operator {
     const command = { home: await this.#home(), words: all, port: this.#port };
     const run = await runUntil(point, command, (port) => this.#urlOf(port));
     this.#notePlan(run);
-    if (run.killedAt === undefined) this.#check(words, run, [0]);
+    if (run.killedAt === undefined) this.#checkUndo(words, run);
     else this.story.push(`${words.join(" ")}: killed ${point.isSent ? "after" : "before"} ${run.killedAt}`);
     return run.killedAt !== undefined;
   }
@@ -101,6 +103,13 @@ export class Operator {
     if (!last) return;
     this.#plans.push(last as never);
     this.story.push(`  plan: ${JSON.stringify(last)}`);
+  }
+
+  #checkUndo(words: readonly string[], run: RelightRun): void {
+    const [faults] = /"faults":\[\{.*?\}\]/.exec(run.stdout) ?? [];
+    this.#check(words, run, [faults ? 3 : 0]);
+    if (faults) this.story.push(`  ${faults}`);
+    this.faults += faults ?? "";
   }
 
   #check(words: readonly string[], { code, stdout, stderr }: RelightRun, codes: readonly number[]): void {

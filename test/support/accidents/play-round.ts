@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "@nats-io/transport-node";
 import type { LocalServer } from "../../../src/drill/servers/local-server.ts";
 import { askLeader, type LeaderContents } from "../ask-leader.ts";
+import { Bystanders } from "../bystanders/bystanders.ts";
 import { patiently, requestMs } from "../histories/patiently.ts";
 import { Application } from "./application.ts";
 import { type Evidence, type Excuse, judgeStream, judgeWorker } from "./judge-round.ts";
@@ -48,11 +49,14 @@ export async function playRound(
   const read = (): Promise<LeaderContents> => patiently(() => askLeader(nc, stream, requestMs));
   const goOn = (): Promise<unknown> => Promise.all(publishers.map((one) => one.acknowledged(5)));
   const isGone = round.accident === "deletion";
+  const isQueue = "retention" in round.config;
   const faults: string[] = [];
   const excused = new Set<Excuse>();
   let wasKilled = false;
   try {
+    await using bystanders = await Bystanders.start(nc, stream);
     await Promise.all([operator.init(), application.start()]);
+    if (!isQueue) await bystanders.addCopies();
     const backupBegan = performance.now();
     await operator.backUp();
     const seen = [await read()];
@@ -72,9 +76,10 @@ export async function playRound(
     const way = round.appends ? "--append" : "--no-append";
     const words =
       round.command === "restore"
-        ? ["restore", "latest", "--if-exists", "merge", way]
+        ? ["restore", "latest", stream, "--if-exists", "merge", way]
         : ["undo", stream, way, ...(bucket ? ["--to", moment, "--key", "db.*"] : [])];
     const floors = round.accident === "filtered purge" ? await application.floors() : undefined;
+    if (!isQueue && !isGone) await bystanders.addReaders();
     application.resume("undo");
     const undoBegan = performance.now();
     const uncounted: [number, number, Excuse][] = [];
@@ -90,7 +95,7 @@ export async function playRound(
     }
     const hasRestored = await operator.undo(words);
     // The counters of a queue can make a purge look like work that was done. The command then says to name a time.
-    const isQueuePurge = "retention" in round.config && round.accident.endsWith("purge");
+    const isQueuePurge = isQueue && round.accident.endsWith("purge");
     if (isQueuePurge && !hasRestored && !operator.hasPlanned) {
       excused.add("needed --to");
       await operator.undo(["undo", stream, way, "--to", moment]);
@@ -102,6 +107,10 @@ export async function playRound(
     if (round.isRepeated && (await operator.undo(words))) faults.push("the same command changed the stream again");
     await agent?.stop();
     await application.rest();
+    const since = application.sent.filter(({ firstBegan, seq }) => firstBegan > undoBegan && seq > 0);
+    const texts = since.map(({ text }) => text);
+    faults.push(...(await bystanders.judge(texts, operator.faults)));
+    if (operator.faults) excused.add("named bystander");
     await operator.backUp().catch((error: Error) => faults.push(`the next ${error.message}`));
 
     const times = { backupBegan, accidentBegan, accidentEnded, undoEnded, uncounted };

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RawBucket } from "../bucket-clients.ts";
+import { republish } from "../bystanders/bystanders.ts";
 import { eventually } from "../eventually.ts";
 import { jsRequest } from "../js-request.ts";
 import { createStream, purgeStream } from "../stream-setup.ts";
@@ -15,6 +16,8 @@ export type Source = "repository" | "directory";
 export interface Job {
   readonly sources: readonly Source[];
   readonly needsCluster?: boolean;
+  /** It changes one live stream, which has `republish`, and can run beside bystanders. */
+  readonly hasBystanders?: boolean;
   /** The requests before the first one with this subject belong to other work. */
   readonly beginsAt?: RegExp;
   /** Starts servers on an empty stage, makes a backup, and lets the accident happen. */
@@ -94,9 +97,10 @@ export const jobs = {
   /** A stream was purged. */
   undo: {
     sources: ["repository"],
+    hasBystanders: true,
     async prepare(stage, host, source) {
       await stage.found();
-      const orders = new StageStream(stage, "ORDERS");
+      const orders = new StageStream(stage, "ORDERS", { republish });
       const old = await orders.fill();
       await backUp(host, source);
       await purgeStream(await stage.connect(), "ORDERS");
@@ -107,9 +111,10 @@ export const jobs = {
   /** A stream was created again, and has used the old sequences for new messages. */
   merge: {
     sources: ["repository", "directory"],
+    hasBystanders: true,
     async prepare(stage, host, source) {
       await stage.found();
-      const orders = new StageStream(stage, "ORDERS");
+      const orders = new StageStream(stage, "ORDERS", { republish });
       const old = await orders.fill();
       await backUp(host, source);
       const streams = [withMore(old, await createAgain(orders))];
@@ -120,9 +125,10 @@ export const jobs = {
   /** A stream was purged, and gets its old messages at its end. */
   append: {
     sources: ["repository", "directory"],
+    hasBystanders: true,
     async prepare(stage, host, source) {
       await stage.found();
-      const orders = new StageStream(stage, "ORDERS");
+      const orders = new StageStream(stage, "ORDERS", { republish });
       const old = await orders.fill();
       await backUp(host, source);
       await purgeStream(await stage.connect(), "ORDERS");
@@ -134,9 +140,10 @@ export const jobs = {
   /** A work queue was created again, so appending is the default. */
   queue: {
     sources: ["repository"],
+    hasBystanders: true,
     async prepare(stage, host, source) {
       await stage.found();
-      const queue = new StageStream(stage, "JOBS", { retention: "workqueue" });
+      const queue = new StageStream(stage, "JOBS", { retention: "workqueue", republish });
       const old = await queue.fill();
       await backUp(host, source);
       const streams = [await appendedTo(stage, old, await createAgain(queue))];

@@ -3,6 +3,7 @@ import { globSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { askLeader } from "../ask-leader.ts";
+import { isBystander } from "../bystanders/bystanders.ts";
 import { jsRequest } from "../js-request.ts";
 import { publishOne } from "../publish.ts";
 import { fetchAvailable } from "../pull.ts";
@@ -58,7 +59,11 @@ export async function judgeTask(stage: Stage, task: Task, latecomers: readonly L
   }
   for (const [account, streams] of Map.groupBy(task.streams, ({ account }) => account)) {
     const found = await jsRequest<{ streams: string[] }>(await stage.connect(account), "STREAM.NAMES");
-    assert.deepEqual(found.streams.sort(), streams.map(({ config }) => config.name).sort(), `streams of ${account}`);
+    assert.deepEqual(
+      found.streams.filter((name) => !isBystander(name)).sort(),
+      streams.map(({ config }) => config.name).sort(),
+      `streams of ${account}`,
+    );
   }
   for (const [name, last] of Object.entries(task.replaced ?? {})) {
     const saved = globSync(stage.path("safety", "**", "backup.json"))
@@ -141,7 +146,7 @@ async function countersOnServers({ servers }: Stage, stream: string): Promise<re
 }
 
 async function assertConsumers(nc: NatsConnection, { config, unread }: ExpectedStream): Promise<void> {
-  const names = (await readConsumers(nc, config.name)).map(({ name }) => name);
+  const names = (await readConsumers(nc, config.name)).flatMap(({ name }) => (isBystander(name) ? [] : name));
   assert.deepEqual(names, unread ? ["reader"] : [], `the consumers of ${config.name}`);
   if (!unread) return;
   const { cluster } = await jsRequest<{ cluster?: { replicas?: unknown[] } }>(

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Bystanders, reserveMost } from "../bystanders/bystanders.ts";
 import { type Job, type JobName, jobs, type Source } from "./jobs.ts";
 import { judgeTask, publishLatecomers } from "./judge-task.ts";
 import { type KillMoment, type Published, runWatched, type WatchedRun } from "./run-watched.ts";
@@ -15,6 +16,8 @@ export interface JobChoices extends Setting {
   readonly firstProgram?: string | undefined;
   /** The host that was killed finishes the work. With a directory it always does, since only it has the notes. */
   readonly sameHost?: boolean | undefined;
+  /** A job that can runs beside bystanders. To wait for them takes up to a minute for each kill. */
+  readonly withBystanders?: boolean | undefined;
 }
 
 /** The request at which a command is killed. The first one has the number 1. */
@@ -108,6 +111,7 @@ export class PreparedJob implements AsyncDisposable {
   async play(killsAt: KillsAt): Promise<string | undefined> {
     const { task } = this;
     await using stage = await this.open();
+    await using bystanders = await this.#addBystanders(stage);
     const { killedAt, code, stdout, stderr } = await this.runFirst(stage, killsAt);
     assert.ok(killedAt !== undefined || code === 0, `the first run ended with ${code}:\n${stdout}${stderr}`);
     let said = `The first run said:\n${stdout}${stderr}`;
@@ -121,6 +125,8 @@ export class PreparedJob implements AsyncDisposable {
         said += `The next run said:\n${run.stdout}${run.stderr}`;
       }
       await judgeTask(stage, task, latecomers);
+      const late = latecomers.some(({ isAcknowledged }) => isAcknowledged) ? ["late"] : [];
+      assert.deepEqual((await bystanders?.judge([...late, "last"])) ?? [], []);
     } catch (error) {
       throw new Error(
         `at ${killedAt ?? "the end"}: ${(error as Error).message.trimEnd()}\n${said}${serversSaid(stage)}`,
@@ -128,6 +134,19 @@ export class PreparedJob implements AsyncDisposable {
       );
     }
     return killedAt;
+  }
+
+  async #addBystanders(stage: Stage): Promise<Bystanders | undefined> {
+    const { hasBystanders }: Job = jobs[this.#choices.job];
+    const config = this.task.streams[0]?.config;
+    if (!hasBystanders || !this.#choices.withBystanders || !config) return undefined;
+    const nc = await stage.connect();
+    await reserveMost(nc, stage.setting.size);
+    const bystanders = await Bystanders.start(nc, config.name);
+    if (config.retention !== "limits") return bystanders;
+    await bystanders.addCopies();
+    await bystanders.addReaders();
+    return bystanders;
   }
 }
 

@@ -7,6 +7,7 @@ import { credsAuthenticator, type NatsConnection, nkeys } from "@nats-io/nats-co
 import { connect } from "@nats-io/transport-node";
 import { freePorts } from "../../../src/drill/servers/free-ports.ts";
 import { LocalServer } from "../../../src/drill/servers/local-server.ts";
+import { storeBytes } from "../bystanders/bystanders.ts";
 import { eventually } from "../eventually.ts";
 import { answerMs, jsRequest } from "../js-request.ts";
 import { SiteAccount } from "../site/site-account.ts";
@@ -100,6 +101,7 @@ export class Stage implements AsyncDisposable {
         version,
         name,
         monitor: true,
+        maxFileStore: storeBytes,
         storeDirectory: this.path("servers", name, "store"),
         cluster: size > 1 ? { name: "stage", port: routes[index] ?? 0, routes } : undefined,
         systemAccount: trust === undefined,

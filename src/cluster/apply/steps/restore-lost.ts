@@ -4,6 +4,7 @@ import { withoutAside } from "../../../jetstream/aside.ts";
 import { originInHeaders } from "../../../jetstream/copies/source-positions.ts";
 import type { UnfinishedMerge } from "../../../restore/journal/swap-journal.ts";
 import { allowsReplicas } from "../../../restore/plan/account-limits.ts";
+import { notesWithFaults } from "../../../restore/plan/fault.ts";
 import { observeTarget } from "../../../restore/plan/observe-target.ts";
 import type { MergePlan, RestoreTarget } from "../../../restore/plan/restore-plan.ts";
 import {
@@ -153,7 +154,7 @@ function evidenceOf(result: StreamRestoreResult | undefined, backup: string): re
     merge
       ? warningMark + mergedText(merge, messages)
       : `${exact} of ${outcome.consumers.length} consumers have the position that they had in the backup`,
-    ...outcome.notes,
+    ...notesWithFaults(outcome),
     // The number of replicas is changed only until the next step.
     ...[...warnings, ...changes.filter((text) => !/replicas/.test(text))].map((text) => warningMark + text),
   ];

@@ -77,6 +77,7 @@ export function resultText(done: ExecutedRestore): string {
   return [
     `${countText(messages, "message")} ${messages === 1 ? "is" : "are"} back in ${info.config.name}.`,
     ...(safetySnapshot ? [`The stream that was replaced is in the held snapshot ${safetySnapshot}.`] : []),
+    ...(outcome.faults ?? []).map(({ text, hint }) => `Wrong: ${text}. ${hint}`),
     ...outcome.notes.map((note) => `Note: ${note}.`),
   ].join(" ");
 }

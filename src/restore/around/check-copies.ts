@@ -1,0 +1,97 @@
+import { ignoring } from "../../errors.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { findMessage } from "../../jetstream/capture/find-message.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
+import { type Context, clockOf, uncancelled } from "../../system/context.ts";
+import { until } from "../../system/until.ts";
+import { shortNameList } from "../../text/text.ts";
+import type { Fault, Findings } from "../plan/fault.ts";
+
+/** How long a job still waits for copies, for all its streams together. */
+export interface CopyPatience {
+  leftMs: number;
+}
+
+/** What a copy says of one origin. */
+interface Link {
+  readonly name?: string;
+  readonly lag?: number;
+  /** Since it last heard from the origin, in ns. Negative: never. */
+  readonly active?: number;
+  readonly error?: unknown;
+}
+
+/** Whether each copy is moving again. One that is not seen to, and not known to be stuck, is unknown. Never throws. */
+export async function checkCopies(
+  context: Context,
+  api: JetStreamApi,
+  origin: StreamInfo,
+  copies: readonly StreamInfo[],
+  patience: CopyPatience,
+): Promise<Findings> {
+  const clock = clockOf(context);
+  const began = clock.monotonic();
+  const waiting = new Set(copies.map(({ config }) => config.name));
+  const mirrors = new Map<string, StreamInfo>();
+  const faults: Fault[] = [];
+  const look = async (): Promise<boolean> => {
+    for (const name of waiting) {
+      const copy = await api.findStream(name).then((info) => info ?? null, ignoring());
+      if (copy === null)
+        faults.push({ text: `its copy "${name}" is gone`, hint: "Restore it, unless it was meant to go." });
+      if (copy === null || (copy && isMoving(copy, origin, clock.monotonic() - began))) waiting.delete(name);
+      if (copy?.config.mirror) mirrors.set(name, copy);
+    }
+    return waiting.size === 0;
+  };
+  await until(uncancelled(context), { withinMs: Math.max(0, patience.leftMs), everyMs: 100 }, look);
+  patience.leftMs -= clock.monotonic() - began;
+  for (const [name, copy] of mirrors) {
+    const fault = await whyStuck(api, copy, origin).catch(ignoring());
+    if (fault) faults.push(fault);
+    if (fault) waiting.delete(name);
+  }
+  const [first] = waiting;
+  const names = shortNameList([...waiting].map((name) => `"${name}"`));
+  const see = shellCommand`nats stream info ${first}`;
+  return {
+    faults,
+    notes: first ? [`it is unknown whether ${names} will go on copying, which can take 2 minutes: ${see}`] : [],
+  };
+}
+
+/** A copy moves if it has heard from the origin since that was changed, and lacks nothing. Pure. */
+function isMoving({ config, mirror, sources, state }: StreamInfo, origin: StreamInfo, sinceMs: number): boolean {
+  const links = ([mirror ?? sources ?? []].flat() as readonly Link[]).filter(({ name }) => name === origin.config.name);
+  const hasHeard = ({ active = -1, lag = 0, error }: Link): boolean =>
+    !error && lag === 0 && active >= 0 && active / 1e6 <= sinceMs;
+  const hasAll = !config.mirror?.filter_subject && !config.mirror?.subject_transforms && origin.state.messages > 0;
+  const isBehind = config.mirror !== undefined && hasAll && state.last_seq < origin.state.last_seq;
+  return links.length > 0 && links.every(hasHeard) && !isBehind;
+}
+
+/** Only what cannot pass by itself. Throws what the API throws. */
+async function whyStuck(api: JetStreamApi, copy: StreamInfo, earlier: StreamInfo): Promise<Fault | undefined> {
+  const { config, state } = copy;
+  const origin = await api.streamInfo(earlier.config.name);
+  const hint = `Create it again, once its origin or a backup has all that it should keep: see ${shellCommand`nats stream info ${config.name}`}`;
+  if (state.last_seq > origin.state.last_seq) {
+    return {
+      text: `its mirror "${config.name}" is ahead of it, and skips messages up to sequence ${state.last_seq}`,
+      hint,
+    };
+  }
+  if (!versionRules(api.serverVersion).mirrorTestsExpectations) return undefined;
+  const next = await findMessage(api, origin, {
+    seq: state.last_seq + 1,
+    next_by_subj: String(config.mirror?.filter_subject || ">"),
+  });
+  const expected = /\r\nNats-Expected-Stream: *([^\r]*)/.exec(next?.headers ?? "")?.[1];
+  if (expected === undefined || expected === config.name) return undefined;
+  return {
+    text: `its mirror "${config.name}" has stopped for good at message ${next?.seq}, which has Nats-Expected-Stream`,
+    hint: "Upgrade the mirror's servers to 2.11.5 or newer.",
+  };
+}

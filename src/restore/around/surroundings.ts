@@ -1,0 +1,109 @@
+import { ignoring } from "../../errors.ts";
+import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import type { Context } from "../../system/context.ts";
+import { consumerNames } from "../plan/consumer-names.ts";
+import { type Findings, joinFindings } from "../plan/fault.ts";
+import { fullLimit } from "../plan/full-stream.ts";
+import type { RestorePlan } from "../plan/restore-plan.ts";
+import { originNames } from "../plan/schedule.ts";
+import { isListening, isReader } from "../plan/workers-in-use.ts";
+import { type CopyPatience, checkCopies } from "./check-copies.ts";
+
+/** What depends on a live stream, before a restore changes it. */
+export interface Surroundings {
+  readonly stream: StreamInfo;
+  /** Undefined if they cannot be listed. */
+  readonly consumers: readonly ConsumerInfo[] | undefined;
+  readonly copies: readonly StreamInfo[];
+  /** The streams that store what it republishes. */
+  readonly targets: readonly StreamInfo[];
+}
+
+/** The streams among `streams` that store what this one republishes. Pure. */
+export function republishTargets({ republish }: StreamConfig, streams: readonly StreamInfo[]): readonly StreamInfo[] {
+  const { dest } = (republish ?? {}) as { readonly dest?: string };
+  const pattern = dest?.replace(/\{\{[^}]*\}\}|\$\d+/g, "*");
+  return streams.filter(({ config }) => pattern && config.subjects?.some((one) => subjectsOverlap(one, pattern)));
+}
+
+/** `streams`: those of the account that the restore leaves alone. It changes nothing, and never throws. */
+export async function noteSurroundings(
+  api: JetStreamApi,
+  stream: StreamInfo,
+  streams: readonly StreamInfo[],
+): Promise<Surroundings> {
+  const { config, state } = stream;
+  const listed = state.consumer_count > 0 ? await api.consumers(config.name).catch(ignoring()) : { consumers: [] };
+  return {
+    stream,
+    consumers: listed?.consumers.filter(isReader),
+    copies: streams.filter((one) => originNames(one.config).includes(config.name) && !one.config.sealed),
+    targets: republishTargets(config, streams),
+  };
+}
+
+/**
+ * Asks the server what has become of a changed stream's surroundings: is each consumer there, is each copy moving, and can
+ * the stream take a message? It publishes nothing, and never throws.
+ */
+export async function checkSurroundings(
+  context: Context,
+  api: JetStreamApi,
+  before: Surroundings,
+  { plan, info, patience }: { readonly plan: RestorePlan; readonly info: StreamInfo; readonly patience: CopyPatience },
+): Promise<Findings> {
+  const ofTarget = async (target: StreamInfo): Promise<Partial<Findings>> => {
+    const now = await api.findStream(target.config.name).catch(ignoring());
+    return now
+      ? checkRoom(target, now)
+      : { notes: [`it is unknown whether "${target.config.name}" takes what is republished`] };
+  };
+  return joinFindings([
+    await checkConsumers(api, before, plan),
+    checkRoom(before.stream, info),
+    ...(await Promise.all(before.targets.map(ofTarget))),
+    await checkCopies(context, api, info, before.copies, patience),
+  ]);
+}
+
+async function checkConsumers(api: JetStreamApi, before: Surroundings, plan: RestorePlan): Promise<Partial<Findings>> {
+  if (before.consumers?.length === 0) return {};
+  const now = await api.consumers(plan.stream).catch(ignoring());
+  if (!before.consumers || !now)
+    return { notes: ["it is unknown whether its consumers are all there: they cannot be listed"] };
+  const there = new Set([...now.consumers.map(({ name }) => name), ...now.missing]);
+  const wasDeleted = plan.action === "replace" || plan.merge?.way === "swap";
+  // A consumer that nobody uses may expire at any time, and a client may delete its ephemeral one.
+  const hadToStay = (one: ConsumerInfo): boolean =>
+    (one.config.durable_name !== undefined && !one.config.inactive_threshold) || (wasDeleted && isListening(one));
+  const gone = before.consumers.filter((one) => !there.has(one.name) && hadToStay(one));
+  const { planned = [], lost = [] } = Object.groupBy(gone, ({ name }) =>
+    plan.action === "replace" && !plan.expected.consumers.includes(name) ? "planned" : "lost",
+  );
+  const silent = now.missing.map((name) => ({ name }));
+  return {
+    faults: lost.map(({ name }) => ({
+      text: `consumer "${name}" is gone`,
+      hint: "Restart its application, or create it again. The safety backup has its position.",
+    })),
+    notes: [
+      ...(planned.length > 0
+        ? [`${consumerNames(planned)}: not in the backup, and so deleted with the old stream`]
+        : []),
+      ...(silent.length > 0 ? [`${consumerNames(silent)}: no answer yet, so the state is unknown`] : []),
+    ],
+  };
+}
+
+/** A stream that was full before is not this restore's doing. Pure. */
+function checkRoom(before: StreamInfo, now: StreamInfo): Partial<Findings> {
+  const limit =
+    now.config.discard === "new" && !fullLimit(before.config, before.state) && fullLimit(now.config, now.state);
+  if (!limit) return {};
+  const { name } = now.config;
+  const hint = `Let its consumers or its max_age make room, or raise ${limit}: ${shellCommand`nats stream edit ${name}`}`;
+  return { faults: [{ text: `"${name}" has reached ${limit}, and refuses new messages`, hint }] };
+}

@@ -1,0 +1,31 @@
+/** Something beside a restored stream's messages that is known to be wrong. It makes the exit code 3. */
+export interface Fault {
+  /** A sentence without its full stop. */
+  readonly text: string;
+  /** What to do. */
+  readonly hint: string;
+}
+
+/** What a look at a stream's surroundings has found. A note tells what is unknown, and changes no exit code. */
+export interface Findings {
+  readonly faults: readonly Fault[];
+  readonly notes: readonly string[];
+}
+
+type Some = { readonly [Key in keyof Findings]?: Findings[Key] | undefined };
+
+/** Pure. */
+export const joinFindings = (all: readonly Some[]): Findings => ({
+  faults: all.flatMap(({ faults = [] }) => faults),
+  notes: all.flatMap(({ notes = [] }) => notes),
+});
+
+/** For views that have only a list of notes. Pure. */
+export const notesWithFaults = ({ faults = [], notes = [] }: Some): readonly string[] => [
+  ...faults.map(({ text, hint }) => `${text}. ${hint.replace(/\.$/, "")}`),
+  ...notes,
+];
+
+/** Two lines for each fault. `about`: what its text begins with. Pure. */
+export const faultLines = ({ faults = [] }: Some, about = ""): readonly string[] =>
+  faults.flatMap(({ text, hint }) => [`WRONG: ${about}${text}`, `  ${hint}`]);

@@ -1,0 +1,24 @@
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
+
+interface Size {
+  readonly messages: number;
+  readonly bytes: number;
+}
+
+/** The limit that leaves no room for one more message of the usual size. Pure. */
+export function fullLimit(config: StreamConfig, { messages, bytes }: Size): "max_msgs" | "max_bytes" | undefined {
+  if (messages >= limitOf(config.max_msgs)) return "max_msgs";
+  return bytes + bytes / Math.max(1, messages) > limitOf(config.max_bytes) ? "max_bytes" : undefined;
+}
+
+/** For a plan that fills a stream to a limit. `isAppend`: the old messages are its newest ones then. Pure. */
+export function fullWarnings(config: StreamConfig, size: Size, isAppend = false): readonly string[] {
+  const limit = fullLimit(config, size);
+  const full = `the stream will be at its ${limit}`;
+  if (limit && config.discard === "new")
+    return [`${full}, and refuse new messages until there is room; raise that first`];
+  return limit && isAppend
+    ? [`${full}, so each new message will remove a live one before any old one; raise that first`]
+    : [];
+}

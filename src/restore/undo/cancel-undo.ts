@@ -1,0 +1,49 @@
+import { RelightError } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
+import { asideStage, withoutAside } from "../../jetstream/aside.ts";
+import { isHeld, isKept } from "../../jetstream/held-consumer.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { StreamLock } from "../../jetstream/stream-lock.ts";
+import type { EventContext } from "../../system/context.ts";
+import type { SwapJournal } from "../journal/swap-journal.ts";
+import type { Findings } from "../plan/fault.ts";
+import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
+import { openStream } from "../swap/block-publishers.ts";
+import { withdrawSwap } from "../swap/withdraw-swap.ts";
+
+export interface CancelledUndo extends Findings {
+  /** False if no swap of the stream had begun. */
+  readonly wasBegun: boolean;
+}
+
+/**
+ * Takes back what a killed swap has done before it saved the stream: the hold of its consumers, and the block of its
+ * publishers. Throws LOCKED, RESTORE_REFUSED if the swap has got further, and what the API throws.
+ */
+export async function cancelUndo(
+  context: EventContext<StreamRestoreEvent>,
+  session: Session,
+  stream: string,
+  { openJournal, dryRun }: { readonly openJournal: () => Promise<SwapJournal>; readonly dryRun: boolean },
+): Promise<CancelledUndo> {
+  const { api } = session;
+  using lock = new StreamLock(context, api);
+  await lock.take([stream]);
+  const journal = await openJournal();
+  const [unfinished, info] = [await journal.unfinished(stream), await api.findStream(stream)];
+  const stage = info && asideStage(info.config);
+  // Without a note, nothing shows that a blocked stream is the one from before the swap.
+  if (unfinished?.saved.length || stage === "restored" || (stage && !unfinished) || (unfinished && !info)) {
+    throw new RelightError("RESTORE_REFUSED", `the swap of "${stream}" has got too far to be cancelled`, {
+      hint: hintWith`Finish it with the killed command, or with: ${suggested`relight undo ${stream}`}`,
+    });
+  }
+  const { consumers } = info ? await api.consumers(stream) : { consumers: [] };
+  const wasBegun = unfinished !== undefined || consumers.some(({ config }) => isHeld(config) || isKept(config));
+  if (!info || !wasBegun || dryRun) return { wasBegun, faults: [], notes: [] };
+  if (stage) await openStream(session, withoutAside(info.config));
+  const findings = await withdrawSwap(context, api, journal, withoutAside(info.config));
+  await journal.close();
+  return { wasBegun, ...findings };
+}

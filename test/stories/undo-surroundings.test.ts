@@ -1,0 +1,205 @@
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ConsumerInfo } from "../../src/jetstream/api-types.ts";
+import { RawBucket } from "../support/bucket-clients.ts";
+import { Fetcher } from "../support/bystanders/fetcher.ts";
+import { eventually } from "../support/eventually.ts";
+import { jsRequest } from "../support/js-request.ts";
+import { publishOne } from "../support/publish.ts";
+import { answer, fetchMessages } from "../support/pull.ts";
+import { createConsumer, createStream, purgeStream } from "../support/stream-setup.ts";
+import { UndoStage } from "../support/undo-stage.ts";
+
+async function purged(stage: UndoStage, name: string, config: object = {}): Promise<readonly string[]> {
+  await stage.create(name, config);
+  const old = await stage.publish(`${name}.old`, "old", 20);
+  await stage.expect(0, "backup", name);
+  await purgeStream(stage.nc, name);
+  return old;
+}
+
+describe("the surroundings of an undo", () => {
+  let stage: UndoStage;
+  before(async () => {
+    stage = await UndoStage.start({ version: "2.15" });
+  });
+  after(() => stage[Symbol.asyncDispose]());
+
+  const consumerOf = (stream: string): Promise<ConsumerInfo> => jsRequest(stage.nc, `CONSUMER.INFO.${stream}.work`);
+  const settingsOf = async (stream: string): Promise<readonly unknown[]> => {
+    const { config } = await consumerOf(stream);
+    return [config.description, config.inactive_threshold, config.max_expires];
+  };
+
+  for (const storage of ["file", "memory"]) {
+    it(`MG-45: an ephemeral consumer outlasts a hold that is longer than its threshold, in ${storage} storage`, async () => {
+      await using own = await UndoStage.start({ version: "2.15" });
+      const old = await purged(own, "S", { storage });
+      await createConsumer(own.nc, "S", { name: "work", inactive_threshold: 5e9 });
+      await createConsumer(own.nc, "S", { durable_name: "slow" });
+      await using worker = new Fetcher(own.nc, "S", "work");
+      own.nc.subscribe("slow", { callback: () => {} });
+      own.nc.publish("$JS.API.CONSUMER.MSG.NEXT.S.slow", JSON.stringify({ batch: 1, expires: 9e9 }), { reply: "slow" });
+      await eventually(async () => assert.equal((await jsRequest(own.nc, "CONSUMER.INFO.S.work")).num_waiting, 1));
+      assert.match(await own.expect(0, "undo", "S", "--yes"), /a worker is back at consumer "work"/);
+      await eventually(() => assert.deepEqual([[...worker.got], worker.unasked], [old, 0]));
+      const { config } = await jsRequest<ConsumerInfo>(own.nc, "CONSUMER.INFO.S.work");
+      assert.deepEqual([config.description, config.inactive_threshold], [undefined, 5e9]);
+    });
+  }
+
+  it("MG-46: a person may cancel an undo that was killed during the hold, or append instead", async () => {
+    const old = await purged(stage, "K");
+    await createConsumer(stage.nc, "K", { durable_name: "work", description: "mine", inactive_threshold: 3_600e9 });
+    const fresh = await stage.publish("K.new", "new", 1);
+    await answer(stage.nc, await fetchMessages(stage.nc, "K", "work", 1));
+    for (const [words, texts] of [
+      [["--cancel"], fresh],
+      [
+        ["--append", "--yes"],
+        [...fresh, ...old],
+      ],
+    ] as const) {
+      await stage.kill(({ text }) => text.includes("held by a swap"), "undo", "K", "--yes");
+      await eventually(async () => assert.equal((await consumerOf("K")).config.max_expires, 1e6));
+      await stage.expect(0, "undo", "K", ...words);
+      assert.deepEqual([await settingsOf("K"), await stage.texts("K")], [["mine", 3_600e9, undefined], texts]);
+    }
+    assert.match(await stage.expect(0, "undo", "K", "--cancel"), /No undo of "K" is unfinished/);
+  });
+
+  it("MG-47: a stream that the undo fills is named in the plan, and makes the exit code 3", async () => {
+    await purged(stage, "FULL", { max_msgs: 21, discard: "new" });
+    await stage.publish("FULL.new", "new", 1);
+    const said = await stage.expect(3, "undo", "FULL", "--yes");
+    assert.match(said, /warning: the stream will be at its max_msgs.*WRONG: "FULL" has reached max_msgs/s);
+  });
+
+  it("MG-47: so does a consumer that is gone afterwards", async () => {
+    await purged(stage, "GONE");
+    await createConsumer(stage.nc, "GONE", { durable_name: "work" });
+    const callback = (): void => void jsRequest(stage.nc, "CONSUMER.DELETE.GONE.work");
+    // The receipts are made after the consumers were noted, and several requests before the end.
+    stage.nc.subscribe("$JS.API.STREAM.CREATE.GONE_relight_appended", { max: 1, callback });
+    assert.match(await stage.expect(3, "undo", "GONE", "--yes", "--append"), /WRONG: consumer "work" is gone/);
+  });
+
+  it("says that appended jobs are gone again, and brings them back with --to", async () => {
+    await stage.create("Q", { retention: "workqueue" });
+    await createConsumer(stage.nc, "Q", { durable_name: "work" });
+    const old = await stage.publish("Q.old", "old", 5);
+    await stage.expect(0, "backup", "Q");
+    const moment = new Date().toISOString();
+    await purgeStream(stage.nc, "Q");
+    await stage.expect(0, "undo", "Q", "--append", "--yes");
+    await purgeStream(stage.nc, "Q");
+    assert.doesNotMatch(await stage.expect(0, "undo", "Q", "--append", "--dry-run"), /back already/);
+    await stage.expect(0, "undo", "Q", "--append", "--yes", "--to", moment);
+    assert.deepEqual(await stage.texts("Q"), old);
+  });
+
+  it("finds the purge of one consumer's messages beside a busy consumer", async () => {
+    await stage.create("I", { retention: "interest" });
+    for (const name of ["a", "b"])
+      await createConsumer(stage.nc, "I", { durable_name: name, filter_subject: `I.${name}` });
+    const old = await stage.publish("I.a", "old", 10);
+    await stage.expect(0, "backup", "I");
+    await purgeStream(stage.nc, "I", { filter: "I.a" });
+    await stage.publish("I.b", "busy", 50);
+    await answer(stage.nc, await fetchMessages(stage.nc, "I", "b", 50));
+    await stage.expect(0, "undo", "I", "--yes");
+    assert.deepEqual(await stage.texts("I"), old);
+  });
+
+  it("counts the keys of a mass deletion whose values are in doubt, and offers a time before that", async () => {
+    const keys = Array.from({ length: 200 }, (_, at) => `k${at}`);
+    const all = (value: string) => Object.fromEntries(keys.map((key) => [key, value]));
+    const cases = [
+      ["short", 1, /200 keys may get too old a value: 200 later writes.*--to (\S+)/],
+      ["long", 5, /200 keys will get a value from just before the deletion.*--to (\S+)/],
+    ] as const;
+    for (const [name, history, warning] of cases) {
+      const bucket = await RawBucket.create(stage.nc, name, { max_msgs_per_subject: history });
+      await bucket.putAll(all("good"));
+      await stage.expect(0, "backup", bucket.stream);
+      await sleep(5);
+      for (const key of keys) await bucket.put(key, "tombstone").then(() => bucket.delete(key));
+      const said = await stage.expect(0, "undo", bucket.stream, "--dry-run");
+      await stage.run("undo", bucket.stream, "--yes", "--to", warning.exec(said)?.[1] ?? assert.fail(said));
+      assert.deepEqual(await bucket.values(), all("good"));
+    }
+  });
+});
+
+describe("copies on a server that tests the headers of a message again", () => {
+  it("MG-48: an append and an undo in a bucket stop neither a mirror nor a target of republish", async () => {
+    await using stage = await UndoStage.start({ version: "2.10" });
+    await stage.create("TARGET", { subjects: ["again.>"] });
+    await purged(stage, "S", { republish: { src: ">", dest: "again.>" } });
+    const bucket = await RawBucket.create(stage.nc, "conf");
+    for (const name of ["S", "KV_conf"]) await createStream(stage.nc, { name: `${name}_COPY`, mirror: { name } });
+    await bucket.putAll({ a: "1" });
+    await eventually(async () => assert.equal((await stage.info("KV_conf_COPY")).state.last_seq, 1));
+    await stage.expect(0, "backup", "KV_conf");
+    await purgeStream(stage.nc, "KV_conf");
+    await stage.expect(0, "undo", "S", "--append", "--yes");
+    await stage.expect(0, "undo", "KV_conf", "--yes");
+    const lastOf = async (name: string): Promise<number> => (await stage.info(name)).state.last_seq;
+    await eventually(async () =>
+      assert.deepEqual(await Promise.all(["S_COPY", "TARGET", "KV_conf_COPY"].map(lastOf)), [40, 40, 2]),
+    );
+
+    // Earlier releases have appended such messages.
+    await stage.expect(0, "backup", "S");
+    await purgeStream(stage.nc, "S");
+    await publishOne(stage.nc, { subject: "S.a", payload: "x", headers: [["Nats-Expected-Stream", "S"]] });
+    const said = await stage.expect(3, "undo", "S", "--append", "--yes");
+    assert.match(said, /WRONG: its mirror "S_COPY" has stopped for good at message 41/);
+  });
+});
+
+describe("room that other streams have reserved", () => {
+  const [mebibyte, store] = [2 ** 20, 40 * 2 ** 20];
+
+  it("MG-41: a cluster's stream is not deleted if it could not come back, and an append needs no such room", async () => {
+    await using stage = await UndoStage.start({ version: "2.15", size: 3, maxFileStore: store });
+    await stage.create("S");
+    const old = await stage.publish("S.old", "old", 10, 50_000);
+    await stage.expect(0, "backup");
+    await purgeStream(stage.nc, "S");
+    await stage.create("R", { max_bytes: store - 5 * mebibyte });
+    const fresh = await stage.publish("S.new", "new", 80, 100_000);
+    assert.match(await stage.expect(1, "undo", "S", "--yes"), /no max_bytes has reserved.*nothing was changed/s);
+    await stage.expect(0, "undo", "S", "--yes", "--append");
+    assert.deepEqual(
+      [await stage.texts("S"), await stage.streamNames()],
+      [
+        [...fresh, ...old],
+        ["R", "S"],
+      ],
+    );
+  });
+
+  for (const version of ["2.10", "2.15"]) {
+    it(`MG-49: a backup fits onto the server that it came from, on ${version}`, async () => {
+      await using stage = await UndoStage.start({ version, maxFileStore: store });
+      const streams = { A: store - 8 * mebibyte, B: 4 * mebibyte, C: -1 };
+      for (const [name, max_bytes] of Object.entries(streams)) await stage.create(name, { max_bytes });
+      const counts = { A: 100, B: 30, C: 100 };
+      for (const [name, count] of Object.entries(counts)) await stage.publish(`${name}.a`, name, count, 100_000);
+      await stage.expect(0, "backup");
+      for (const name of Object.keys(streams)) await jsRequest(stage.nc, `STREAM.DELETE.${name}`);
+      await stage.expect(0, "restore", "latest");
+      const infos = await Promise.all(Object.keys(streams).map((name) => stage.info(name)));
+      assert.deepEqual(
+        infos.map(({ state }) => state.messages),
+        Object.values(counts),
+      );
+      assert.deepEqual(
+        infos.map(({ config }) => config.max_bytes),
+        Object.values(streams),
+      );
+    });
+  }
+});
