@@ -70,6 +70,7 @@ export class Following {
         report("following", followText(event), event.stall && event.error.hint, { failed: true });
       },
       snapshot: backUp,
+      confirmSite: (session) => context.confirmSite(session),
       mostSnapshotBytes,
       lookAtEnd: lookAround,
       // Its confirmations show that it is alive.

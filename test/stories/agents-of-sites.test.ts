@@ -152,6 +152,21 @@ describe("agents of two sites in one repository", () => {
     await shared.ends(0, undefined, "status --site prod");
   });
 
+  it("ST-32: a follower that reconnects to a copy of its site stores none of that one's messages in it", async () => {
+    await using shared = await SharedRepository.start();
+    const [prod, staging] = [await shared.place("prod"), await shared.place("staging")];
+    await write(prod.url, numbered("real", 20));
+    await using agent = new AgentProcess(shared.directory, fileOf(shared, "prod"), settingsOf(shared, prod));
+    await agent.says("following");
+    await shared.ends(0, staging, "restore latest");
+    await write(staging.url, ["TEST"]);
+    await shared.backUp(staging, "--site staging");
+    await staging[Symbol.asyncDispose]();
+    await prod.restart({ name: "staging", emptyDisk: true }, () => cp(staging.disk, prod.disk, { recursive: true }));
+    await agent.says("warning", /is site staging, and not prod, so the agent begins anew/);
+    assert.deepEqual(await shared.stored("prod"), numbered("real", 20));
+  });
+
   it("ST-32: an agent and a follower begin anew if their address leads to another site", async () => {
     await using shared = await SharedRepository.start();
     const [prod, staging] = [await shared.place("prod"), await shared.place("staging")];

@@ -132,6 +132,24 @@ describe("sites whose names do not tell them apart", () => {
     });
   }
 
+  for (const retention of ["limits", "workqueue"]) {
+    it(`ST-21: so is one whose stream with ${retention} has got further than its replacement's`, async () => {
+      await using shared = await SharedRepository.start();
+      const [east, west] = [await shared.place(), await shared.place()];
+      await east.api("STREAM.CREATE.JOBS", { name: "JOBS", subjects: ["JOBS"], retention });
+      await write(east.url, real);
+      await write(east.url, ["first"], "JOBS");
+      await shared.backUp(east, "--site prod");
+      await shared.ends(0, west, "restore latest");
+      await write(west.url, test, "JOBS");
+      assert.equal(await shared.backUp(west, "--site prod"), "prod");
+      await east.restart({ newAddress: retention === "limits" });
+      await write(east.url, real, "JOBS");
+      if (retention === "workqueue") await east.api("STREAM.PURGE.JOBS");
+      assert.match(await shared.backUp(east, "--site prod"), / claims prod$/);
+    });
+  }
+
   it("ST-23: production that has lost a stream is not the staging site that it has seeded", async () => {
     await using shared = await SharedRepository.start();
     const [prod, staging] = [await shared.place("nats-0"), await shared.place("nats-0")];

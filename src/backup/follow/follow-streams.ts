@@ -109,6 +109,8 @@ export async function followStreams(repository: Repository, options: FollowOptio
     isWanted: (one) => isSelected(one, selection),
     notes: { identity: [options.streams, options.exclude, shard], showsLife: true },
     snapshot: (streams, beside) => snapshot({ ...beside, allowEmpty: true, streams }),
+    confirmSite: (session) =>
+      stayWithSite({ signal: failed.signal, clock }, repository, session, { name: options.siteName }),
     lookAtEnd: async (ending) => {
       const context = { signal: ending, clock };
       const reconnect = async (): Promise<void> => {

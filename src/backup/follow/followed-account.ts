@@ -19,6 +19,7 @@ import { type EarlyRoom, EarlyTails } from "./early-tails.ts";
 import type { FollowContext, FollowedStream } from "./followed-stream.ts";
 import { ListPace, promisedMs } from "./list-pace.ts";
 import { mostTails, placeTails } from "./place-tails.ts";
+import type { SiteServers } from "./site-servers.ts";
 
 /** The account's size is compared after this time at the latest, even if streams have not answered. */
 const answersMs = 100;
@@ -44,6 +45,7 @@ export interface AccountOptions extends Pick<FollowContext, "writer" | "now" | "
   /** The streams that are listed. Default: all. */
   readonly only?: ((stream: string) => boolean) | undefined;
   readonly earlyRoom: EarlyRoom;
+  readonly servers: SiteServers;
   readonly pollWithinMs?: number | undefined;
   readonly isWanted: (stream: string) => boolean;
   /** Gets each failure, and undefined when that stream, or the account's list, works again. */
@@ -93,7 +95,8 @@ export class FollowedAccount {
 
   get isConnected(): boolean {
     const { connection } = this.session.api;
-    return this.#state !== "closed" && !connection.isClosed() && connection.info !== undefined;
+    const isOpen = this.#state !== "closed" && !connection.isClosed() && connection.info !== undefined;
+    return isOpen && this.#options.servers.has(this.session);
   }
 
   get isStarted(): boolean {
@@ -204,6 +207,7 @@ export class FollowedAccount {
     const { connection } = this.session.api;
     // The request fails at once, and tells why the connection was closed.
     if (connection.isClosed() && this.#state !== "closed" && !this.#isListing) void this.#list(undefined);
+    this.#options.servers.lookAt(this.session);
     if (!this.isConnected) return false;
     this.#noteConnection();
     const { isFull, lastStored } = this.#options.writer;
@@ -307,7 +311,7 @@ export class FollowedAccount {
 
   async #step(stream: FollowedStream): Promise<void> {
     const { name } = stream.info.config;
-    while (stream.isDue) {
+    while (stream.isDue && this.#options.servers.has(this.session)) {
       const [ticks, isTailed] = [this.#ticks, this.#tailed.has(stream)];
       const began = this.#clock.monotonic();
       const error = await stream.step(this.session, isTailed || this.#pace.quietTicks === 1);

@@ -21,6 +21,7 @@ import { type FollowerState, unmovedSince } from "./lagging-streams.ts";
 import { lacksError, readLastChanges } from "./last-changes.ts";
 import { LogWriter } from "./log-writer.ts";
 import { Promises } from "./promises.ts";
+import { type ConfirmSite, SiteServers } from "./site-servers.ts";
 import { SnapshotAttempts } from "./snapshot-attempts.ts";
 import { laneBytes, WaitingSnapshots, type WaitingStream } from "./waiting-snapshots.ts";
 import { type Stall, Watchdog } from "./watchdog.ts";
@@ -49,6 +50,8 @@ export interface FollowerOptions extends Omit<EventContext<FollowEvent>, "signal
   readonly onConfirmed?: ((streams: readonly ConfirmedStream[]) => Promise<void>) | undefined;
   /** Makes a snapshot of streams that wait for one, and has the follower `learn` it. Without it, they only wait. */
   readonly snapshot?: ((streams: readonly string[], beside: Beside) => Promise<unknown>) | undefined;
+  /** Nothing is read from a further server until this has resolved. Default: any server is the site. */
+  readonly confirmSite?: ConfirmSite | undefined;
   /** Streams with more to read are left to the caller. */
   readonly mostSnapshotBytes?: number | undefined;
   /** Called once at the end: connects again, and tells of new accounts with `expect`. */
@@ -98,6 +101,7 @@ export class Follower {
   #watchedAt: number;
   readonly #troubled = new Set<string>();
   readonly #promises: Promises;
+  readonly #servers: SiteServers;
   readonly #earlyRoom = { bytes: earlyBytes };
   /** Ends when the changes of this second are durable. */
   #second: Promise<unknown> = Promise.resolve();
@@ -113,6 +117,7 @@ export class Follower {
     this.#offsetMs = clock.now() - clock.monotonic();
     this.#watchedAt = clock.monotonic();
     this.#promises = new Promises(clock);
+    this.#servers = new SiteServers(options.confirmSite, (error) => this.#trouble("the servers", error));
     this.#attempts = new SnapshotAttempts(clock);
     this.#notes = options.notes && new FollowerNotes(repository, clock, options.notes);
     this.#options = { ...options, isWanted: (one) => isInShard(one, shard) && options.isWanted(one) };
@@ -216,7 +221,10 @@ export class Follower {
    */
   async prepare(sessions: readonly NamedSession[]): Promise<void> {
     const fresh = sessions.filter(({ account }) => !this.#accounts.has(account));
-    for (const { account, session } of sessions) this.#accountOf(account, session).session = session;
+    for (const { account, session } of sessions) {
+      this.#servers.add(session);
+      this.#accountOf(account, session).session = session;
+    }
     await inParallel(fresh, atOnce, ({ account, session }) => this.#accountOf(account, session).prepare());
   }
 
@@ -432,6 +440,7 @@ export class Follower {
         now: this.#context.now,
         clock: this.#clock,
         earlyRoom: this.#earlyRoom,
+        servers: this.#servers,
         pollWithinMs: this.#options.pollWithinMs,
         isWanted: (stream) => this.#options.isWanted({ account, stream }),
         onTrouble: (stream, error) => this.#trouble(stream ? keyOf({ account, stream }) : `account ${account}`, error),

@@ -96,7 +96,7 @@ async function settle(
   const before = own?.site;
   const base = before ?? (await blankSite(search, name));
   const since = isStillThere(base, servers) ? "" : await timeOfStay(repository, base, dryRun);
-  const isRestored = isRestore && !(own?.kinship && isRelated(own.kinship));
+  const isRestored = replaced !== undefined || (isRestore && !(own?.kinship && isRelated(own.kinship)));
   const stay: Stay = { since, servers, isRestored: isRestored || undefined };
   const isCopy = restoredFrom !== undefined && restoredFrom !== base.number;
   let site: KnownSite = {

@@ -132,13 +132,16 @@ async function earlierStay(
     const hasLater = (kinship.sharedUntil ?? 0) > Date.parse(stays[byName + 1]?.since ?? "");
     if (byName >= 0 && !(kinship.kind === "continues" && hasLater)) return byName;
   }
-  if (kinship.kind === "continues" && kinship.isSameCluster === undefined) return -1;
   const byAddress = shareAddress(last, live) ? -1 : lastWith((servers) => shareAddress(servers, live));
+  const replaced = stays.findLastIndex(({ isRestored }) => isRestored) - 1;
+  // They are where the site was before a failover, and have no message from since then.
+  const hasNothingSince = (kinship.sharedUntil ?? 0) <= Date.parse(stays[replaced + 1]?.since ?? "");
+  if (byAddress >= 0 && byAddress <= replaced && hasNothingSince && isRelated(kinship)) return byAddress;
+  if (kinship.kind === "continues" && kinship.isSameCluster === undefined) return -1;
   const bySign = byProcess >= 0 ? byProcess : byAddress;
   const differs = isContrary(kinship) || kinship.kind === "behind" || kinship.isSameCluster === false;
   if (bySign >= 0 && (differs || kinship.kind === "nothing") && (await continuesStay(bySign))) return bySign;
   // The servers that a restore has replaced may be back under the same names and address.
-  const replaced = stays.findLastIndex(({ isRestored }) => isRestored) - 1;
   if (kinship.kind === "behind" && replaced >= 0 && (await continuesStay(replaced))) return replaced;
   if (!isContrary(kinship)) return -1;
   for (let at = stays.length - 2; at >= Math.max(0, stays.length - 1 - mostStaysCompared); at--) {

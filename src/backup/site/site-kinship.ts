@@ -63,12 +63,10 @@ export async function siteKinship(
       // A stream that cannot be read tells nothing.
       const record = await repository.readRecord(entry.record).catch(ignoring());
       const looking = record && relationOf({ ...context, repository, session }, record, info, onServer(entry.takenAt));
-      const relation = (await looking?.catch(ignoring())) ?? "nothing";
+      const { relation = "nothing", sharedUntil: shared } = (await looking?.catch(ignoring())) ?? {};
       context.signal?.throwIfAborted();
       isInPlace ||= record?.cluster !== undefined && record.cluster === info.cluster?.name;
-      if (relation === "continues" || relation === "lost") {
-        sharedUntil = Math.max(sharedUntil, Date.parse(record?.state.last_ts ?? "") || 0);
-      }
+      sharedUntil = Math.max(sharedUntil, shared || 0);
       // A restore explains whatever its stream now holds, also one that was killed after its safety snapshot.
       const isExplained = entry.isSafety || since(entry).length > 0;
       relations.push(isExplained && ["fork", "foreign", "earlier"].includes(relation) ? "nothing" : relation);

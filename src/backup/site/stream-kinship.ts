@@ -27,6 +27,12 @@ export type Relation =
   | "foreign"
   | "nothing";
 
+export interface StreamKinship {
+  readonly relation: Relation;
+  /** The time of the newest message that both are known to have had, in ms. */
+  readonly sharedUntil?: number | undefined;
+}
+
 export interface KinshipContext extends Context {
   readonly repository: Repository;
   readonly session: Session;
@@ -47,25 +53,36 @@ export async function relationOf(
   record: StreamRecord,
   info: StreamInfo,
   backedUpMs: number,
-): Promise<Relation> {
+): Promise<StreamKinship> {
   const isEmpty = info.state.messages === 0;
   if (!isEmpty && record.live.count > 0) {
     const end = await compareEnd({ signal: undefined, ...context }, { ...record, created: "" }, info);
-    if (end.other === undefined) return "continues";
+    if (end.other === undefined) return { relation: "continues", sharedUntil: Date.parse(record.state.last_ts) };
   }
   // A mirror gets messages with old times whenever it catches up.
   const message = info.config.mirror ? undefined : await lastMessageBy(context, info, backedUpMs);
   const isKnown = message && (await hasMessage(context.repository, record, message));
-  if (isKnown && info.state.last_seq < record.state.last_seq) return "behind";
-  if (isKnown) return record.live.count === 0 ? "continues" : "lost";
+  const lacksEnd = message !== undefined && (await lacksEndOf(context, record, info, message));
+  if (isKnown) {
+    const relation = lacksEnd ? "behind" : record.live.count === 0 ? "continues" : "lost";
+    return { relation, sharedUntil: message.timeMs };
+  }
   // After a restart, an empty stream may tell any time for its last message.
   if (isKnown === undefined || isEmpty) {
-    if (message && info.state.last_seq < record.state.last_seq) return "earlier";
+    if (lacksEnd) return { relation: "earlier" };
     // All its messages have come and gone, but no other stream was created in that very nanosecond.
     const hasGoneOn = info.created === record.created && info.state.last_seq >= record.state.last_seq;
-    return hasGoneOn && record.state.last_seq > 0 ? "lost" : "nothing";
+    return { relation: hasGoneOn && record.state.last_seq > 0 ? "lost" : "nothing" };
   }
-  return beginAlike(record, info) ? "fork" : "foreign";
+  return { relation: beginAlike(record, info) ? "fork" : "foreign" };
+}
+
+/** Whether the stream never had the backup's last message: it ends before that, or has a later one in its place. */
+async function lacksEndOf({ session }: KinshipContext, { state }: StreamRecord, info: StreamInfo, last: Point) {
+  if (info.state.last_seq < state.last_seq) return true;
+  if (last.seq >= state.last_seq || info.state.messages === 0) return false;
+  const next = await findMessage(session.api, info, { seq: last.seq + 1, next_by_subj: ">" });
+  return next !== undefined && next.seq <= state.last_seq && next.timeMs > Date.parse(state.last_ts);
 }
 
 const beginAlike = ({ state }: StreamRecord, { state: live }: StreamInfo): boolean =>
