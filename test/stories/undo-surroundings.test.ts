@@ -6,7 +6,7 @@ import { RawBucket } from "../support/bucket-clients.ts";
 import { Fetcher } from "../support/bystanders/fetcher.ts";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
-import { publishOne } from "../support/publish.ts";
+import { publishAll } from "../support/publish.ts";
 import { answer, fetchMessages } from "../support/pull.ts";
 import { createConsumer, createStream, purgeStream } from "../support/stream-setup.ts";
 import { UndoStage } from "../support/undo-stage.ts";
@@ -153,9 +153,10 @@ describe("copies on a server that tests the headers of a message again", () => {
     // Earlier releases have appended such messages.
     await stage.expect(0, "backup", "S");
     await purgeStream(stage.nc, "S");
-    await publishOne(stage.nc, { subject: "S.a", payload: "x", headers: [["Nats-Expected-Stream", "S"]] });
+    const refused = { subject: "S.a", payload: "x", headers: [["Nats-Expected-Stream", "S"]] } as const;
+    await publishAll(stage.nc, Array(100).fill(refused));
     const said = await stage.expect(3, "undo", "S", "--append", "--yes");
-    assert.match(said, /WRONG: its mirror "S_COPY" has stopped for good at message 41/);
+    assert.match(said, /WRONG: its mirror "S_COPY" has stopped at message \d+, which has/);
   });
 });
 

@@ -91,7 +91,7 @@ async function whyStuck(api: JetStreamApi, copy: StreamInfo, earlier: StreamInfo
   const expected = /\r\nNats-Expected-Stream: *([^\r]*)/.exec(next?.headers ?? "")?.[1];
   if (expected === undefined || expected === config.name) return undefined;
   return {
-    text: `its mirror "${config.name}" has stopped for good at message ${next?.seq}, which has Nats-Expected-Stream`,
+    text: `its mirror "${config.name}" has stopped at message ${next?.seq}, which has Nats-Expected-Stream`,
     hint: "Upgrade the mirror's servers to 2.11.5 or newer.",
   };
 }
