@@ -1,5 +1,5 @@
 import { asRelightError, RelightError } from "../errors.ts";
-import { copySite } from "../maintenance/copy/copy-sites.ts";
+import { copySite, otherNameText } from "../maintenance/copy/copy-sites.ts";
 import { copyReport, reportOf } from "../maintenance/overview/facts.ts";
 import type { Repository } from "../repository/repository.ts";
 import { retryIfForgotten } from "../repository/snapshots/find-snapshot.ts";
@@ -39,6 +39,8 @@ export class Copies {
       await whole.checkPlace();
       // The repository's own retention goes on meanwhile.
       const { results, target } = await retryIfForgotten(() => copySite(repository, whole, { policy, tool, signal }));
+      const otherName = otherNameText(repository, target);
+      if (otherName && results.length > 0) report("warning", otherName);
       const damaged = results.flatMap(({ id, status }) => (status === "failed" ? [id] : []));
       const copied = results.length - damaged.length;
       const isThin = ageOf(last.retainedAt ?? "", view.now) < retainEveryMs;

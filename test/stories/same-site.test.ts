@@ -106,6 +106,22 @@ describe("a site stays the same", () => {
     });
   }
 
+  it("ST-11: if restored servers later lose their last writes", async () => {
+    await using shared = await SharedRepository.start();
+    const place = await shared.place("n1");
+    await write(place.url, real);
+    await shared.backUp(place);
+    await place.restart({ emptyDisk: true });
+    await shared.ends(0, place, "restore latest");
+    await write(place.url, ["kept"]);
+    const older = `${place.disk}-older`;
+    await place.restart({}, () => cp(place.disk, older, { recursive: true }));
+    await write(place.url, ["lost"]);
+    await shared.backUp(place);
+    await place.restart({ emptyDisk: true }, () => cp(older, place.disk, { recursive: true }));
+    assert.equal(await shared.backUp(place), "n1: went-back");
+  });
+
   it("ST-10: if two hosts take turns on one disk", async () => {
     await using shared = await SharedRepository.start();
     const place = await shared.place("a");

@@ -252,6 +252,28 @@ describe("a backup only adds", () => {
     await shared.ends(0, undefined, "verify --read-data");
   });
 
+  it("ST-17: an old host cannot copy over a site that has moved on in the target", async () => {
+    await using local = await SharedRepository.start();
+    await using offsite = await SharedRepository.start();
+    const [east, west] = [await local.place("east"), await local.place("west")];
+    await write(east.url, real);
+    await local.backUp(east, named);
+    await local.ends(0, undefined, `copy --to ${offsite.address}`);
+    await offsite.ends(0, west, "restore latest");
+    await offsite.ends(0, west, "site move prod");
+    await write(west.url, ["west"]);
+    await offsite.backUp(west, named);
+    await east.restart();
+    await write(east.url, ["east"]);
+    await local.backUp(east, named);
+    assert.match(await local.ends(1, undefined, `copy --to ${offsite.address}`), /has moved to server west/);
+    assert.deepEqual(await offsite.stored("prod"), [...real, "west"]);
+
+    await using fresh = await SharedRepository.start();
+    await fresh.backUp(west, named);
+    assert.match(await fresh.ends(0, undefined, `copy --to ${offsite.address}`), /Restore them with --site prod-\d/);
+  });
+
   it("ST-17: a copy goes by the ids of sites, also if their names are swapped or used again", async () => {
     await using shared = await SharedRepository.start();
     const [one, other] = [await shared.place("n1"), await shared.place("n1")];

@@ -142,7 +142,7 @@ async function earlierStay(
   const differs = isContrary(kinship) || kinship.kind === "behind" || kinship.isSameCluster === false;
   if (bySign >= 0 && (differs || kinship.kind === "nothing") && (await continuesStay(bySign))) return bySign;
   // The servers that a restore has replaced may be back under the same names and address.
-  if (kinship.kind === "behind" && replaced >= 0 && (await continuesStay(replaced))) return replaced;
+  if (kinship.kind === "behind" && hasNothingSince && replaced >= 0 && (await continuesStay(replaced))) return replaced;
   if (!isContrary(kinship)) return -1;
   for (let at = stays.length - 2; at >= Math.max(0, stays.length - 1 - mostStaysCompared); at--) {
     if (await continuesStay(at)) return at;

@@ -11,7 +11,7 @@ import { addRepositoryOptions, examples, openWhole, type RepositoryFlags } from 
 import { dryRunOption, jsonLinesOption, progressOption } from "../options/shared-options.ts";
 import { addTargetStoreOptions, targetStoreSettings } from "../options/store-options.ts";
 import { collect } from "../options/values.ts";
-import { printJson, printSummary, printText } from "../output/print-text.ts";
+import { printJson, printSummary, printText, warnOnce } from "../output/print-text.ts";
 import type { Renderer } from "../output/renderer.ts";
 import { performCommand } from "../perform-command.ts";
 import type { DryRunFlags, ProgressFlags } from "../run-command.ts";
@@ -47,7 +47,7 @@ export function registerCopy(parent: Command): void {
     const { dryRun = false } = flags;
     return performCommand(command, {
       call: async ({ signal, onEvent, showProgress }) => {
-        const { copySite } = await import("../../maintenance/copy/copy-sites.ts");
+        const { copySite, otherNameText } = await import("../../maintenance/copy/copy-sites.ts");
         const [{ sites }, target] = [await openSites(flags), await openTarget(flags)];
         const progress = showProgress();
         const copies = await Array.fromAsync(sites, (source) =>
@@ -60,6 +60,10 @@ export function registerCopy(parent: Command): void {
             onResult: onEvent,
           }),
         );
+        for (const [at, source] of sites.entries()) {
+          const text = otherNameText(source, copies[at]?.target ?? source);
+          if (text) warnOnce(text);
+        }
         const there = copies.reduce((sum, copy) => sum + copy.there, 0);
         return { results: copies.flatMap(({ results }) => results), there, address: target.store.address };
       },

@@ -1,5 +1,8 @@
-import { compareNames } from "../../jetstream/seen-server.ts";
-import { type KnownSite, serversOf } from "../../repository/known-site.ts";
+import { RelightError } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
+import { compareNames, serversText, shareProcess } from "../../jetstream/seen-server.ts";
+import { currentServers, type KnownSite, serversOf } from "../../repository/known-site.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { newSite, noteGuessedSites, readSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
 import { type CopyOptions, type CopyResult, copySnapshots } from "./copy-snapshots.ts";
@@ -7,7 +10,7 @@ import { type CopyOptions, type CopyResult, copySnapshots } from "./copy-snapsho
 /**
  * Copies the snapshots of the source's site into the target's site with the same id, which it makes if need be. So a
  * copy mixes no histories, and tells a restore which servers are whose. Returns that site's view of the target too.
- * Throws what `copySnapshots` and `writeSite` throw.
+ * Throws SITE_MISMATCH if the site has other servers in the target, and what `copySnapshots` and `writeSite` throw.
  */
 export async function copySite(
   given: Repository,
@@ -55,6 +58,7 @@ async function noteSites(
   const { site, originals } = original;
   const open = stored.filter(({ ended }) => ended !== "removed");
   const found = open.find(({ id }) => id === site.id) ?? (await earlierCopy(original, target, open));
+  if (found && hasMovedAway(found, site)) throw movedAway(found, site, target);
   const own = found ?? (await newSite(target, stored, site.name));
   const updated = [...open.filter((one) => one !== found), own].map((copy) => {
     const from = copy === own ? site : originals.find(({ id }) => id === copy.id);
@@ -77,6 +81,30 @@ async function noteSites(
   return result;
 }
 
+/** Whether the site went over to other servers in the target, and the source has never seen those. Pure. */
+function hasMovedAway(copy: KnownSite, original: KnownSite): boolean {
+  const { movedAt } = copy;
+  if (movedAt === undefined || (original.movedAt ?? "") >= movedAt) return false;
+  const since = serversOf({ stays: copy.stays.filter((stay) => stay.since >= movedAt) });
+  return since.length > 0 && !shareProcess(since, serversOf(original));
+}
+
+const movedAway = (copy: KnownSite, original: KnownSite, target: Repository): RelightError =>
+  new RelightError(
+    "SITE_MISMATCH",
+    `in ${target.store.address}, site ${copy.name} has moved to ${serversText(currentServers(copy))}, but these backups are of ${serversText(currentServers(original))}`,
+    {
+      context: { site: original.name },
+      hint: hintWith`Copy them into another repository. Or, on the servers that are ${original.name} now, tell this repository so: ${suggested`relight site move ${original.name}`}`,
+    },
+  );
+
+/** For a copy that has stored a site under another name, because the target has a site of that name. Pure. */
+export const otherNameText = ({ site }: Repository, { site: copy, store }: Repository): string | undefined =>
+  site && copy?.name === `${site.name}-${copy?.number}`
+    ? `${store.address} has another site called ${site.name}, so these backups are site ${copy.name} there. Restore them with --site ${copy.name}`
+    : undefined;
+
 /** Pure. */
 function updatedCopy(copy: KnownSite, original: KnownSite): KnownSite {
   const { id, name, isNamed, stays, left, movedAt, ended, successor, question, isDormant, isConfirmed } = original;
@@ -84,7 +112,7 @@ function updatedCopy(copy: KnownSite, original: KnownSite): KnownSite {
   const setAside = spans.size > 0 ? [...spans.values()] : undefined;
   // The target may be backed up to as well, and then knows better where the site is.
   const isAhead = copy.version > 0 && (copy.stays.at(-1)?.since ?? "") > (stays.at(-1)?.since ?? "");
-  if (isAhead) return { ...copy, id, setAside };
+  if (isAhead || hasMovedAway(copy, original)) return { ...copy, id, setAside };
   // A copy deletes nothing, so the backups of a removed site stay listed in it.
   const end = ended && "moved-in";
   return {
