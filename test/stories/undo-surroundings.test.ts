@@ -49,6 +49,37 @@ describe("the surroundings of an undo", () => {
     });
   }
 
+  it("MG-45: a worker that starts during the hold is held too", async () => {
+    await using own = await UndoStage.start({ version: "2.15" });
+    await purged(own, "S");
+    for (const name of ["early", "late"]) await createConsumer(own.nc, "S", { durable_name: name });
+    const answers: unknown[] = [];
+    own.nc.subscribe("worker", { callback: (_error, { headers }) => void answers.push(headers?.description) });
+    const pull = (name: string, expires: number): void =>
+      own.nc.publish(`$JS.API.CONSUMER.MSG.NEXT.S.${name}`, JSON.stringify({ batch: 1, expires }), { reply: "worker" });
+    pull("early", 8e9);
+    own.nc.subscribe("$JS.API.CONSUMER.INFO.S.early", { max: 1, callback: () => pull("late", 12e9) });
+    await own.expect(0, "undo", "S", "--yes");
+    assert.ok(!answers.includes("Consumer Deleted"), answers.join());
+  });
+
+  it("MG-46: a cancel gives a consumer its threshold back also without a worker", async () => {
+    await purged(stage, "KEPT");
+    const description = "kept by a swap of relight; inactive_threshold was 50000000000";
+    await createConsumer(stage.nc, "KEPT", { durable_name: "work", description, inactive_threshold: 3_600e9 });
+    await stage.expect(0, "undo", "KEPT", "--cancel");
+    assert.deepEqual(await settingsOf("KEPT"), [undefined, 50e9, undefined]);
+  });
+
+  it("MG-47: a stream that an append has filled through republish is named", async () => {
+    await stage.create("SMALL", { subjects: ["small.>"], max_msgs: 30 });
+    await purged(stage, "R", { republish: { src: ">", dest: "small.>" } });
+    assert.match(
+      await stage.expect(3, "undo", "R", "--append", "--yes"),
+      /"SMALL" has reached max_msgs, and has removed/,
+    );
+  });
+
   it("MG-46: a person may cancel an undo that was killed during the hold, or append instead", async () => {
     const old = await purged(stage, "K");
     await createConsumer(stage.nc, "K", { durable_name: "work", description: "mine", inactive_threshold: 3_600e9 });

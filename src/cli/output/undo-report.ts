@@ -93,7 +93,7 @@ function printCancelled({ stream, wasBegun, dryRun, ...findings }: CancelledStre
     return;
   }
   printText(
-    `The undo of "${stream}" ${dryRun ? "would be" : "is"} cancelled. The stream keeps the messages that it has.\n`,
+    `What an undo has left unfinished in "${stream}" ${dryRun ? "would be" : "is"} cancelled. The stream keeps the messages that it has.\n`,
   );
   for (const line of [...faultLines(findings), ...findings.notes.map((note) => `note: ${note}`)])
     printText(`  ${line}\n`);

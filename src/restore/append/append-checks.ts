@@ -71,6 +71,9 @@ export function appendWarnings({ config, copies, hasRollups }: SetOff): string[]
   return [
     ...(dest ? [`the stream republishes each of them to ${dest} again`] : []),
     ...(copies.length > 0 ? [`its copies get them as new messages, also if they have the old ones: ${names}`] : []),
+    ...(dest || copies.length > 0
+      ? ["a stream that gets them again needs room for them, or its limits remove older messages"]
+      : []),
     ...(overwritesMessages(config) ? ["whoever reads the last message of a subject may get an old one"] : []),
     ...(hasRollups ? ["they lose their Nats-Rollup headers, which would delete newer messages"] : []),
     ...(config.max_age ? ["max_age starts again for them"] : []),

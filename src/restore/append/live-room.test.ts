@@ -3,6 +3,7 @@ import { after, before, describe, it } from "node:test";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { purgeStream } from "../../../test/support/stream-setup.ts";
 import { UndoScene } from "../../../test/support/undo-scene.ts";
+import { admit } from "./live-room.ts";
 
 describe("an append to a stream that changes while the plan is shown", () => {
   let story: RepositoryStory;
@@ -44,4 +45,11 @@ describe("an append to a stream that changes while the plan is shown", () => {
     assert.match("error" in result ? result.error.message : "", /the account maps MAPPED\.a/);
     assert.deepEqual(await scene.texts(), ["1"]);
   });
+});
+
+it("MG-50: busy subjects take no room from empty ones", () => {
+  const held = { messages: 500, bytes: 50_000, bySubject: new Map([["full", 5]]) };
+  const items = [{ subject: "full" }, { subject: "empty" }];
+  const { now } = admit({ name: "S", max_msgs_per_subject: 5 }, held, items, { sizeOf: () => 100, reserve: 200 });
+  assert.deepEqual(now, [{ subject: "empty" }]);
 });

@@ -38,7 +38,9 @@ export function admit<Item extends Pick<Message, "subject">>(
   const now: Item[] = [];
   for (const [at, item] of items.entries()) {
     const { subject } = item;
-    const ofSubject = limitOf(config.max_msgs_per_subject) - (held.bySubject.get(subject) ?? 0) - reserve;
+    const [most, live] = [limitOf(config.max_msgs_per_subject), held.bySubject.get(subject) ?? 0];
+    // Publishers spread over many subjects, so one of them needs only a part of the reserve.
+    const ofSubject = most - live - Math.min(reserve, live, Math.floor(most / 10));
     if (ofSubject < 1 || room.messages < 1 || room.bytes < sizeOf(item)) continue;
     const count = (taken.bySubject.get(subject) ?? 0) + 1;
     const isTooMuch =

@@ -55,17 +55,16 @@ export async function checkSurroundings(
   before: Surroundings,
   { plan, info, patience }: { readonly plan: RestorePlan; readonly info: StreamInfo; readonly patience: CopyPatience },
 ): Promise<Findings> {
-  const ofTarget = async (target: StreamInfo): Promise<Partial<Findings>> => {
-    const now = await api.findStream(target.config.name).catch(ignoring());
-    return now
-      ? checkRoom(target, now)
-      : { notes: [`it is unknown whether "${target.config.name}" takes what is republished`] };
+  const roomOf = async (other: StreamInfo): Promise<Partial<Findings>> => {
+    const now = await api.findStream(other.config.name).catch(ignoring());
+    if (!now) return { notes: [`it is unknown whether "${other.config.name}" takes messages`] };
+    return joinFindings([checkRoom(other, now), plan.merge?.way === "append" ? checkRemoved(other, now) : {}]);
   };
   return joinFindings([
     await checkConsumers(api, before, plan),
     checkRoom(before.stream, info),
-    ...(await Promise.all(before.targets.map(ofTarget))),
     await checkCopies(context, api, info, before.copies, patience),
+    ...(await Promise.all([...before.targets, ...before.copies].map(roomOf))),
   ]);
 }
 
@@ -106,4 +105,14 @@ function checkRoom(before: StreamInfo, now: StreamInfo): Partial<Findings> {
   const { name } = now.config;
   const hint = `Let its consumers or its max_age make room, or raise ${limit}: ${shellCommand`nats stream edit ${name}`}`;
   return { faults: [{ text: `"${name}" has reached ${limit}, and refuses new messages`, hint }] };
+}
+
+/** For a stream that has got appended messages a second time. Pure. */
+function checkRemoved(before: StreamInfo, now: StreamInfo): Partial<Findings> {
+  const limit = !fullLimit(before.config, before.state) && fullLimit(now.config, now.state);
+  if (!limit || before.state.messages === 0 || now.state.first_seq <= before.state.first_seq) return {};
+  const { name } = now.config;
+  const text = `"${name}" has reached ${limit}, and has removed its messages below sequence ${now.state.first_seq}`;
+  const hint = `If it needs them, raise ${limit}, and take them from its backup: ${shellCommand`relight restore latest ${name} --if-exists merge`}`;
+  return { faults: [{ text, hint }] };
 }

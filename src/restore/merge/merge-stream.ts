@@ -63,7 +63,7 @@ export async function mergeStream(
   const { info, sent } = swapped;
   if (!info || planned.work === "none") return { planned, done: undefined };
   const since = blockedAt ?? swapped.blockedAt;
-  const refusedSeconds = since === undefined ? undefined : (clock.now() - since) / 1000;
+  const refusedSeconds = since === undefined ? undefined : (swapped.endedAt - since) / 1000;
   const replicas = await replicaNotes(session, info, { ...context, wait: replicaWait() });
   replicas.push(...restartNotes(info));
   if (!sent) {

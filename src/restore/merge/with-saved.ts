@@ -1,3 +1,4 @@
+import { isLasting } from "../../jetstream/held-consumer.ts";
 import type { History } from "../../source/merge/history.ts";
 import { applyMerge, type MergeOptions, mergeHistories } from "../../source/merge/merge-histories.ts";
 import type { MergeSteps } from "./merge-steps.ts";
@@ -25,5 +26,5 @@ export async function withSaved(
 
 function lacksConsumerOf(older: History, newer: History): boolean {
   const names = new Set(newer.consumers.map(({ name }) => name));
-  return older.consumers.some(({ name, config }) => config.durable_name && !names.has(name));
+  return older.consumers.some(({ name, config }) => isLasting(config) && !names.has(name));
 }

@@ -1,6 +1,7 @@
 import type { ArchiveFacts, ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import { isMarked } from "../../jetstream/held-consumer.ts";
 import { spanText } from "../../time/duration.ts";
 import { consumerNames } from "./consumer-names.ts";
 
@@ -69,7 +70,7 @@ export function planLifetimes(
 /** After the restore: the time at which the server deletes idle consumers. `since`: ms since 1970. Pure. */
 export function deletionNotes(consumers: readonly ConsumerFacts[], since: number): string[] {
   return consumers.flatMap((consumer) => {
-    const limit = consumer.config.durable_name ? idleLimit(consumer) : undefined;
+    const limit = consumer.config.durable_name && !isMarked(consumer.config) ? idleLimit(consumer) : undefined;
     if (limit === undefined) return [];
     const until = new Date(since + limit / 1e6)
       .toISOString()

@@ -3,6 +3,7 @@ import type { ArchiveFacts, ConsumerFacts } from "../../formats/directory/archiv
 import { adaptConsumer, withFields } from "../../jetstream/adapt-consumer.ts";
 import { gotNoAnswer } from "../../jetstream/api-error.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { isLasting } from "../../jetstream/held-consumer.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { timings } from "../../jetstream/timings.ts";
@@ -87,7 +88,7 @@ export const losesPosition = (config: ConsumerFacts["config"], version: ServerVe
 export async function resetInMemory(api: JetStreamApi, { plan, facts }: PreparedRestore): Promise<void> {
   for (const { name, config, state } of facts.consumers) {
     const floor = state?.ack_floor.stream_seq ?? 0;
-    const isWanted = config.durable_name && config.mem_storage === true && plan.expected.consumers.includes(name);
+    const isWanted = isLasting(config) && config.mem_storage === true && plan.expected.consumers.includes(name);
     if (!isWanted || floor === 0 || losesPosition(config, api.serverVersion)) continue;
     // In a cluster, nobody listens until the consumer has a leader.
     const reset = (): Promise<unknown> => api.request(`CONSUMER.RESET.${plan.stream}.${name}`, { seq: floor + 1 });

@@ -1,7 +1,7 @@
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage, withoutAside } from "../../jetstream/aside.ts";
-import { isHeld, isKept } from "../../jetstream/held-consumer.ts";
+import { isMarked } from "../../jetstream/held-consumer.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { clockOf, type EventContext, throwIfCancelled, uncancelled } from "../../system/context.ts";
@@ -245,7 +245,7 @@ export class ServerSteps implements SwapSteps {
 
   /** A safety backup has the consumers as the swap has held them. */
   #noteHeld({ facts }: PreparedRestore): void {
-    if (facts.consumers.some(({ config }) => isHeld(config) || isKept(config))) this.#workers.expectHeld();
+    if (facts.consumers.some(({ config }) => isMarked(config))) this.#workers.expectHeld();
   }
 
   /** A merge can be cancelled until it deletes. A replacement can be until its end, and then puts the old stream back. */

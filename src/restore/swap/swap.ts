@@ -1,6 +1,6 @@
 import { asRelightError, isRelightError, type RelightError } from "../../errors.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
-import type { Context, EventContext } from "../../system/context.ts";
+import { type Context, clockOf, type EventContext } from "../../system/context.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
 import { type Fault, joinFindings, notesWithFaults } from "../plan/fault.ts";
@@ -24,6 +24,8 @@ export interface Swapped {
   readonly deleted: readonly { readonly taken: TakenStream; readonly consumers: readonly ConsumerInfo[] }[];
   /** When it began to refuse publishers; ms since 1970. */
   readonly blockedAt: number | undefined;
+  /** When its last step ended, before the wait for workers. */
+  readonly endedAt: number;
   /** Consumers that somebody else created during a restore, which was then repeated. */
   readonly overtaken: readonly string[];
   /** What people should know of the stream's clients and origins. */
@@ -68,6 +70,7 @@ export class Swap {
   async #reach(aim: SwapAim): Promise<Swapped> {
     const steps = this.#steps;
     const end = await runSwap(this.#context, steps, aim);
+    const endedAt = clockOf(this.#context).now();
     const isOpen = end === "given-up" || (end === "done" && aim === "swap");
     const { notes, faults } = isOpen ? await steps.lookAround() : joinFindings([]);
     if (end !== "done")
@@ -77,6 +80,7 @@ export class Swap {
     const overtaken = allOf(facts, "setback").flatMap(({ error }) => asRelightError(error).context.overtaken ?? []);
     return {
       info,
+      endedAt,
       notes,
       faults,
       sent: allOf(since(facts, "planned"), "restored").at(-1)?.done,

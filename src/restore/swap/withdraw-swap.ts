@@ -14,9 +14,10 @@ export async function withdrawSwap(
   api: JetStreamApi,
   journal: SwapJournal,
   config: StreamConfig,
+  options: { readonly endsKeeping?: boolean } = {},
 ): Promise<Findings> {
   const notes = [...(await releaseOrigins(context, api, config)), ...(await resumeMirrorOfQueue(api, config))];
-  const ofWorkers = await releaseHeld(context, api, config.name);
+  const ofWorkers = await releaseHeld(context, api, config.name, options);
   await journal.end(config.name);
   return joinFindings([ofWorkers, { notes }]);
 }

@@ -3,7 +3,7 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { gotNoAnswer, hasErrCode } from "../../jetstream/api-error.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { ConsumerConfig, ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
-import { held, isHeld, isKept, takingPulls, withoutHold } from "../../jetstream/held-consumer.ts";
+import { held, isHeld, isKept, isMarked, takingPulls, withoutHold } from "../../jetstream/held-consumer.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { isAtLeast } from "../../jetstream/server-version.ts";
 import { timings } from "../../jetstream/timings.ts";
@@ -18,10 +18,11 @@ import { consumersInUse, isListening, withWorkers } from "../plan/workers-in-use
 import { keptMs } from "./keep-at-origins.ts";
 
 const atOnce = 16;
+const mostRounds = 3;
 /** A hold that takes longer than this is announced. */
 const quickly: Patience = { withinMs: 1_000, everyMs: 50 };
 /** A consumer with a shorter `inactive_threshold` could expire before its worker has pulled again. */
-const safeThresholdNs = 2 * timings.workersReturn.withinMs * 1e6;
+const safeThresholdNs = timings.workersReturn.withinMs * 1e6;
 
 /** Whether the server would delete it sooner than a worker may need to return. Pure. */
 function isShortLived({ config }: ConsumerInfo): boolean {
@@ -64,15 +65,26 @@ export class Workers {
    * Call it before the stream is blocked, because a pull can wait for long. A consumer that cannot be held and kept is
    * passed over. Returns whether it had to do anything. Throws CANCELLED.
    */
-  async hold(context: Context, patience: Patience, { consumer_limits: limits }: StreamConfig): Promise<boolean> {
+  async hold(context: Context, patience: Patience, config: StreamConfig): Promise<boolean> {
+    const tried = new Set<string>();
+    // Workers may start while it waits for the pulls of others.
+    for (let round = 0; round < mostRounds; round++)
+      if (!(await this.#holdMore(context, patience, config, tried))) break;
+    return tried.size > 0;
+  }
+
+  async #holdMore(context: Context, patience: Patience, { consumer_limits: limits }: StreamConfig, tried: Set<string>) {
     const api = this.#api;
     const all = await this.#list();
     const now = clockOf(this.#context).now();
     for (const name of withWorkers(all, now)) this.#used.add(name);
     const limitNs = (limits as { readonly inactive_threshold?: number } | undefined)?.inactive_threshold;
     const keptNs = Math.min(keptMs * 1e6, limitNs || Number.POSITIVE_INFINITY);
-    const inUse = consumersInUse(all, now).filter((one) => keptNs >= safeThresholdNs || !isShortLived(one));
+    const inUse = consumersInUse(all, now).filter(
+      (one) => !tried.has(one.name) && (keptNs >= safeThresholdNs || !isShortLived(one)),
+    );
     if (inUse.length === 0) return false;
+    for (const { name } of inUse) tried.add(name);
     this.#mayBeHeld = true;
     let waiting: ConsumerInfo[] = [];
     await inParallel(inUse, atOnce, async (one) => {
@@ -98,9 +110,9 @@ export class Workers {
 
   /**
    * Lets the consumers take pulls again. Call it before the stream is opened, so that no kill leaves an open stream with
-   * held consumers. Throws what the API throws.
+   * held consumers. `endsKeeping`: one that is only kept gets its own settings without a worker. Throws what the API throws.
    */
-  async release(): Promise<void> {
+  async release({ endsKeeping = false } = {}): Promise<void> {
     if (!this.#mayBeHeld) return;
     const ask = (): ReturnType<JetStreamApi["consumers"]> => this.#api.consumers(this.#stream);
     const { consumers } = await until(
@@ -110,8 +122,9 @@ export class Workers {
       ({ missing }) => missing.length === 0,
     );
     this.#released = new Map(consumers.map(({ name, delivered }) => [name, delivered.consumer_seq]));
-    const marked = consumers.filter(({ config }) => isHeld(config) || isKept(config));
+    const marked = consumers.filter(({ config }) => isMarked(config));
     await inParallel(marked, atOnce, async (one) => {
+      if (endsKeeping && !isHeld(one.config)) return await this.#setBack(one, withoutHold(one.config));
       this.#used.add(one.name);
       await this.#setBack(one, isShortLived(one) ? takingPulls(one.config) : withoutHold(one.config));
     });
@@ -192,9 +205,9 @@ export class Workers {
 function stillKept({ stream_name: stream, name, config }: ConsumerInfo): Fault {
   const lasts = spanText(Number(config.inactive_threshold) / 1e6);
   return {
-    text: `no worker has returned to consumer "${name}", which the server deletes after ${lasts} without one`,
+    text: `no worker was seen to return to consumer "${name}", which the server deletes after ${lasts} without one`,
     hint: isKept(config)
-      ? `Restart its worker. Then this gives it its own inactive_threshold back: ${shellCommand`relight undo ${stream} --cancel`}`
+      ? `See that its worker runs. This gives it its own settings back, which a worker may need to start: ${shellCommand`relight undo ${stream} --cancel`}`
       : "Restart its worker.",
   };
 }
@@ -204,9 +217,10 @@ export async function releaseHeld(
   context: EventContext<StreamRestoreEvent>,
   api: JetStreamApi,
   stream: string,
+  options: { readonly endsKeeping?: boolean } = {},
 ): Promise<Findings> {
   const workers = new Workers(context, api, stream);
   workers.expectHeld();
-  await workers.release();
+  await workers.release(options);
   return await workers.awaitReturn();
 }

@@ -2,7 +2,7 @@ import { RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { asideStage, withoutAside } from "../../jetstream/aside.ts";
-import { isHeld, isKept } from "../../jetstream/held-consumer.ts";
+import { isMarked } from "../../jetstream/held-consumer.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { EventContext } from "../../system/context.ts";
@@ -40,10 +40,10 @@ export async function cancelUndo(
     });
   }
   const { consumers } = info ? await api.consumers(stream) : { consumers: [] };
-  const wasBegun = unfinished !== undefined || consumers.some(({ config }) => isHeld(config) || isKept(config));
+  const wasBegun = unfinished !== undefined || consumers.some(({ config }) => isMarked(config));
   if (!info || !wasBegun || dryRun) return { wasBegun, faults: [], notes: [] };
   if (stage) await openStream(session, withoutAside(info.config));
-  const findings = await withdrawSwap(context, api, journal, withoutAside(info.config));
+  const findings = await withdrawSwap(context, api, journal, withoutAside(info.config), { endsKeeping: true });
   await journal.close();
   return { wasBegun, ...findings };
 }

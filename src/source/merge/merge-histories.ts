@@ -6,6 +6,7 @@ import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
+import { isLasting } from "../../jetstream/held-consumer.ts";
 import type { BackupDescription, BackupSource } from "../backup-source.ts";
 import { drain } from "../read-edited.ts";
 import { type Alignment, type AlignOptions, align } from "./align.ts";
@@ -84,7 +85,7 @@ export async function findMerge(older: History, newer: History, options: MergeOp
   const live = new Set(newer.consumers.map(({ name }) => name));
   const isWanted = (name: string): boolean =>
     relation !== "continued" || [older.comingBack, options.consumers].some((names) => names?.has(name));
-  const gone = older.consumers.filter(({ name, config }) => isWanted(name) && config.durable_name && !live.has(name));
+  const gone = older.consumers.filter(({ name, config }) => isWanted(name) && isLasting(config) && !live.has(name));
   const open = await unacknowledged([...newer.consumers, ...gone], {
     older,
     signal,
