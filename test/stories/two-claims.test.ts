@@ -12,6 +12,7 @@ import { refusingStore } from "../support/refusing-store.ts";
 import { releasedSample } from "../support/released-samples.ts";
 import { startRelight } from "../support/relight-process.ts";
 import { numbered, type Place, read, SharedRepository, write } from "../support/sites.ts";
+import { switchedAddress } from "../support/switched-address.ts";
 import { contentOf } from "../support/two-sites/stored-snapshots.ts";
 
 const real = numbered("real", 20);
@@ -263,7 +264,7 @@ describe("a backup only adds", () => {
     await offsite.ends(0, west, "site move prod");
     await write(west.url, ["west"]);
     await offsite.backUp(west, named);
-    await east.restart();
+    await east.restart({ newAddress: true });
     await write(east.url, ["east"]);
     await local.backUp(east, named);
     assert.match(await local.ends(1, undefined, `copy --to ${offsite.address}`), /has moved to server west/);
@@ -272,6 +273,54 @@ describe("a backup only adds", () => {
     await using fresh = await SharedRepository.start();
     await fresh.backUp(west, named);
     assert.match(await fresh.ends(0, undefined, `copy --to ${offsite.address}`), /Restore them with --site prod-\d/);
+  });
+
+  it("ST-17: nor if its replacement has its address, and no move was needed", async () => {
+    await using local = await SharedRepository.start();
+    await using offsite = await SharedRepository.start();
+    const [east, west] = [await local.place("n1"), await local.place("n1")];
+    let behind = east;
+    await using service = await switchedAddress(() => behind.url);
+    await write(east.url, real);
+    await local.backUp(service, named);
+    await local.ends(0, undefined, `copy --to ${offsite.address}`);
+    behind = west;
+    await offsite.ends(0, service, "restore latest");
+    await write(west.url, ["west"]);
+    await offsite.backUp(service, named);
+    behind = east;
+    await local.backUp(service, named);
+    await local.ends(1, undefined, `copy --to ${offsite.address}`);
+    assert.deepEqual(await offsite.stored("prod"), [...real, "west"]);
+  });
+
+  it("ST-25: the new servers of a site may take the address of those that it has left", async () => {
+    await using shared = await SharedRepository.start();
+    const [east, west] = [await shared.place("n1"), await shared.place("n1")];
+    let behind = east;
+    await using service = await switchedAddress(() => behind.url);
+    await write(east.url, real);
+    await shared.backUp(service, named);
+    await shared.ends(0, west, "restore latest");
+    await shared.ends(0, west, "site move prod");
+    await write(west.url, ["west"]);
+    await shared.backUp(west, named);
+    await west.restart();
+    behind = west;
+    assert.equal(await shared.backUp(service, named), "prod");
+  });
+
+  it("ST-2: a restore onto the host of a dismissed rehearsal asks for the site", async () => {
+    await using shared = await SharedRepository.start();
+    const [prod, lab] = [await shared.place("n1"), await shared.place("n1")];
+    await write(prod.url, real);
+    await shared.backUp(prod, named);
+    await shared.ends(0, lab, "restore latest");
+    await shared.backUp(prod, named);
+    assert.match(await shared.backUp(lab), / claims prod/);
+    await shared.ends(0, undefined, "site keep prod");
+    await lab.restart({ emptyDisk: true });
+    assert.match(await shared.ends(2, lab, "restore latest"), /not in use.*--site/s);
   });
 
   it("ST-17: a copy goes by the ids of sites, also if their names are swapped or used again", async () => {

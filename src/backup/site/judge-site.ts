@@ -69,11 +69,14 @@ export async function judgeSite(
 }
 
 /** Servers that a site has left keep its data, and may keep running. Pure. */
-function hasLeft({ left = [], stays }: KnownSite, live: Servers, { isSameCluster, isLeftCluster }: Kinship): boolean {
+function hasLeft({ left = [], stays }: KnownSite, live: Servers, kinship: Kinship): boolean {
+  const { isSameCluster, isLeftCluster, sharedUntil = 0 } = kinship;
   if (isLeftCluster || shareProcess(left, live)) return true;
   const known = serversOf({ stays });
   const names = compareNames(known, live);
   if (compareNames(left, live) === "same" && names !== "same") return true;
+  // The new servers may have taken the old address. Only they have messages from after the move.
+  if (sharedUntil > Date.parse(stays[0]?.since ?? "")) return false;
   const isMember = shareAddress(known, live) || sharePeer(known, live) || (isSameCluster && names === "same");
   return shareAddress(left, live) && compareNames(left, live) !== "different" && !isMember;
 }

@@ -2,9 +2,10 @@ import { RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { compareNames, serversText, shareProcess } from "../../jetstream/seen-server.ts";
-import { currentServers, type KnownSite, serversOf } from "../../repository/known-site.ts";
+import { currentServers, type KnownSite, type Stay, serversOf } from "../../repository/known-site.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { newSite, noteGuessedSites, readSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
+import { lastRuns } from "../../repository/snapshots/latest-entries.ts";
 import { type CopyOptions, type CopyResult, copySnapshots } from "./copy-snapshots.ts";
 
 /**
@@ -58,7 +59,7 @@ async function noteSites(
   const { site, originals } = original;
   const open = stored.filter(({ ended }) => ended !== "removed");
   const found = open.find(({ id }) => id === site.id) ?? (await earlierCopy(original, target, open));
-  if (found && hasMovedAway(found, site)) throw movedAway(found, site, target);
+  if (found && (await hasMovedAway(target, found, site))) throw movedAway(found, site, target);
   const own = found ?? (await newSite(target, stored, site.name));
   const updated = [...open.filter((one) => one !== found), own].map((copy) => {
     const from = copy === own ? site : originals.find(({ id }) => id === copy.id);
@@ -81,12 +82,25 @@ async function noteSites(
   return result;
 }
 
-/** Whether the site went over to other servers in the target, and the source has never seen those. Pure. */
-function hasMovedAway(copy: KnownSite, original: KnownSite): boolean {
-  const { movedAt } = copy;
-  if (movedAt === undefined || (original.movedAt ?? "") >= movedAt) return false;
-  const since = serversOf({ stays: copy.stays.filter((stay) => stay.since >= movedAt) });
-  return since.length > 0 && !shareProcess(since, serversOf(original));
+/**
+ * The stays of a site in the target since other servers took it over there, by a move or after a restore. Empty if the
+ * source has seen those servers, or remembers nothing of that time. Pure.
+ */
+function foreignStays({ stays, movedAt }: KnownSite, original: KnownSite): readonly Stay[] {
+  const remembered = original.stays[0]?.since ?? "";
+  const at = stays.findLastIndex(({ since, isRestored }) => since > remembered && (isRestored || since === movedAt));
+  const later = at < 0 ? [] : stays.slice(at);
+  return shareProcess(serversOf({ stays: later }), serversOf(original)) ? [] : later;
+}
+
+/** A restore alone may be a rehearsal. Throws the store's errors. */
+async function hasMovedAway(target: Repository, copy: KnownSite, original: KnownSite): Promise<boolean> {
+  const stays = foreignStays(copy, original);
+  if (stays.length === 0) return false;
+  if (stays[0]?.since === copy.movedAt && copy.left?.length) return true;
+  const ids = new Set(serversOf({ stays }).map(({ id }) => id));
+  const runs = await lastRuns(target.ofSite(copy), {});
+  return runs.some(({ serverIds = [] }) => serverIds.some((id) => ids.has(id)));
 }
 
 const movedAway = (copy: KnownSite, original: KnownSite, target: Repository): RelightError =>
@@ -112,7 +126,7 @@ function updatedCopy(copy: KnownSite, original: KnownSite): KnownSite {
   const setAside = spans.size > 0 ? [...spans.values()] : undefined;
   // The target may be backed up to as well, and then knows better where the site is.
   const isAhead = copy.version > 0 && (copy.stays.at(-1)?.since ?? "") > (stays.at(-1)?.since ?? "");
-  if (isAhead || hasMovedAway(copy, original)) return { ...copy, id, setAside };
+  if (isAhead || foreignStays(copy, original).length > 0) return { ...copy, id, setAside };
   // A copy deletes nothing, so the backups of a removed site stay listed in it.
   const end = ended && "moved-in";
   return {

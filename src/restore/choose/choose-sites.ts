@@ -123,6 +123,8 @@ async function newerOfPredecessor(
 
 /** Throws SITE_UNCLEAR. */
 function ownOrOnly(going: readonly KnownSite[], { site, servers }: FoundSite): KnownSite {
+  // A rehearsal's host is where production goes in a real disaster.
+  if (site.isDormant) throw unclearSite(`${serversText(servers)} was site ${site.name}, which is not in use`, going);
   const [only, second] = going.filter(({ isDormant }) => !isDormant);
   const claimed = site.question?.kind === "claim" ? site.question.site : undefined;
   const chosen =
