@@ -116,6 +116,19 @@ describe("the surroundings of an undo", () => {
     assert.match(await stage.expect(3, "undo", "GONE", "--yes", "--append"), /WRONG: consumer "work" is gone/);
   });
 
+  it("MG-47: so does a mirror that is ahead of the stream of an append", async () => {
+    await stage.create("NEW");
+    await stage.publish("NEW.old", "old", 20);
+    await createStream(stage.nc, { name: "NEW_COPY", mirror: { name: "NEW" } });
+    await eventually(async () => assert.equal((await stage.info("NEW_COPY")).state.last_seq, 20));
+    await stage.expect(0, "backup", "NEW");
+    await jsRequest(stage.nc, "STREAM.DELETE.NEW");
+    await stage.create("NEW");
+    await stage.publish("NEW.new", "new", 2);
+    const said = await stage.expect(3, "undo", "NEW", "--append", "--yes");
+    assert.match(said, /warning: its copy "NEW_COPY" has seen sequence 20.*WRONG: its copy "NEW_COPY"/s);
+  });
+
   it("says that appended jobs are gone again, and brings them back with --to", async () => {
     await stage.create("Q", { retention: "workqueue" });
     await createConsumer(stage.nc, "Q", { durable_name: "work" });
@@ -191,6 +204,26 @@ describe("copies on a server that tests the headers of a message again", () => {
   });
 });
 
+describe("the copies of an interest stream", { concurrency: true }, () => {
+  for (const version of ["2.10", "2.15"]) {
+    it(`MG-42: miss nothing that its worker takes after its swap, on ${version}`, async () => {
+      await using stage = await UndoStage.start({ version });
+      await stage.create("S", { retention: "interest" });
+      await createConsumer(stage.nc, "S", { durable_name: "work" });
+      await stage.publish("S.old", "old", 20);
+      await stage.expect(0, "backup");
+      await purgeStream(stage.nc, "S");
+      await createStream(stage.nc, { name: "MIRROR", mirror: { name: "S" } });
+      await createStream(stage.nc, { name: "SOURCE", sources: [{ name: "S" }] });
+      assert.match(await stage.expect(0, "undo", "S", "--yes"), /keeps its messages for 3 min/);
+      const fresh = await stage.publish("S.new", "new", 10);
+      await answer(stage.nc, await fetchMessages(stage.nc, "S", "work", 30));
+      for (const name of ["MIRROR", "SOURCE"])
+        await eventually(async () => assert.deepEqual((await stage.texts(name)).slice(-10), fresh), 500);
+    });
+  }
+});
+
 describe("room that other streams have reserved", () => {
   const [mebibyte, store] = [2 ** 20, 40 * 2 ** 20];
 
@@ -211,6 +244,13 @@ describe("room that other streams have reserved", () => {
         ["R", "S"],
       ],
     );
+  });
+
+  it("MG-41: nor is a small one, if all is reserved", async () => {
+    await using stage = await UndoStage.start({ version: "2.15", size: 3, maxFileStore: store });
+    await purged(stage, "S");
+    await stage.create("R", { max_bytes: store });
+    assert.match(await stage.expect(1, "undo", "S", "--yes"), /no max_bytes has reserved.*nothing was changed/s);
   });
 
   for (const version of ["2.10", "2.15"]) {

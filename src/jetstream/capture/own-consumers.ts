@@ -12,12 +12,15 @@ export const captureConsumerDescription = "reads the stream for a backup by reli
 /** Marks the consumers of verifications. */
 export const verifyConsumerDescription = "reads one replica of the stream for relight cluster verify";
 
+/** Marks the consumer that makes an interest stream keep its messages after a swap. */
+export const keeperDescription = "keeps messages for the stream's copies after a swap by relight";
+
 /**
  * Whether a consumer is one of Relight's short-lived readers: of this run, a parallel run, or one that was cut off.
  * Backups leave them out.
  */
 export const isOwnConsumer = ({ description }: { readonly [key: string]: unknown }): boolean =>
-  description === captureConsumerDescription || description === verifyConsumerDescription;
+  [captureConsumerDescription, verifyConsumerDescription, keeperDescription].includes(description as string);
 
 interface ReaderOptions {
   /** The first sequence to read. */

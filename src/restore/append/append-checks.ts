@@ -5,6 +5,8 @@ import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
 import { limitOf, overwritesMessages } from "../../jetstream/limit-of.ts";
 import { formatBytes, shortNameList } from "../../text/text.ts";
+import type { Fault } from "../plan/fault.ts";
+import { copyName, type LiveCopy } from "../plan/live-copies.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { fieldOf } from "../publish/acted-upon-headers.ts";
 
@@ -78,4 +80,17 @@ export function appendWarnings({ config, copies, hasRollups }: SetOff): string[]
     ...(hasRollups ? ["they lose their Nats-Rollup headers, which would delete newer messages"] : []),
     ...(config.max_age ? ["max_age starts again for them"] : []),
   ];
+}
+
+/**
+ * A copy goes on after the last sequence that it has seen, and an append leaves the stream's sequences as they are.
+ * `sourcesBeginAgain`: the server has made the sources forget theirs. Pure.
+ */
+export function copiesAhead(copies: readonly LiveCopy[], { state }: StreamInfo, sourcesBeginAgain: boolean): Fault[] {
+  return copies
+    .filter(({ kind, seen }) => seen > state.last_seq && (kind === "mirror" || !sourcesBeginAgain))
+    .map((copy) => ({
+      text: `its copy "${copyName(copy)}" has seen sequence ${copy.seen} before, and so skips the messages up to that one`,
+      hint: "A swap (--no-append) avoids that. After an append, create the copy again if it needs those messages.",
+    }));
 }

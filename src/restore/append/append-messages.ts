@@ -130,13 +130,13 @@ async function appendWhatIsLeft(
   const sizeOf = (one: Message): number =>
     storedSize(config, one, appendedHeaders(one, appending()).length + one.payload.length);
   const proof = new SubjectProof(session.api, info);
-  let [last, reserve] = [{ sequence: info.state.last_seq, back }, 0];
+  let [last, reserve] = [{ messages: info.state.messages, back }, 0];
   /** The limits are read just before each write, because publishers go on. */
   const withRoom = async (messages: readonly Message[]): Promise<Admitted<Message>> => {
     if (!hasLimits(info.config)) return { now: messages, later: [] };
     const held = await readHeld(session.api, info.config, messages);
-    const foreign = held.info.state.last_seq - last.sequence - (back - last.back);
-    [last, reserve] = [{ sequence: held.info.state.last_seq, back }, Math.max(reserve, 2 * foreign)];
+    const growth = held.messages - last.messages - (back - last.back);
+    [last, reserve] = [{ messages: held.messages, back }, Math.max(Math.floor(reserve / 2), 2 * growth)];
     return admit(held.info.config, held, messages, { sizeOf, reserve });
   };
   for await (let rest of inWindows(context, older, left, size)) {

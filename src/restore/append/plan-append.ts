@@ -14,6 +14,7 @@ import type { Context } from "../../system/context.ts";
 import { serverNow } from "../keys/prepare-keys.ts";
 import { limitRefusals } from "../plan/account-limits.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
+import { type Fault, notesWithFaults } from "../plan/fault.ts";
 import { fullWarnings } from "../plan/full-stream.ts";
 import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
 import { fieldOf } from "../publish/acted-upon-headers.ts";
@@ -35,6 +36,7 @@ export interface PlannedAppend {
   readonly consumers: readonly MergedConsumer[];
   readonly refusals: readonly Refusal[];
   readonly warnings: readonly string[];
+  readonly faults: readonly Fault[];
 }
 
 export interface AppendCase {
@@ -45,6 +47,8 @@ export interface AppendCase {
   readonly wasCreatedAnew: boolean;
   /** The streams that copy from it. */
   readonly copies: readonly string[];
+  /** What will be wrong with them afterwards. */
+  readonly faults: readonly Fault[];
   /** What a swap would mean for the consumers. The last entry of a name counts. */
   readonly outcomes: readonly MergedConsumer[];
 }
@@ -117,7 +121,9 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
     comingBack,
     consumers,
     refusals: against ? [against] : roomRefusals(config, bytes, target),
+    faults: given.faults,
     warnings: [
+      ...notesWithFaults({ faults: given.faults }),
       ...fullWarnings(config, after, true),
       ...appendWarnings({ config, copies, hasRollups }),
       ...(staysGone.length > 0 ? [notBack] : []),

@@ -1,8 +1,10 @@
 import { hintOf, isRelightError, RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
+import { warningsOfMessages } from "../../source/merge/merge-histories.ts";
 import type { Context } from "../../system/context.ts";
-import { streamRefusal } from "../append/append-checks.ts";
+import { copiesAhead, streamRefusal } from "../append/append-checks.ts";
 import { type PlannedAppend, planAppend } from "../append/plan-append.ts";
 import { copyName } from "../plan/live-copies.ts";
 import type { MergePlan, Refusal, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
@@ -47,11 +49,16 @@ export async function chooseWay(context: Context, swap: PlannedMerge, choice: Ch
   const isWanted = options.append ?? (isBegun || (renumbersJobs && !needsSwap && !unfinished));
   const wasCreatedAnew = plan.merge?.found === "created-anew";
   const copies = [...new Set(relatives.copies.map(copyName))];
+  const faults = copiesAhead(
+    relatives.copies,
+    live.info,
+    wasCreatedAnew && versionRules(target.version).remembersOrigins,
+  );
   // The plan's entries come last. They also count the repeats of a consumer whose exact state is unknown.
   const outcomes = [...swap.merged.outcomes, ...(plan.merge?.consumers ?? [])];
   const append =
     isWanted && !impossible
-      ? await planAppend(context, { merge, live, target, wasCreatedAnew, copies, outcomes })
+      ? await planAppend(context, { merge, live, target, wasCreatedAnew, copies, faults, outcomes })
       : undefined;
   const refusals = append?.refusals ?? (impossible ? [impossible] : []);
   if (append && refusals.length === 0) return withPlan(swap, appendPlan(plan, append, swap, options), append);
@@ -105,7 +112,7 @@ function appendPlan(
     changes: lifts ? ["max_age is removed"] : [],
     refusals: [],
     warnings: [
-      ...append.older.description.warnings,
+      ...warningsOfMessages(append.older),
       ...append.warnings,
       ...(changesSettings(options) ? ["the live stream keeps its settings"] : []),
     ],

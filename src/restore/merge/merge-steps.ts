@@ -117,6 +117,11 @@ export class MergeSteps {
       const placed = await align(newer, live).catch(unlessCancelled);
       if (placed?.older.last) return placed.older.place(fork) - 1;
       if ((await align(older, live).catch(unlessCancelled))?.relation === "continued") return undefined;
+      // Messages with new times are not found by them. They begin with the first one behind the old messages.
+      const behind = live.sequences.above(older.lastSequence);
+      const isMerged = async () => (await align(older, live, options).catch(unlessCancelled))?.relation === "continued";
+      if (options.mayHaveNewTimes && behind.count > 0 && (await isMerged()))
+        return behind.first - 1 - (newer.sequences.above(fork - 1).first - fork);
     }
     const lasts = [older.lastSequence, newer.lastSequence, live?.lastSequence ?? 0];
     const seen = Math.max(

@@ -1,6 +1,6 @@
 import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
-import { isHeld, isKept } from "../../jetstream/held-consumer.ts";
+import { isMarked } from "../../jetstream/held-consumer.ts";
 import { leftoversOf, originOf } from "../../jetstream/restore-leftovers.ts";
 import { holdSnapshot } from "../../repository/retention/holds.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
@@ -133,7 +133,7 @@ export class StreamMerges implements Work {
   async begin(): Promise<readonly StreamTask[]> {
     await this.#clearTemporary();
     // A swap that was killed before it blocked anybody, or after it opened the stream, leaves only these.
-    const isMarked = ({ config }: ConsumerInfo): boolean => isHeld(config) || isKept(config);
+    const isMarked = ({ config }: ConsumerInfo): boolean => isMarked(config);
     for (const { work, live, append, config } of this.#planned) {
       if (work !== "none" || append || !live?.reported.some(isMarked)) continue;
       const findings = await releaseHeld(this.#job.context, this.#job.session.api, config.name);
@@ -300,7 +300,12 @@ export class StreamMerges implements Work {
     await this.#related.end(stream, async () => {
       all.push(...(await this.#record({ ...planned, hasReceipts: true }, { info })));
     });
-    const outcome = { mismatches: [], consumers: [], arrived: 0, ...joinFindings([released, saved, { notes: all }]) };
+    const outcome = {
+      mismatches: [],
+      consumers: [],
+      arrived: 0,
+      ...joinFindings([released, saved, { notes: all, faults: append.faults }]),
+    };
     const seconds = (clock.now() - started) / 1000;
     return {
       stream,

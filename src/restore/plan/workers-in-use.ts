@@ -10,7 +10,9 @@ import { isOrdered } from "./plan-consumers.ts";
 /** A worker that is busy with its last batch has no pull waiting. */
 const recentMs = 60_000;
 
-export const isReader = ({ config }: ConsumerInfo): boolean => !isOwnConsumer(config) && !isOrdered({ config });
+/** The server itself makes and removes the consumers of mirrors and sources. */
+export const isReader = ({ config }: ConsumerInfo): boolean =>
+  !isOwnConsumer(config) && !isOrdered({ config }) && !config.sourcing && !config.direct;
 
 export const isListening = ({ num_waiting, push_bound }: ConsumerInfo): boolean =>
   num_waiting > 0 || push_bound === true;

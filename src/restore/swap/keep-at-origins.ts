@@ -3,12 +3,15 @@ import { asRelightError, ignoring, RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
+import { keeperDescription } from "../../jetstream/capture/own-consumers.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { timings } from "../../jetstream/timings.ts";
 import type { Context } from "../../system/context.ts";
 import { until } from "../../system/until.ts";
-import { dayMs } from "../../time/duration.ts";
+import { shortNameList } from "../../text/text.ts";
+import { dayMs, spanText } from "../../time/duration.ts";
 import { originsOf } from "../plan/copying-rules.ts";
+import type { Findings } from "../plan/fault.ts";
 
 /**
  * An interest stream drops what no consumer waits for, and a copy's consumer goes with the copy. So a further consumer
@@ -47,6 +50,39 @@ export async function keepAtOrigins(api: JetStreamApi, copy: StreamConfig): Prom
         });
       });
   }
+}
+
+/** A copy looks for its origin again within 2 minutes. */
+const returnNs = 180e9;
+
+/**
+ * For the swap of an interest stream itself, whose copies lose their consumers. Call it before the stream is opened. The
+ * server removes this consumer by itself. Returns what people should know. Never throws.
+ */
+export async function keepForCopies(api: JetStreamApi, origin: StreamConfig): Promise<Partial<Findings>> {
+  if (origin.retention !== "interest") return {};
+  const { streams = [] } = (await api.streams().catch(ignoring())) ?? {};
+  const copies = streams.filter(({ config }) => originsOf(config).some(({ name }) => name === origin.name));
+  if (copies.length === 0) return {};
+  const names = shortNameList(copies.map(({ config }) => `"${config.name}"`));
+  const name = keeperOf(origin.name);
+  const config = {
+    durable_name: name,
+    description: keeperDescription,
+    ack_policy: "explicit",
+    inactive_threshold: Math.min(returnNs, origin.consumer_limits?.inactive_threshold || returnNs),
+  };
+  const hint = "Compare their messages with what the publishers have sent.";
+  return await api.request(`CONSUMER.CREATE.${origin.name}.${name}`, { stream_name: origin.name, config }).then(
+    () => ({
+      notes: [`it keeps its messages for ${spanText(config.inactive_threshold / 1e6)}, until ${names} can copy again`],
+    }),
+    (error: unknown) => ({
+      faults: [
+        { text: `${names} may miss messages, because it takes no consumer: ${asRelightError(error).message}`, hint },
+      ],
+    }),
+  );
 }
 
 /** Removes the consumers once the copy has caught up. Returns a note for each that stays. Never throws. */

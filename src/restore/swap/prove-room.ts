@@ -16,6 +16,7 @@ import { inParallel } from "../../system/in-parallel.ts";
 import { pause } from "../../system/until.ts";
 import { formatBytes } from "../../text/text.ts";
 import { limitsFor } from "../plan/account-limits.ts";
+import { replicaLag } from "../plan/replicas-behind.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { type Room, smallRoomBytes } from "../plan/room-needed.ts";
 import { isDiskFull } from "../send/full-disk.ts";
@@ -45,7 +46,9 @@ export async function proveRoom(
   const onDisk = config.storage === "memory" ? 0 : room.grows + room.stages;
   const limit = config.storage === "memory" ? "max_memory_store" : "max_file_store";
   const require = async (bytes: number, where: string, fits: () => Promise<boolean>): Promise<void> => {
-    if (bytes < smallRoomBytes) return;
+    // Reservations can leave no room at all on a server that is nearly empty.
+    const isSmall = bytes < smallRoomBytes;
+    if (isSmall && (where !== unreserved || bytes === 0 || !isWell(live))) return;
     const needs = `the restore of "${stream}" needs ${formatBytes(bytes)} ${where}`;
     const isEnough = await fits().catch((error: unknown) => {
       throwIfCancelled(context);
@@ -57,7 +60,7 @@ export async function proveRoom(
         });
       }
       const text = `it is unknown whether there is room: ${needs}, and the test failed: ${asRelightError(error).message}`;
-      context.onEvent?.({ kind: "notice", stream, text });
+      if (!isSmall) context.onEvent?.({ kind: "notice", stream, text });
     });
     if (isEnough !== false) return;
     throw new RelightError("RESTORE_REFUSED", `${needs}, and there is no room for that; nothing was changed`, {
@@ -93,6 +96,9 @@ export async function proveRoom(
   await require(onDisk, where, () => mayUnpack(context, job, stream, room));
   await require(room.grows, within, () => mayStore(context, api, config, room.grows));
 }
+
+/** A temporary stream could land on a server that is away. */
+const isWell = (live: StreamInfo): boolean => replicaLag(live, []).text === undefined;
 
 const makeRoom =
   "Make room on the server, or raise its limit. A restore with --subject or --from-seq brings back only a part.";

@@ -17,7 +17,7 @@ import { blockPublishers, openStream } from "./block-publishers.ts";
 import { isUnopened, mayBeClosed } from "./closed-config.ts";
 import { freeIfSilent } from "./contested-name.ts";
 import { reportedConsumers } from "./find-led.ts";
-import { keepAtOrigins, releaseOrigins } from "./keep-at-origins.ts";
+import { keepAtOrigins, keepForCopies, releaseOrigins } from "./keep-at-origins.ts";
 import { findFresh, knownWithoutLook, liveStream } from "./look-at-stream.ts";
 import { NameKeeper } from "./name-keeper.ts";
 import { type LiveStream, mayRestoreAgain, type SwapState, stateOf } from "./next-step.ts";
@@ -44,6 +44,7 @@ export class ServerSteps implements SwapSteps {
   readonly #stream: string;
   readonly #keeper: NameKeeper;
   readonly #workers: Workers;
+  #kept: Partial<Findings> = {};
 
   constructor(context: SwapContext, job: SwapJob, order: SwapOrder) {
     this.facts = [plannedFact(order)];
@@ -64,7 +65,7 @@ export class ServerSteps implements SwapSteps {
         ? []
         : [releaseOrigins(uncancelled(this.#context), api, entry.config), resumeMirrorOfQueue(api, entry.config)];
     const notes = (await Promise.all(origins)).flat();
-    return joinFindings([await this.#workers.awaitReturn(), { notes }]);
+    return joinFindings([await this.#workers.awaitReturn(), { notes }, this.#kept]);
   }
 
   get order(): SwapOrder {
@@ -206,6 +207,7 @@ export class ServerSteps implements SwapSteps {
       hasToOpen && num_replicas > 1 && awaitQuorum(session.api, this.#stream, replicaWait(), this.#context),
       !first && retention !== "limits" && journal.noteComplete(entry, restored),
     ]);
+    if (work !== "create") this.#kept = await keepForCopies(session.api, config);
     await this.#workers.release();
     await this.#keeper.release();
     if (hasToOpen) {

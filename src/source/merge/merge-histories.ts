@@ -127,7 +127,7 @@ export function applyMerge(merge: Merge, newer: History): Merged {
     facts: factsOfSequences(sequences, said, consumers.map(consumerFacts)),
     live: sequences,
     storedBytes: share(older, returning.count, older.description.storedBytes) + newer.description.storedBytes,
-    warnings: older.description.warnings,
+    warnings: warningsOfMessages(older),
     inexact: [],
   };
   const source: BackupSource = {
@@ -193,3 +193,7 @@ function bytesOf(history: History, count: number): number {
   const { bytes, decodedBytes } = history.description.facts;
   return share(history, count, bytes ?? decodedBytes);
 }
+
+/** What a backup says of its consumers' positions is not true of a merge, which sets them itself. Pure. */
+export const warningsOfMessages = ({ description: { warnings, inexact = [] } }: History): readonly string[] =>
+  warnings.filter((text) => !inexact.some((one) => one.outcome === "behind" && one.text === text));

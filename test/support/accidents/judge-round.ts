@@ -7,6 +7,7 @@ import type { Worker } from "./worker.ts";
 
 /** What the application has noted. Times are those of `performance.now()`. */
 export interface Evidence {
+  readonly hadNoRoom?: boolean;
   readonly round: Round;
   readonly sent: readonly Sent[];
   readonly workers: readonly Worker[];
@@ -36,6 +37,7 @@ export const excuseReasons = {
   "killed run": "a consumer acknowledged messages while a run was at work that was then killed",
   "controller first": "a controller made a consumer before the restore did, and the result said so",
   "needed --to": "the purge of a queue looked like work that was done",
+  "no room": "publishers took the room of an append, which said so with the exit code 3",
   "named bystander": "the result named what was wrong with a bystander, and had the exit code 3",
 } as const;
 export type Excuse = keyof typeof excuseReasons;
@@ -101,6 +103,7 @@ export function judgeStream(evidence: Evidence, contents: LeaderContents): strin
     one.seq > 0 &&
     !copies.has(one.text) &&
     !isExcused(evidence, "own rules", mayBeGone(one)) &&
+    !isExcused(evidence, "no room", evidence.hadNoRoom === true && one.began < evidence.accidentEnded) &&
     !isExcused(evidence, "not backed up", !needed.has(one));
   const hasMoved = (one: Sent): boolean =>
     stored(one.text)?.seq !== one.seq && !isExcused(evidence, "new sequences", !keepsSequence(one));

@@ -12,6 +12,8 @@ export class Operator {
   readonly story: string[] = [];
   /** What commands have called wrong, with the exit code 3. */
   faults = "";
+  /** The last append has stopped, because publishers had taken the room. */
+  hadNoRoom = false;
   readonly #directory: string;
   readonly #account: string;
   readonly #port: number;
@@ -107,7 +109,8 @@ export class Operator {
 
   #checkUndo(words: readonly string[], run: RelightRun): void {
     const [faults] = /"faults":\[\{.*?\}\]/.exec(run.stdout) ?? [];
-    this.#check(words, run, [faults ? 3 : 0]);
+    this.hadNoRoom = run.stdout.includes('"code":"NO_ROOM_LEFT"');
+    this.#check(words, run, [faults || this.hadNoRoom ? 3 : 0]);
     if (faults) this.story.push(`  ${faults}`);
     this.faults += faults ?? "";
   }

@@ -104,17 +104,21 @@ export async function playRound(
     const refused = application.sent.filter(({ began, outcome }) => began > undoBegan && outcome === "refused");
     if (round.appends && !isGone && refused.length > 0) faults.push(`${refused.length} messages were refused`);
     await goOn();
-    if (round.isRepeated && (await operator.undo(words))) faults.push("the same command changed the stream again");
+    const { hadNoRoom } = operator;
+    if (round.isRepeated && !hadNoRoom && (await operator.undo(words)))
+      faults.push("the same command changed the stream again");
     await agent?.stop();
     await application.rest();
     const since = application.sent.filter(({ firstBegan, seq }) => firstBegan > undoBegan && seq > 0);
     const texts = since.map(({ text }) => text);
     faults.push(...(await bystanders.judge(texts, operator.faults)));
     if (operator.faults) excused.add("named bystander");
-    await operator.backUp().catch((error: Error) => faults.push(`the next ${error.message}`));
+    await operator
+      .backUp(hadNoRoom ? [0, diverged] : [0])
+      .catch((error: Error) => faults.push(`the next ${error.message}`));
 
     const times = { backupBegan, accidentBegan, accidentEnded, undoEnded, uncounted };
-    const evidence: Evidence = { round, sent: application.sent, workers, seen, floors, excused, ...times };
+    const evidence: Evidence = { round, sent: application.sent, workers, seen, floors, excused, hadNoRoom, ...times };
     const replicas = await readReplicas(nc, stream);
     for (const [server, contents] of replicas)
       faults.push(...judgeStream(evidence, contents).map((fault) => `${server}: ${fault}`));

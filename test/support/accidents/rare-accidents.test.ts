@@ -73,6 +73,21 @@ describe("accidents with a controller", () => {
     for (const played of await playRounds(rounds)) assert.deepEqual(played.faults, [], tellRound(played).join("\n"));
   });
 
+  it("MG-09: double nothing in memory on 2.10, if a mirror has read the restored stream before the next run", async () => {
+    const rounds = [false, true].map(
+      (isSent, at): Round => ({
+        ...purge,
+        number: at + 1,
+        setting: { version: "2.10", servers: 1 },
+        accident: "re-creation",
+        config: { storage: "memory" },
+        controllerMs: undefined,
+        kill: { after: "open", requests: 0, isSent },
+      }),
+    );
+    for (const played of await playRounds(rounds)) assert.deepEqual(played.faults, [], tellRound(played).join("\n"));
+  });
+
   it("MG-22: leave a work queue on 2.15 with consumers that deliver everything", () =>
     areUndone("2.15", testedCases([queue], queue, queue)));
 });
