@@ -323,6 +323,45 @@ describe("a backup only adds", () => {
     assert.match(await shared.ends(2, lab, "restore latest"), /not in use.*--site/s);
   });
 
+  it("ST-22: a failback that lacks the last backups of the other servers sets those aside", async () => {
+    await using shared = await SharedRepository.start();
+    const [east, west] = [await shared.place("east"), await shared.place("west")];
+    await write(east.url, real);
+    await shared.backUp(east, named);
+    await shared.ends(0, west, "restore latest");
+    await write(west.url, ["west 1"]);
+    await shared.backUp(west, named);
+    await east.restart();
+    assert.equal(await shared.backUp(east, named), "east claims prod");
+    await shared.ends(0, east, "restore latest --if-exists merge --site prod --to-site east --yes");
+    assert.doesNotMatch(await shared.ends(0, undefined, "site move prod --to east --dry-run"), /Set aside/);
+    await write(west.url, ["west 2"]);
+    await shared.backUp(west, named);
+    assert.match(await shared.ends(0, undefined, "site move prod --to east"), /Set aside.*: 2 snapshots/);
+  });
+
+  it("ST-17: a snapshot that is fetched back from a copy takes no name along", async () => {
+    await using shared = await SharedRepository.start();
+    await using offsite = await SharedRepository.start();
+    const place = await shared.place("n1");
+    await write(place.url, real);
+    await shared.backUp(place, "--site main");
+    await shared.ends(0, undefined, `copy --to ${offsite.address}`);
+    await shared.ends(0, undefined, "site rename main prod");
+    const [snapshot] = (await offsite.json<"snapshots">(undefined, "snapshots")).snapshots;
+    await offsite.ends(0, undefined, `copy ${snapshot?.id} --to ${shared.address}`);
+    assert.equal(await shared.backUp(place, named), "prod");
+  });
+
+  it("ST-23: a clone with other server names and a name of its own does not take an unnamed site", async () => {
+    await using shared = await SharedRepository.start();
+    const place = await shared.place("main");
+    await write(place.url, real);
+    await shared.backUp(place);
+    await place.restart({ name: "clone" });
+    assert.equal(await shared.backUp(place, "--site staging"), "new staging");
+  });
+
   it("ST-17: a copy goes by the ids of sites, also if their names are swapped or used again", async () => {
     await using shared = await SharedRepository.start();
     const [one, other] = [await shared.place("n1"), await shared.place("n1")];

@@ -129,7 +129,11 @@ async function withNewName(search: Search, name: string, match: Match | undefine
   if (stay?.isRestored && lastBackup < stay.since) return { name, lookalike: site };
   const isRunning = isStillThere(site, servers);
   const isAtAddress = stay?.isGuessed || shareAddress(serversOf(site), servers);
-  const isRestarted = kinship !== undefined && isRelated(kinship) && isAtAddress;
+  const isRestarted =
+    kinship !== undefined &&
+    isRelated(kinship) &&
+    isAtAddress &&
+    compareNames(serversOf(site), servers) !== "different";
   if (!isRunning && !isRestarted) return { name, lookalike: site };
   if (!site.isNamed) return { own: match, name };
   if (isRunning) throw otherName(site, servers, name);

@@ -6,6 +6,7 @@ import { currentServers, type KnownSite, type Stay, serversOf } from "../../repo
 import type { Repository } from "../../repository/repository.ts";
 import { newSite, noteGuessedSites, readSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
 import { lastRuns } from "../../repository/snapshots/latest-entries.ts";
+import { timeIn } from "../../repository/snapshots/times.ts";
 import { type CopyOptions, type CopyResult, copySnapshots } from "./copy-snapshots.ts";
 
 /**
@@ -54,12 +55,15 @@ async function noteSites(
   original: Original,
   target: Repository,
   stored: readonly KnownSite[],
-  { dryRun }: CopyOptions,
+  { dryRun, snapshots = [] }: CopyOptions,
 ): Promise<KnownSite> {
   const { site, originals } = original;
   const open = stored.filter(({ ended }) => ended !== "removed");
   const found = open.find(({ id }) => id === site.id) ?? (await earlierCopy(original, target, open));
   if (found && (await hasMovedAway(target, found, site))) throw movedAway(found, site, target);
+  // Snapshots that are fetched back from a copy must not bring old names and decisions along.
+  if (found?.id === site.id && (snapshots.some(isId) || (await hasNewer(target.ofSite(found), original.source))))
+    return found;
   const own = found ?? (await newSite(target, stored, site.name));
   const updated = [...open.filter((one) => one !== found), own].map((copy) => {
     const from = copy === own ? site : originals.find(({ id }) => id === copy.id);
@@ -80,6 +84,14 @@ async function noteSites(
     if (copy === own) result = wanted;
   }
   return result;
+}
+
+const isId = (snapshot: string): boolean => snapshot !== "latest" && !timeIn(snapshot);
+
+async function hasNewer(one: Repository, other: Repository): Promise<boolean> {
+  const newestOf = async (repository: Repository): Promise<number> =>
+    (await repository.withSetAside.snapshots()).at(-1)?.time.getTime() ?? 0;
+  return (await newestOf(one)) > (await newestOf(other));
 }
 
 /**

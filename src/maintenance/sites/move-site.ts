@@ -108,16 +108,19 @@ async function planMove(
   };
 }
 
-/** Whether restores have brought the holders every stream that has changed since then. That makes it their history. */
+/** Whether restores have brought the holders all that the site's streams have got since then. That makes it their history. */
 async function wasBroughtBack(repository: Repository, site: KnownSite, holders: readonly KnownSite[], since: string) {
   const restores = (await Array.fromAsync(holders, (one) => restoresFrom(repository, site, one))).flat();
-  const restored = new Set(restores.filter(({ copyOf }) => copyOf === undefined).map(keyOf));
+  const restoredAt = new Map(restores.filter(({ copyOf }) => copyOf === undefined).map((one) => [keyOf(one), one.at]));
+  if (restoredAt.size === 0) return false;
   const entriesAt = async (until?: Date) => mergeEntries(await lastRuns(repository.ofSite(site), { until }));
-  const [before, now] = [await entriesAt(new Date(Date.parse(since) - 1)), await entriesAt()];
-  const changed = [...now].filter(
-    ([key, one]) => !one.vanishedAt && one.lastSequence !== before.get(key)?.lastSequence,
-  );
-  return restored.size > 0 && changed.every(([key]) => restored.has(key));
+  const known = new Map<string, ReturnType<typeof entriesAt>>();
+  for (const [key, { vanishedAt, lastSequence }] of await entriesAt()) {
+    const time = restoredAt.get(key) ?? since;
+    if (!known.has(time)) known.set(time, entriesAt(new Date(Date.parse(time) - 1)));
+    if (!vanishedAt && (await known.get(time))?.get(key)?.lastSequence !== lastSequence) return false;
+  }
+  return true;
 }
 
 async function doubtOf(repository: Repository, { site, holders, isRefuted }: MovePlan): Promise<string | undefined> {
