@@ -395,6 +395,11 @@ const entries = {
     meaning: "An append has left old messages out, because they would have pushed live ones out. The others are back.",
     hint: "Raise the stream's limits, or wait until it has room. Then run the same command again: it adds nothing twice.",
   },
+  CONSUMERS_LEFT: {
+    exit: ExitCode.incomplete,
+    meaning: "The stream lacks nothing, but a consumer still has the settings that a killed swap gave it.",
+    hint: "See that its worker runs, and run the same command again.",
+  },
   KEYS_LEFT: {
     exit: ExitCode.incomplete,
     meaning:

@@ -63,6 +63,21 @@ describe("the surroundings of an undo", () => {
     assert.ok(!answers.includes("Consumer Deleted"), answers.join());
   });
 
+  it("MG-47: a client may delete its ephemeral consumer during the hold", async () => {
+    await purged(stage, "TMP");
+    await createConsumer(stage.nc, "TMP", { name: "work", inactive_threshold: 30e9 });
+    stage.nc.subscribe("tmp", { callback: () => {} });
+    stage.nc.publish("$JS.API.CONSUMER.MSG.NEXT.TMP.work", JSON.stringify({ batch: 1, expires: 30e9 }), {
+      reply: "tmp",
+    });
+    const callback = (): void => void jsRequest(stage.nc, "CONSUMER.DELETE.TMP.work");
+    stage.nc.subscribe("$JS.API.CONSUMER.CREATE.TMP.work", {
+      max: 2,
+      callback: (_error, { data }) => void (data.length > 0 && callback()),
+    });
+    assert.doesNotMatch(await stage.expect(0, "undo", "TMP", "--yes"), /WRONG|no worker/);
+  });
+
   it("MG-46: a cancel gives a consumer its threshold back also without a worker", async () => {
     await purged(stage, "KEPT");
     const description = "kept by a swap of relight; inactive_threshold was 50000000000";

@@ -75,13 +75,18 @@ async function checkConsumers(api: JetStreamApi, before: Surroundings, plan: Res
     return { notes: ["it is unknown whether its consumers are all there: they cannot be listed"] };
   const there = new Set([...now.consumers.map(({ name }) => name), ...now.missing]);
   const wasDeleted = plan.action === "replace" || plan.merge?.way === "swap";
-  // A consumer that nobody uses may expire at any time, and a client may delete its ephemeral one.
+  // A consumer that nobody uses may expire at any time.
   const hadToStay = (one: ConsumerInfo): boolean =>
     (one.config.durable_name !== undefined && !one.config.inactive_threshold) || (wasDeleted && isListening(one));
   const gone = before.consumers.filter((one) => !there.has(one.name) && hadToStay(one));
-  const { planned = [], lost = [] } = Object.groupBy(gone, ({ name }) =>
-    plan.action === "replace" && !plan.expected.consumers.includes(name) ? "planned" : "lost",
-  );
+  const {
+    planned = [],
+    lost = [],
+    ephemeral = [],
+  } = Object.groupBy(gone, ({ name, config }) => {
+    if (plan.action === "replace" && !plan.expected.consumers.includes(name)) return "planned";
+    return config.durable_name ? "lost" : "ephemeral";
+  });
   const silent = now.missing.map((name) => ({ name }));
   return {
     faults: lost.map(({ name }) => ({
@@ -91,6 +96,9 @@ async function checkConsumers(api: JetStreamApi, before: Surroundings, plan: Res
     notes: [
       ...(planned.length > 0
         ? [`${consumerNames(planned)}: not in the backup, and so deleted with the old stream`]
+        : []),
+      ...(ephemeral.length > 0
+        ? [`ephemeral ${consumerNames(ephemeral)}: gone; restart a client that has not ended that itself`]
         : []),
       ...(silent.length > 0 ? [`${consumerNames(silent)}: no answer yet, so the state is unknown`] : []),
     ],

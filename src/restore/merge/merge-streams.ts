@@ -1,5 +1,5 @@
 import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
-import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
 import { leftoversOf, originOf } from "../../jetstream/restore-leftovers.ts";
 import { holdSnapshot } from "../../repository/retention/holds.ts";
@@ -13,7 +13,7 @@ import { hasLimits } from "../append/live-room.ts";
 import type { PlannedAppend } from "../append/plan-append.ts";
 import { keptReceiptsNote, readReceipts, removeReceipts } from "../append/receipts.ts";
 import { inOrder, streamTask, type Task } from "../job/schedule.ts";
-import { joinFindings, notesWithFaults } from "../plan/fault.ts";
+import { joinFindings } from "../plan/fault.ts";
 import { refusal } from "../plan/prepare-restore.ts";
 import type { RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { roomForSwap, smallRoomBytes } from "../plan/room-needed.ts";
@@ -114,11 +114,13 @@ export class StreamMerges implements Work {
     const ordered = inOrder(planned.map((one) => ({ ...taskOf(job, one, clear.tight !== undefined), one }))).map(
       ({ one }) => one,
     );
-    for (const { prepared } of ordered) {
+    for (const one of ordered) {
+      const { prepared } = one;
       const { plan } = prepared;
       const { stream, action } = plan;
       context.onEvent?.({ kind: "planned", plan });
       if (action === "refuse") job.settle({ stream, status: "refused", plan, error: refusal(prepared) });
+      else if (isOnlyHeld(one) && !options.dryRun) continue;
       else if (action === "skip") job.settle({ stream, status: "skipped", plan });
       else if (options.dryRun) job.settle({ stream, status: "planned", plan, isVerified: false });
     }
@@ -132,14 +134,7 @@ export class StreamMerges implements Work {
 
   async begin(): Promise<readonly StreamTask[]> {
     await this.#clearTemporary();
-    // A swap that was killed before it blocked anybody, or after it opened the stream, leaves only these.
-    const isMarked = ({ config }: ConsumerInfo): boolean => isMarked(config);
-    for (const { work, live, append, config } of this.#planned) {
-      if (work !== "none" || append || !live?.reported.some(isMarked)) continue;
-      const findings = await releaseHeld(this.#job.context, this.#job.session.api, config.name);
-      for (const text of notesWithFaults(findings))
-        this.#job.context.onEvent?.({ kind: "notice", stream: config.name, text });
-    }
+    for (const { prepared } of this.#planned.filter(isOnlyHeld)) await this.#release(prepared.plan);
     for (const one of this.#planned.filter((one) => !hasWork(one))) await this.#endWithoutWork(one);
     const work = this.#planned.filter(hasWork);
     await this.#proveRoomOfSmallOnes(work);
@@ -277,6 +272,21 @@ export class StreamMerges implements Work {
     });
   }
 
+  async #release(plan: RestorePlan): Promise<void> {
+    const { context, session } = this.#job;
+    const { stream } = plan;
+    const { faults, notes } = await releaseHeld(context, session.api, stream);
+    for (const text of notes) context.onEvent?.({ kind: "notice", stream, text });
+    const [first] = faults;
+    if (!first) return this.#job.settle({ stream, status: "skipped", plan });
+    const message = faults.map(({ text }) => text).join("; ");
+    this.#job.fail(
+      stream,
+      new RelightError("CONSUMERS_LEFT", message, { context: { stream }, hint: first.hint }),
+      plan,
+    );
+  }
+
   async #append(planned: PlannedMerge, append: PlannedAppend): Promise<StreamRestoreResult> {
     const { session, context } = this.#job;
     const { plan } = planned.prepared;
@@ -286,8 +296,7 @@ export class StreamMerges implements Work {
     const started = clock.now();
     await proveRoom(context, this.#shared, seen, { grows: append.bytes, stages: 0 });
     const { journal } = this.#shared;
-    const isHolding =
-      planned.unfinished || planned.live?.reported.some(({ config }) => isHeld(config) || isKept(config));
+    const isHolding = planned.unfinished || planned.live?.reported.some(({ config }) => isMarked(config));
     const released = isHolding ? await withdrawSwap(context, session.api, journal, seen.config) : {};
     const saved = await this.#saveBeforeAppend(seen);
     if (plan.config.max_age !== seen.config.max_age) {
@@ -387,3 +396,7 @@ function weightOf({ prepared: { facts, plan, target }, append }: PlannedMerge): 
   const isAlone = facts.decodedBytes > largeBytes || plan.route === "by-message" || plan.route === "through-mirror";
   return isAlone ? Number.POSITIVE_INFINITY : 1;
 }
+
+/** A swap that was killed before it blocked anybody, or after it opened the stream, leaves only its marks on consumers. */
+const isOnlyHeld = ({ prepared, append, live }: PlannedMerge): boolean =>
+  prepared.plan.action === "skip" && !append && live?.reported.some(({ config }) => isMarked(config)) === true;

@@ -137,7 +137,11 @@ export class Workers {
   async awaitReturn(): Promise<Findings> {
     const away = new Map<string, ConsumerInfo | undefined>([...this.#used].map((name) => [name, undefined]));
     const look = async (): Promise<boolean> => {
-      for (const one of away.size > 0 ? await this.#list() : []) {
+      const listed = away.size > 0 ? await this.#api.consumers(this.#stream).catch(ignoring()) : undefined;
+      const names = listed && new Set([...listed.consumers.map(({ name }) => name), ...listed.missing]);
+      // A client may delete its consumer at any time.
+      for (const name of away.keys()) if (names?.has(name) === false && away.delete(name)) this.#used.delete(name);
+      for (const one of listed?.consumers ?? []) {
         if (!away.has(one.name)) continue;
         away.set(one.name, one);
         const before = this.#released.get(one.name) ?? Number.POSITIVE_INFINITY;
