@@ -131,6 +131,9 @@ describe("a site stays the same", () => {
       await place.restart({ name });
       await shared.backUp(place);
     }
+    await place.api("STREAM.PURGE.ORDERS");
+    await place.restart({ name: "a" });
+    assert.equal(await shared.backUp(place), "a: messages-lost");
   });
 
   it("ST-16: through each cluster behind a gateway, also after a loss", async () => {

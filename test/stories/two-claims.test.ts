@@ -362,6 +362,19 @@ describe("a backup only adds", () => {
     assert.equal(await shared.backUp(place, "--site staging"), "new staging");
   });
 
+  it("ST-22: a move to an empty host with an old name sets nothing aside", async () => {
+    await using shared = await SharedRepository.start();
+    const [east, west] = [await shared.place("east"), await shared.place("west")];
+    await write(east.url, real);
+    await shared.backUp(east, named);
+    await shared.ends(0, west, "restore latest");
+    await write(west.url, ["west"]);
+    await shared.backUp(west, named);
+    await east.restart({ emptyDisk: true, newAddress: true });
+    assert.doesNotMatch(await shared.ends(0, east, "site move prod --yes"), /Set aside/);
+    assert.deepEqual(await shared.stored("prod"), [...real, "west"]);
+  });
+
   it("ST-17: a copy goes by the ids of sites, also if their names are swapped or used again", async () => {
     await using shared = await SharedRepository.start();
     const [one, other] = [await shared.place("n1"), await shared.place("n1")];

@@ -104,6 +104,8 @@ async function judgeComeback(
   const cameBetween = own.isRestored || shareProcess(earlier ?? [], later ?? []);
   if (cameBetween && !(await evidence.hasSnapshots(own.since, next.since))) return { kind: "claim" };
   if (!(await evidence.hasSnapshots(next.since))) return { kind: "site" };
+  // A host that was built again has the old name, but no history of its own that a move could go back to.
+  if (kinship.kind === "nothing" && !shareProcess(own.servers, live)) return { kind: "claim" };
   return { kind: "claim", displacedAt: next.since, hasRunAllAlong: shareProcess(own.servers, live) || undefined };
 }
 
@@ -131,9 +133,11 @@ async function earlierStay(
   if (kinship.isSameCluster || sharePeer(last, live)) return -1;
   if (compareNames(last, live) === "different" && !kinship.isInPlace) {
     const byName = lastWith((servers) => compareNames(servers, live) === "same");
-    // Two hosts that take turns on one disk have each other's messages.
+    // Two hosts that take turns on one disk have each other's messages, and need no restore.
     const hasLater = (kinship.sharedUntil ?? 0) > Date.parse(stays[byName + 1]?.since ?? "");
-    if (byName >= 0 && !(kinship.kind === "continues" && hasLater)) return byName;
+    const wasRestored = stays.slice(byName + 1).some(({ isRestored }) => isRestored);
+    const isOneDisk = (kinship.kind === "continues" || kinship.kind === "lost") && (hasLater || !wasRestored);
+    if (byName >= 0 && !isOneDisk) return byName;
   }
   const byAddress = shareAddress(last, live) ? -1 : lastWith((servers) => shareAddress(servers, live));
   const replaced = stays.findLastIndex(({ isRestored }) => isRestored) - 1;
