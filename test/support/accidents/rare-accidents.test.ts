@@ -83,6 +83,8 @@ describe("accidents with a controller", () => {
         config: { storage: "memory" },
         controllerMs: undefined,
         kill: { after: "open", requests: 0, isSent },
+        // A third run may refuse, because the new times no longer show what the stream has.
+        isRepeated: false,
       }),
     );
     for (const played of await playRounds(rounds)) assert.deepEqual(played.faults, [], tellRound(played).join("\n"));
