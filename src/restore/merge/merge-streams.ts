@@ -304,7 +304,11 @@ export class StreamMerges implements Work {
     }
     const historyOf = (info: StreamInfo): Promise<LiveHistory> => liveHistory(session, info, context.signal);
     const job = { session, account: this.#target.account, earlier: this.#appends, historyOf };
-    const { info, notes } = await appendMessages(context, job, append, seen);
+    const { info, notes } = await appendMessages(context, job, append, seen).catch((error: unknown) => {
+      if (append.faults.length === 0 || !isRelightError(error, "NO_ROOM_LEFT")) throw error;
+      const message = [error.message, ...append.faults.map(({ text }) => text)].join("; ");
+      throw new RelightError(error.code, message, { context: error.context });
+    });
     const all = [...notes];
     await this.#related.end(stream, async () => {
       all.push(...(await this.#record({ ...planned, hasReceipts: true }, { info })));

@@ -112,7 +112,7 @@ export class Operator {
     this.hadNoRoom = run.stdout.includes('"code":"NO_ROOM_LEFT"');
     this.#check(words, run, [faults || this.hadNoRoom ? 3 : 0]);
     if (faults) this.story.push(`  ${faults}`);
-    this.faults += faults ?? "";
+    this.faults += faults ?? (this.hadNoRoom ? errorsIn(run.stdout).split('"hint"')[0] : "");
   }
 
   #check(words: readonly string[], { code, stdout, stderr }: RelightRun, codes: readonly number[]): void {
