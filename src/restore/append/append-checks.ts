@@ -84,13 +84,25 @@ export function appendWarnings({ config, copies, hasRollups }: SetOff): string[]
 
 /**
  * A copy goes on after the last sequence that it has seen, and an append leaves the stream's sequences as they are.
- * `sourcesBeginAgain`: the server has made the sources forget theirs. Pure.
+ * `sourcesBeginAgain`: the server makes a source forget that when its origin is created again. Pure.
  */
-export function copiesAhead(copies: readonly LiveCopy[], { state }: StreamInfo, sourcesBeginAgain: boolean): Fault[] {
-  return copies
-    .filter(({ kind, seen }) => seen > state.last_seq && (kind === "mirror" || !sourcesBeginAgain))
-    .map((copy) => ({
-      text: `its copy "${copyName(copy)}" has seen sequence ${copy.seen} before, and so skips the messages up to that one`,
-      hint: "A swap (--no-append) avoids that. After an append, create the copy again if it needs those messages.",
-    }));
+export function copiesAhead(
+  copies: readonly LiveCopy[],
+  { state, created }: StreamInfo,
+  { wasCreatedAnew, sourcesBeginAgain }: { readonly wasCreatedAnew: boolean; readonly sourcesBeginAgain: boolean },
+): Fault[] {
+  const hint = "A swap (--no-append) avoids that. After an append, create the copy again if it needs those messages.";
+  return copies.flatMap((copy): Fault[] => {
+    const { kind, seen, info } = copy;
+    if (kind === "source" && wasCreatedAnew && sourcesBeginAgain) return [];
+    const its = `its copy "${copyName(copy)}"`;
+    if (seen > state.last_seq)
+      return [{ text: `${its} has seen sequence ${seen} before, and so skips the messages up to that one`, hint }];
+    const hasOneOrigin = kind === "mirror" || (info.config.sources?.length === 1 && !info.config.subjects?.length);
+    const isOlder = info.state.messages > 0 && Date.parse(info.state.first_ts) < Date.parse(created);
+    if (!wasCreatedAnew || !hasOneOrigin || !isOlder) return [];
+    return [
+      { text: `${its} has messages of the earlier stream, and has skipped the new ones with their sequences`, hint },
+    ];
+  });
 }

@@ -49,11 +49,8 @@ export async function chooseWay(context: Context, swap: PlannedMerge, choice: Ch
   const isWanted = options.append ?? (isBegun || (renumbersJobs && !needsSwap && !unfinished));
   const wasCreatedAnew = plan.merge?.found === "created-anew";
   const copies = [...new Set(relatives.copies.map(copyName))];
-  const faults = copiesAhead(
-    relatives.copies,
-    live.info,
-    wasCreatedAnew && versionRules(target.version).remembersOrigins,
-  );
+  const sourcesBeginAgain = versionRules(target.version).remembersOrigins;
+  const faults = copiesAhead(relatives.copies, live.info, { wasCreatedAnew, sourcesBeginAgain });
   // The plan's entries come last. They also count the repeats of a consumer whose exact state is unknown.
   const outcomes = [...swap.merged.outcomes, ...(plan.merge?.consumers ?? [])];
   const append =
