@@ -13,13 +13,13 @@ import { hasGaps } from "../repository/live-messages.ts";
 import { AccountSize, type Size, sizeOf } from "./account-size.ts";
 import { AccountStanding } from "./account-standing.ts";
 import { hearAdvisories } from "./advisories.ts";
+import type { ConfirmedServers } from "./confirmed-servers.ts";
 import { hearUpdates } from "./consumer-limits.ts";
 import { askConsumers, newestFirst, wakeRecent } from "./due-streams.ts";
 import { type EarlyRoom, EarlyTails } from "./early-tails.ts";
 import type { FollowContext, FollowedStream } from "./followed-stream.ts";
 import { ListPace, promisedMs } from "./list-pace.ts";
 import { mostTails, placeTails } from "./place-tails.ts";
-import type { SiteServers } from "./site-servers.ts";
 
 /** The account's size is compared after this time at the latest, even if streams have not answered. */
 const answersMs = 100;
@@ -45,7 +45,7 @@ export interface AccountOptions extends Pick<FollowContext, "writer" | "now" | "
   /** The streams that are listed. Default: all. */
   readonly only?: ((stream: string) => boolean) | undefined;
   readonly earlyRoom: EarlyRoom;
-  readonly servers: SiteServers;
+  readonly servers: ConfirmedServers;
   readonly pollWithinMs?: number | undefined;
   readonly isWanted: (stream: string) => boolean;
   /** Gets each failure, and undefined when that stream, or the account's list, works again. */

@@ -13,6 +13,7 @@ import { inParallel } from "../../system/in-parallel.ts";
 import { shortNameList } from "../../text/text.ts";
 import type { RepositoryBackup, RepositoryBackupOptions } from "../repository/backup-to-repository.ts";
 import type { FailedAccount, NamedSession } from "../repository/named-accounts.ts";
+import { ConfirmedServers, type ConfirmSite } from "./confirmed-servers.ts";
 import { earlyBytes } from "./early-tails.ts";
 import { FollowedAccount, type StreamPromise } from "./followed-account.ts";
 import { type FollowContext, FollowedStream } from "./followed-stream.ts";
@@ -21,7 +22,6 @@ import { type FollowerState, unmovedSince } from "./lagging-streams.ts";
 import { lacksError, readLastChanges } from "./last-changes.ts";
 import { LogWriter } from "./log-writer.ts";
 import { Promises } from "./promises.ts";
-import { type ConfirmSite, SiteServers } from "./site-servers.ts";
 import { SnapshotAttempts } from "./snapshot-attempts.ts";
 import { laneBytes, WaitingSnapshots, type WaitingStream } from "./waiting-snapshots.ts";
 import { type Stall, Watchdog } from "./watchdog.ts";
@@ -101,7 +101,7 @@ export class Follower {
   #watchedAt: number;
   readonly #troubled = new Set<string>();
   readonly #promises: Promises;
-  readonly #servers: SiteServers;
+  readonly #servers: ConfirmedServers;
   readonly #earlyRoom = { bytes: earlyBytes };
   /** Ends when the changes of this second are durable. */
   #second: Promise<unknown> = Promise.resolve();
@@ -117,7 +117,7 @@ export class Follower {
     this.#offsetMs = clock.now() - clock.monotonic();
     this.#watchedAt = clock.monotonic();
     this.#promises = new Promises(clock);
-    this.#servers = new SiteServers(options.confirmSite, (error) => this.#trouble("the servers", error));
+    this.#servers = new ConfirmedServers(options.confirmSite, (error) => this.#trouble("the servers", error));
     this.#attempts = new SnapshotAttempts(clock);
     this.#notes = options.notes && new FollowerNotes(repository, clock, options.notes);
     this.#options = { ...options, isWanted: (one) => isInShard(one, shard) && options.isWanted(one) };

@@ -6,7 +6,7 @@ import { currentServers, type KnownSite, type Stay, serversOf } from "../../repo
 import type { Repository } from "../../repository/repository.ts";
 import { newSite, noteGuessedSites, readSites, withSites, writeSite } from "../../repository/sites/site-list.ts";
 import { lastRuns } from "../../repository/snapshots/latest-entries.ts";
-import { timeIn } from "../../repository/snapshots/times.ts";
+import { isSnapshotId } from "../../repository/snapshots/times.ts";
 import { type CopyOptions, type CopyResult, copySnapshots } from "./copy-snapshots.ts";
 
 /**
@@ -62,7 +62,10 @@ async function noteSites(
   const found = open.find(({ id }) => id === site.id) ?? (await earlierCopy(original, target, open));
   if (found && (await hasMovedAway(target, found, site))) throw movedAway(found, site, target);
   // Snapshots that are fetched back from a copy must not bring old names and decisions along.
-  if (found?.id === site.id && (snapshots.some(isId) || (await hasNewer(target.ofSite(found), original.source))))
+  if (
+    found?.id === site.id &&
+    (snapshots.some(isSnapshotId) || (await hasNewer(target.ofSite(found), original.source)))
+  )
     return found;
   const own = found ?? (await newSite(target, stored, site.name));
   const updated = [...open.filter((one) => one !== found), own].map((copy) => {
@@ -85,8 +88,6 @@ async function noteSites(
   }
   return result;
 }
-
-const isId = (snapshot: string): boolean => snapshot !== "latest" && !timeIn(snapshot);
 
 async function hasNewer(one: Repository, other: Repository): Promise<boolean> {
   const newestOf = async (repository: Repository): Promise<number> =>

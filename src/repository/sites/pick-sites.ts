@@ -6,7 +6,7 @@ import { readAhead } from "../../system/in-parallel.ts";
 import { nameList } from "../../text/text.ts";
 import { currentServers, isUnseen, type KnownSite, serversOf } from "../known-site.ts";
 import type { Repository } from "../repository.ts";
-import { timeIn } from "../snapshots/times.ts";
+import { isSnapshotId } from "../snapshots/times.ts";
 import { hasBackups, readSites } from "./site-list.ts";
 import { claimOf } from "./site-questions.ts";
 
@@ -57,7 +57,7 @@ export async function pickSites(
 ): Promise<readonly KnownSite[]> {
   const known = given ?? (await readSites(repository));
   const named = site === undefined ? undefined : [siteNamed(known, site)];
-  const isId = snapshot !== "latest" && !timeIn(snapshot);
+  const isId = isSnapshotId(snapshot);
   // A whole id says more than a name, which may come from the environment.
   const sites =
     named && !/^\d{8}T[\d.]+Z-[\da-f]{8,}$/.test(snapshot) ? named : await sitesWithBackups(repository, known);

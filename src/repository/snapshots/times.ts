@@ -22,3 +22,6 @@ export function timeIn(text: string): Date | undefined {
   const isName = !beginsWithDate(text) && (isIdPart(text) || /^\w*[A-Z]\w*$/.test(text));
   return isName ? undefined : readMoment(text)?.time;
 }
+
+/** Whether a person's choice of a snapshot is an id or a part of one, and neither "latest" nor a time. */
+export const isSnapshotId = (snapshot: string): boolean => snapshot !== "latest" && !timeIn(snapshot);

@@ -17,7 +17,7 @@ import {
   undecided,
 } from "../../repository/sites/site-questions.ts";
 import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
-import { timeIn } from "../../repository/snapshots/times.ts";
+import { isSnapshotId } from "../../repository/snapshots/times.ts";
 import type { Context } from "../../system/context.ts";
 import { nameList, shortNameList } from "../../text/text.ts";
 import type { IfExists } from "../plan/restore-plan.ts";
@@ -89,7 +89,7 @@ export async function chooseSites(
     (await identify(request).catch(ignoring("STORE_DENIED", "FILE_SYSTEM"))) ??
     (await identify({ ...request, dryRun: true }));
   const { site: to, sites } = found;
-  const isById = choice.snapshot !== undefined && choice.snapshot !== "latest" && !timeIn(choice.snapshot);
+  const isById = choice.snapshot !== undefined && isSnapshotId(choice.snapshot);
   const rival = openQuestions(sites, from).find(({ other, hasRunAllAlong }) => other?.id === from.id && hasRunAllAlong);
   if (rival && !isById) throw await unclearLatest(repository, rival, from);
   const isAcross = to.number !== from.number;

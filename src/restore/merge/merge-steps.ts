@@ -117,7 +117,7 @@ export class MergeSteps {
       const placed = await align(newer, live).catch(unlessCancelled);
       if (placed?.older.last) return placed.older.place(fork) - 1;
       if ((await align(older, live).catch(unlessCancelled))?.relation === "continued") return undefined;
-      // Messages with new times are not found by them. They begin with the first one behind the old messages.
+      // If the restore gave new times, the renumbered messages are known only by their place behind the old ones.
       const behind = live.sequences.above(older.lastSequence);
       const isMerged = async () => (await align(older, live, options).catch(unlessCancelled))?.relation === "continued";
       if (options.mayHaveNewTimes && behind.count > 0 && (await isMerged()))

@@ -5,7 +5,7 @@ import type { Session } from "../../jetstream/session.ts";
 export type ConfirmSite = (session: Session) => Promise<void>;
 
 /** The server processes that a follower may read from. A client reconnects by itself, and its address may lead elsewhere then. */
-export class SiteServers {
+export class ConfirmedServers {
   readonly #confirm: ConfirmSite | undefined;
   readonly #onTrouble: (error: RelightError | undefined) => void;
   readonly #ids = new Set<string | undefined>();
