@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import type { ServerMark } from "../../jetstream/connected-as.ts";
+import type { ProcessMark } from "../../system/process-mark.ts";
 import { dayMs } from "../../time/duration.ts";
 import type { StreamLine } from "./stream-line.ts";
 
@@ -23,7 +24,7 @@ export interface RunHead extends RunTarget {
   /** The id of the repository that it restores from. */
   readonly repository?: string | undefined;
   /** `host` identifies the machine. */
-  readonly process?: { readonly host: string; readonly pid: number } | undefined;
+  readonly process?: ProcessMark | undefined;
 }
 
 /** A run that has not ended. */

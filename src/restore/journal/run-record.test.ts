@@ -104,7 +104,7 @@ describe("the record of a run", () => {
     assert.equal(await interrupt(), false);
     assert.deepEqual([await count(), await count({ host: "second" })], [1, 0]);
     const path = join(directory, "first", readdirSync(join(directory, "first"))[0] ?? "");
-    writeFileSync(path, readFileSync(path, "utf8").replace(`"pid":${process.pid}`, `"pid":${process.ppid}`));
+    writeFileSync(path, readFileSync(path, "utf8").replace(/"pid":[^}]+/, `"pid":${process.ppid}`));
     assert.equal(await count(), 0);
   });
 

@@ -6,7 +6,7 @@ import type { Repository } from "../../repository/repository.ts";
 import { ageOf } from "../../repository/snapshots/times.ts";
 import { isWithheld } from "../../repository/store/store.ts";
 import { type Context, clockOf } from "../../system/context.ts";
-import { hostMark, isAlive } from "../../system/files/dead-leftovers.ts";
+import { hostMark, isAlive, ownProcess } from "../../system/process-mark.ts";
 import { stateDirectory } from "../../system/state-directory.ts";
 import { hourMs } from "../../time/duration.ts";
 import { runFiles } from "./run-files.ts";
@@ -87,11 +87,11 @@ export class RunRecord implements LineWriter, AsyncDisposable {
     const found = (await Promise.all(placesOf(context, request).map(find))).flat();
     const target = found.length > 0 || repository ? await request.target() : {};
     if (repository && target.site) found.push(...(await findReportedRun(repository, key, target.site)));
-    const host = await hostMark();
     const earlier = found.filter(
       ({ head }) => isOf(head, target) && (head.repository ?? repository?.config.id) === repository?.config.id,
     );
-    const ended = earlier.filter(({ head }) => !isRunningOn(host, head));
+    const areRunning = await Promise.all(earlier.map(({ head }) => isRunningHere(head)));
+    const ended = earlier.filter((_, at) => !areRunning[at]);
     return new RunRecord(
       context,
       request,
@@ -125,7 +125,7 @@ export class RunRecord implements LineWriter, AsyncDisposable {
       ...(await target()),
       times: this.times,
       repository: repository?.config.id,
-      process: { host: await hostMark(), pid: process.pid },
+      process: await ownProcess(),
     };
     for (const [index, place] of placesOf(this.#context, this.#request).entries()) {
       this.#own = await place
@@ -180,5 +180,5 @@ function isOf(head: RunHead, { server, account, site }: RunTarget): boolean {
 }
 
 /** A process on another host cannot be seen. The lock of its streams keeps the two apart. */
-const isRunningOn = (host: string, { process: owner }: RunHead): boolean =>
-  owner?.host === host && owner.pid !== process.pid && isAlive(owner.pid);
+const isRunningHere = async ({ process: owner }: RunHead): Promise<boolean> =>
+  owner?.host === (await hostMark()) && owner.pid !== process.pid && (await isAlive(owner));

@@ -1,6 +1,7 @@
 import { resolve } from "node:path";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { ServerMark } from "../../jetstream/connected-as.ts";
+import type { ProcessMark } from "../../system/process-mark.ts";
 import { visibleJson, visibleText } from "../../text/visible-text.ts";
 
 /**
@@ -29,7 +30,7 @@ export interface PendingRestore {
   /** Shell command that brings back the original stream, or repeats the restore if there was none. */
   readonly command: string;
   /** The process that restores. `host` identifies its machine. */
-  readonly process: { readonly host: string; readonly pid: number };
+  readonly process: ProcessMark;
 }
 
 /** The end of a stream, which shows whether it is complete. */

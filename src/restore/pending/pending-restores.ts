@@ -7,10 +7,10 @@ import { accountNameOf } from "../../jetstream/accounts/account-name.ts";
 import { type ConnectedAs, connectedAs, isSameServer } from "../../jetstream/connected-as.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { type Context, clockOf, currentDate } from "../../system/context.ts";
-import { hostMark, isAlive } from "../../system/files/dead-leftovers.ts";
 import { fileNameOf } from "../../system/files/file-name-of.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
 import { placeFile } from "../../system/files/staged-directory.ts";
+import { hostMark, isAlive, ownProcess } from "../../system/process-mark.ts";
 import { findNotes, notePath, type StoredNote } from "./note-files.ts";
 import {
   formatNote,
@@ -128,7 +128,7 @@ export class PendingRestores {
               false,
             )
           : command(after.backup, merge ? "merge" : isMarked ? "skip" : "replace", true),
-      process: { host: await hostMark(), pid: process.pid },
+      process: await ownProcess(),
     };
     this.#known.add(restore.id);
     const text = formatNote(restore);
@@ -207,11 +207,13 @@ export class PendingRestores {
 
 /** Whether the restore that wrote a note may still be running. */
 export async function mayRun(
-  { process: { host, pid }, since }: Pick<PendingRestore, "process" | "since">,
+  { process: owner, since }: Pick<PendingRestore, "process" | "since">,
   context: Context = {},
 ): Promise<boolean> {
-  if (pid === process.pid) return false;
-  return host === (await hostMark()) ? isAlive(pid) : clockOf(context).now() - Date.parse(since) < longestMs;
+  if (owner.pid === process.pid) return false;
+  return owner.host === (await hostMark())
+    ? await isAlive(owner)
+    : clockOf(context).now() - Date.parse(since) < longestMs;
 }
 
 async function removeAll(files: readonly string[]): Promise<void> {

@@ -1,7 +1,7 @@
-import { createHash, randomBytes } from "node:crypto";
-import { readdir, readlink, rm } from "node:fs/promises";
-import { hostname } from "node:os";
+import { randomBytes } from "node:crypto";
+import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { hostMark, isAlive } from "../process-mark.ts";
 
 /**
  * Names of temporary directories that name their owner: `.orders.relight-<host>-<pid>-<random>.partial`. A killed
@@ -31,29 +31,8 @@ export async function removeDeadLeftovers(
     // It may be the only copy of a good backup: keep it unless a complete one is in its place.
     if (match?.[2] !== undefined && !isWhole(join(directory, name.slice(1, at)))) continue;
     // Best effort: a leftover that we cannot delete must not stop the backup.
-    if (match && !isAlive(Number(match[1]))) {
+    if (match && !(await isAlive({ pid: Number(match[1]) }))) {
       await rm(join(directory, name), { recursive: true, force: true }).catch(() => {});
     }
   }
-}
-
-/** Whether a process of this number runs here. */
-export function isAlive(pid: number): boolean {
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch (error) {
-    // EPERM: the process exists, but belongs to another user.
-    return (error as NodeJS.ErrnoException).code !== "ESRCH";
-  }
-}
-
-let mark: Promise<string> | undefined;
-
-/** Equal for all processes that see each other's process numbers. */
-export function hostMark(): Promise<string> {
-  mark ??= readlink("/proc/self/ns/pid")
-    .catch(() => "")
-    .then((numbers) => createHash("sha256").update(`${hostname()} ${numbers}`).digest("hex").slice(0, 8));
-  return mark;
 }

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { inTemporaryDirectory } from "../../../test/support/temporary-directory.ts";
 import { isRelightError } from "../../errors.ts";
+import { ownProcess } from "../process-mark.ts";
 import { FileLock } from "./file-lock.ts";
 
 const module = new URL("./file-lock.ts", import.meta.url).href;
@@ -47,6 +48,21 @@ await FileLock.take(${JSON.stringify(path)}, { waitMs: 0, what: "it" }); console
       }
       assert.deepEqual(readdirSync(directory), []);
     }));
+
+  it(
+    "is taken over if another process has got its holder's number, as after a reboot",
+    {
+      skip: !existsSync("/proc/self"),
+    },
+    () =>
+      inTemporaryDirectory(async (directory) => {
+        const [path, { host, start }] = [join(directory, "a.lock"), await ownProcess()];
+        writeFileSync(path, `${host} ${process.ppid}\n`);
+        await assert.rejects(FileLock.take(path, { waitMs: 0, what: "it" }), { code: "LOCKED" });
+        writeFileSync(path, `${host} ${process.ppid} ${start}\n`);
+        await using _ = await FileLock.take(path, { waitMs: 0, what: "it" });
+      }),
+  );
 
   it("is an error, and not a search without end, where the system makes no directory", {
     skip: !existsSync("/proc/self"),

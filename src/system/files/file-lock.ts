@@ -3,8 +3,8 @@ import { readFile, rename, rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { RelightError } from "../../errors.ts";
 import type { Context } from "../context.ts";
+import { isAlive, ownProcess } from "../process-mark.ts";
 import { until } from "../until.ts";
-import { hostMark, isAlive } from "./dead-leftovers.ts";
 import { fileSystemError } from "./file-system-error.ts";
 import { makeDirectory } from "./make-directory.ts";
 import { placeNewFile } from "./place-new-file.ts";
@@ -30,11 +30,11 @@ export class FileLock implements AsyncDisposable {
   /** Throws LOCKED if another process holds the lock for longer than `waitMs`, FILE_SYSTEM and CANCELLED. */
   static async take(path: string, options: FileLockOptions): Promise<FileLock> {
     const { waitMs, what } = options;
-    const mark = await hostMark();
+    const { host: mark, start = "" } = await ownProcess();
     const own = `${path}.${process.pid}-${randomBytes(4).toString("hex")}`;
     try {
       await makeDirectory(dirname(path));
-      await writeFile(own, `${mark} ${process.pid}\n`, { mode: 0o600 });
+      await writeFile(own, `${mark} ${process.pid} ${start}\n`, { mode: 0o600 });
       const patience = { withinMs: waitMs, everyMs: 20 };
       const holder = await until(
         options,
@@ -64,8 +64,8 @@ async function tryToTake(path: string, own: string, mark: string): Promise<strin
   // The lock has its content at once, so nobody reads an empty one.
   while (!(await placeNewFile(own, path))) {
     const held = await readFile(path, "utf8").catch(() => "");
-    const [host, pid] = held.trim().split(" ");
-    if (host !== mark || isAlive(Number(pid))) return pid ?? "?";
+    const [host, pid, start] = held.trim().split(" ");
+    if (host !== mark || (await isAlive({ pid: Number(pid), start }))) return pid ?? "?";
     await takeOver(path, held, own);
   }
   return undefined;

@@ -2,7 +2,7 @@ import { mkdir, readdir, readFile, stat, utimes, writeFile } from "node:fs/promi
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gunzipSync, gzipSync } from "node:zlib";
-import { hostMark } from "../../../src/system/files/dead-leftovers.ts";
+import { hostMark } from "../../../src/system/process-mark.ts";
 import { type Setting, Stage } from "./stage.ts";
 import type { HostChoices } from "./stage-host.ts";
 import type { Task } from "./task.ts";
@@ -61,7 +61,8 @@ export async function layOutStage(file: string): Promise<LaidOutStage> {
       .toString()
       .replaceAll(saved.directory, stage.directory)
       .replaceAll(`"${saved.host}"`, `"${host}"`)
-      .replace(/("pid": ?)\d+/g, `$1${deadPid}`);
+      .replace(/("pid": ?)\d+/g, `$1${deadPid}`)
+      .replace(new RegExp(`^${saved.host} \\d+`), `${host} ${deadPid}`);
   for (const path of saved.directories) await mkdir(stage.path(path), { recursive: true, mode: 0o700 });
   for (const { path, modifiedAt, base64 } of saved.files) {
     const bytes = Buffer.from(base64, "base64");
