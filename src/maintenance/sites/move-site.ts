@@ -96,14 +96,16 @@ async function planMove(
   const match = isThere ? undefined : await matcher?.judge(site);
   const claim = holders.map((one) => claimOf(sites, one)).find((one) => one?.other === site);
   const displacedAt = isThere ? undefined : (claim?.displacedAt ?? match?.displacedAt);
-  const isFailback = displacedAt !== undefined && (await wasBroughtBack(repository, site, holders, displacedAt));
+  // Only the answer to a claim sets anything aside, because the claim has said so and named the time.
+  const asideFrom = isThere ? undefined : claim?.displacedAt;
+  const isFailback = asideFrom !== undefined && (await wasBroughtBack(repository, site, holders, asideFrom));
   const isRecognised = isThere || (best?.kind === "site" && best.site === site && best.kinship?.kind !== "nothing");
   return {
     site,
     servers: [...holders.filter((one) => isStillThere(one, servers)).flatMap(currentServers), ...servers],
     holders,
     own: site.stays.filter(({ since }) => (displacedAt ? since < displacedAt : isRecognised)),
-    asideFrom: isFailback ? undefined : displacedAt,
+    asideFrom: isFailback ? undefined : asideFrom,
     isRefuted: matcher?.refuted.includes(site) === true,
   };
 }

@@ -61,7 +61,7 @@ export function questionText({ kind, asker, other, displacedAt, name }: OpenQues
 }
 
 /** The commands that answer it. Pure. */
-export function questionHint({ kind, asker, other, name = "" }: OpenQuestion): Hint {
+export function questionHint({ kind, asker, other, displacedAt, name = "" }: OpenQuestion): Hint {
   const keep = suggested`relight site keep ${kind === "claim" ? other?.name : asker.name}`;
   if (kind === "name") {
     return hintWith`Write "site: ${asker.name}" into that file, or correct its address, and restart the agent. If ${name} no longer needs that agent, stop it and run: ${keep}`;
@@ -70,8 +70,9 @@ export function questionHint({ kind, asker, other, name = "" }: OpenQuestion): H
     return hintWith`If it is a site of its own: ${keep}. If it has replaced another one, give that site's name to relight site move, with --to ${asker.name}.`;
   }
   const move = suggested`relight site move ${other.name} --to ${asker.name}`;
+  const effect = displacedAt ? " (this sets the first's snapshots aside)" : "";
   return kind === "claim"
-    ? hintWith`If the first is ${other.name}: ${keep}. If the second is: ${move}`
+    ? hintWith`If the first is ${other.name}: ${keep}. If the second is${effect}: ${move}`
     : hintWith`If it is a site of its own: ${keep}. Only if it has replaced ${other.name}: ${move}`;
 }
 
