@@ -1,19 +1,15 @@
-import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
+import { asRelightError, RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
 import { leftoversOf, originOf } from "../../jetstream/restore-leftovers.ts";
-import { holdSnapshot } from "../../repository/retention/holds.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { verifyMerge } from "../../source/merge/merge-histories.ts";
-import { clockOf, uncancelled } from "../../system/context.ts";
+import { uncancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
-import { appendMessages } from "../append/append-messages.ts";
 import { EarlierAppends } from "../append/earlier-appends.ts";
-import { hasLimits } from "../append/live-room.ts";
 import type { PlannedAppend } from "../append/plan-append.ts";
 import { keptReceiptsNote, readReceipts, removeReceipts } from "../append/receipts.ts";
 import { inOrder, streamTask, type Task } from "../job/schedule.ts";
-import { joinFindings } from "../plan/fault.ts";
 import { refusal } from "../plan/prepare-restore.ts";
 import type { RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { roomForSwap, smallRoomBytes } from "../plan/room-needed.ts";
@@ -21,17 +17,15 @@ import { reservationPriority } from "../plan/share-quota.ts";
 import type { Ground, RestoreJob, StreamTask, Work } from "../restore-job.ts";
 import { known, type StreamRestoreResult } from "../restore-result.ts";
 import type { RunOptions } from "../run-options.ts";
-import { takeSafetySnapshot } from "../safety/safety-snapshot.ts";
 import { placeFields } from "../safety/saved-stream.ts";
 import { requireRestorable } from "../swap/may-restore.ts";
 import { leftPlaceholders, withoutStreams } from "../swap/name-keeper.ts";
 import { proveRoom } from "../swap/prove-room.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import type { SwapSafety } from "../swap/swap-safety.ts";
-import { withdrawSwap } from "../swap/withdraw-swap.ts";
 import { releaseHeld } from "../swap/workers.ts";
+import { appendToStream } from "./append-to-stream.ts";
 import { withAppendOffer } from "./choose-way.ts";
-import { type LiveHistory, liveHistory } from "./live-history.ts";
 import { withReadOnlyHint } from "./merge-safety.ts";
 import { mergeStream } from "./merge-stream.ts";
 import { endsLoss, type MergeEnd, mergedStream } from "./merged-stream.ts";
@@ -287,62 +281,16 @@ export class StreamMerges implements Work {
     );
   }
 
-  async #append(planned: PlannedMerge, append: PlannedAppend): Promise<StreamRestoreResult> {
-    const { session, context } = this.#job;
-    const { plan } = planned.prepared;
-    const { stream } = plan;
-    const { info: seen } = planned.live as LiveHistory;
-    const clock = clockOf(context);
-    const started = clock.now();
-    await proveRoom(context, this.#shared, seen, { grows: append.bytes, stages: 0 });
-    const { journal } = this.#shared;
-    const isHolding = planned.unfinished || planned.live?.reported.some(({ config }) => isMarked(config));
-    const released = isHolding ? await withdrawSwap(context, session.api, journal, seen.config) : {};
-    const saved = await this.#saveBeforeAppend(seen);
-    if (plan.config.max_age !== seen.config.max_age) {
-      await session.api.updateStream({ ...(await session.api.streamInfo(stream)).config, max_age: 0 });
-    }
-    const historyOf = (info: StreamInfo): Promise<LiveHistory> => liveHistory(session, info, context.signal);
-    const job = { session, account: this.#target.account, earlier: this.#appends, historyOf };
-    const { info, notes } = await appendMessages(context, job, append, seen).catch((error: unknown) => {
-      if (append.faults.length === 0 || !isRelightError(error, "NO_ROOM_LEFT")) throw error;
-      const message = [error.message, ...append.faults.map(({ text }) => text)].join("; ");
-      throw new RelightError(error.code, message, { context: error.context });
-    });
-    const all = [...notes];
-    await this.#related.end(stream, async () => {
-      all.push(...(await this.#record({ ...planned, hasReceipts: true }, { info })));
-    });
-    const outcome = {
-      mismatches: [],
-      consumers: [],
-      arrived: 0,
-      ...joinFindings([released, saved, { notes: all, faults: append.faults }]),
+  #append(planned: PlannedMerge, append: PlannedAppend): Promise<StreamRestoreResult> {
+    const record = async (info: StreamInfo): Promise<readonly string[]> => {
+      const notes: string[] = [];
+      await this.#related.end(planned.config.name, async () => {
+        notes.push(...(await this.#record({ ...planned, hasReceipts: true }, { info })));
+      });
+      return notes;
     };
-    const seconds = (clock.now() - started) / 1000;
-    return {
-      stream,
-      status: "restored",
-      plan,
-      done: { plan, info, outcome, doubts: [], seconds, refusedSeconds: 0, safetySnapshot: saved.snapshot },
-    };
-  }
-
-  /** Only a stream's limits can cost it live messages, once the old ones have taken its room. */
-  async #saveBeforeAppend({
-    config,
-  }: StreamInfo): Promise<{ readonly snapshot?: string; readonly notes?: readonly string[] }> {
-    const { session, context, options } = this.#job;
-    const { repository, tool } = options;
-    if (!repository || repository.store.asOf || !hasLimits(config)) return {};
-    try {
-      const live = [await session.api.streamInfo(config.name)];
-      const { id } = await takeSafetySnapshot(repository, session, live, { tool, signal: context.signal });
-      return { snapshot: await holdSnapshot(repository, id) };
-    } catch (error) {
-      if (!isRelightError(error, "STORE_DENIED", "FILE_SYSTEM")) throw error;
-      return { notes: [`the live stream was not backed up first: ${error.message}`] };
-    }
+    const shared = { ...this.#shared, account: this.#target.account, earlier: this.#appends, record };
+    return appendToStream(this.#job, shared, planned, append);
   }
 
   /** Records a merge, and with it what the receipts of appends say. Returns a note if those have to stay. */

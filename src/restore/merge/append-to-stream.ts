@@ -1,0 +1,80 @@
+import { isRelightError, RelightError } from "../../errors.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { isMarked } from "../../jetstream/held-consumer.ts";
+import { holdSnapshot } from "../../repository/retention/holds.ts";
+import { clockOf } from "../../system/context.ts";
+import { appendMessages } from "../append/append-messages.ts";
+import type { EarlierAppends } from "../append/earlier-appends.ts";
+import { hasLimits } from "../append/live-room.ts";
+import type { PlannedAppend } from "../append/plan-append.ts";
+import { joinFindings } from "../plan/fault.ts";
+import type { RestoreTarget } from "../plan/restore-plan.ts";
+import type { RestoreJob } from "../restore-job.ts";
+import type { StreamRestoreResult } from "../restore-result.ts";
+import { takeSafetySnapshot } from "../safety/safety-snapshot.ts";
+import { proveRoom } from "../swap/prove-room.ts";
+import type { SwapJob } from "../swap/swap-job.ts";
+import { withdrawSwap } from "../swap/withdraw-swap.ts";
+import { type LiveHistory, liveHistory } from "./live-history.ts";
+import type { PlannedMerge } from "./planned-merge.ts";
+
+export interface AppendShared extends SwapJob {
+  readonly account: RestoreTarget["account"];
+  readonly earlier: EarlierAppends;
+  /** Records the finished append. Returns notes for its result. */
+  readonly record: (info: StreamInfo) => Promise<readonly string[]>;
+}
+
+/** Does a merge by appending the lost messages to the live stream. Throws what `appendMessages` and `proveRoom` throw. */
+export async function appendToStream(
+  job: RestoreJob,
+  shared: AppendShared,
+  planned: PlannedMerge,
+  append: PlannedAppend,
+): Promise<StreamRestoreResult> {
+  const { session, context } = job;
+  const { plan } = planned.prepared;
+  const { stream } = plan;
+  const { info: seen, reported } = planned.live as LiveHistory;
+  const clock = clockOf(context);
+  const started = clock.now();
+  await proveRoom(context, shared, seen, { grows: append.bytes, stages: 0 });
+  const isHolding = planned.unfinished || reported.some(({ config }) => isMarked(config));
+  const released = isHolding ? await withdrawSwap(context, session.api, shared.journal, seen.config) : {};
+  const saved = await saveBeforeAppend(job, seen);
+  if (plan.config.max_age !== seen.config.max_age) {
+    await session.api.updateStream({ ...(await session.api.streamInfo(stream)).config, max_age: 0 });
+  }
+  const historyOf = (info: StreamInfo): Promise<LiveHistory> => liveHistory(session, info, context.signal);
+  const appending = { session, account: shared.account, earlier: shared.earlier, historyOf };
+  const { info, notes } = await appendMessages(context, appending, append, seen).catch((error: unknown) => {
+    if (append.faults.length === 0 || !isRelightError(error, "NO_ROOM_LEFT")) throw error;
+    const message = [error.message, ...append.faults.map(({ text }) => text)].join("; ");
+    throw new RelightError(error.code, message, { context: error.context });
+  });
+  const own = { notes: [...notes, ...(await shared.record(info))], faults: append.faults };
+  const outcome = { mismatches: [], consumers: [], arrived: 0, ...joinFindings([released, saved, own]) };
+  const seconds = (clock.now() - started) / 1000;
+  return {
+    stream,
+    status: "restored",
+    plan,
+    done: { plan, info, outcome, doubts: [], seconds, refusedSeconds: 0, safetySnapshot: saved.snapshot },
+  };
+}
+
+/** Only a stream's limits can cost it live messages, once the old ones have taken its room. */
+async function saveBeforeAppend(
+  { session, context, options: { repository, tool } }: RestoreJob,
+  { config }: StreamInfo,
+): Promise<{ readonly snapshot?: string; readonly notes?: readonly string[] }> {
+  if (!repository || repository.store.asOf || !hasLimits(config)) return {};
+  try {
+    const live = [await session.api.streamInfo(config.name)];
+    const { id } = await takeSafetySnapshot(repository, session, live, { tool, signal: context.signal });
+    return { snapshot: await holdSnapshot(repository, id) };
+  } catch (error) {
+    if (!isRelightError(error, "STORE_DENIED", "FILE_SYSTEM")) throw error;
+    return { notes: [`the live stream was not backed up first: ${error.message}`] };
+  }
+}
