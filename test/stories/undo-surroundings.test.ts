@@ -115,6 +115,14 @@ describe("the surroundings of an undo", () => {
     assert.match(await stage.expect(0, "undo", "K", "--cancel"), /No undo of "K" is unfinished/);
   });
 
+  it("MG-45: the run after a kill brings back an ephemeral consumer that had no pull waiting", async () => {
+    const old = await purged(stage, "IDLE");
+    await createConsumer(stage.nc, "IDLE", { name: "work", inactive_threshold: 3_600e9 });
+    await stage.kill(({ text }) => text.startsWith("$JS.API.STREAM.RESTORE.IDLE "), "undo", "IDLE", "--yes");
+    await stage.expect(0, "undo", "IDLE", "--yes");
+    assert.equal((await consumerOf("IDLE")).num_pending, old.length);
+  });
+
   it("MG-47: a stream that the undo fills is named in the plan, and makes the exit code 3", async () => {
     await purged(stage, "FULL", { max_msgs: 21, discard: "new" });
     await stage.publish("FULL.new", "new", 1);

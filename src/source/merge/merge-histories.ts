@@ -45,7 +45,7 @@ export interface LeftOut {
 export interface MergeOptions extends AlignOptions {
   /** Only these messages come back. */
   readonly select?: MessageSelection | undefined;
-  /** These consumers come back even if the newer history goes on without them. */
+  /** These consumers come back even if the newer history goes on without them. If it is a new stream, ephemeral ones do too. */
   readonly consumers?: ReadonlySet<string> | undefined;
   readonly leaveOut?: (older: History, lacking: SequenceRanges, alignment: Alignment) => Promise<readonly LeftOut[]>;
   /** Messages come back only as far as these limits leave room, at this time in ms since 1970. */
@@ -83,9 +83,12 @@ export async function findMerge(older: History, newer: History, options: MergeOp
     : { ...all, removed: [] };
   // A consumer that is gone from a stream that still runs was deleted on purpose.
   const live = new Set(newer.consumers.map(({ name }) => name));
-  const isWanted = (name: string): boolean =>
-    relation !== "continued" || [older.comingBack, options.consumers].some((names) => names?.has(name));
-  const gone = older.consumers.filter(({ name, config }) => isWanted(name) && isLasting(config) && !live.has(name));
+  const isWanted = ({ name, config }: History["consumers"][number]): boolean => {
+    const isNamed = options.consumers?.has(name) === true;
+    if (relation !== "continued") return isNamed || isLasting(config);
+    return (isNamed || older.comingBack?.has(name) === true) && isLasting(config);
+  };
+  const gone = older.consumers.filter((one) => isWanted(one) && !live.has(one.name));
   const open = await unacknowledged([...newer.consumers, ...gone], {
     older,
     signal,
