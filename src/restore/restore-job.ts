@@ -1,3 +1,4 @@
+import { ignoring } from "../errors.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
 import type { Session } from "../jetstream/session.ts";
 import { StreamLock } from "../jetstream/stream-lock.ts";
@@ -100,15 +101,11 @@ export class RestoreJob implements AsyncDisposable {
       );
       this.#meter = new JobMeter(sizes, onProgress);
       const changed = new Set(tasks.map(({ plan }) => plan.stream));
-      let listing: Promise<readonly StreamInfo[]> | undefined;
+      let listing: ReturnType<Bystanders["streams"]> | undefined;
       // Listed only now, because streams may have come while the plan was shown.
       const bystanders: Bystanders = {
         changed,
-        streams: () =>
-          (listing ??= this.session.api.streams().then(
-            ({ streams }) => streams,
-            () => [],
-          )),
+        streams: () => (listing ??= this.session.api.streams().then(({ streams }) => streams, ignoring())),
       };
       await runTasks(tasks, { capacity: dryRun ? 1 : parallel, work: (task) => this.#runTask(task, bystanders) });
       const places = new Map(inOrder(tasks).map(({ plan }, at) => [plan.stream, at]));
@@ -139,9 +136,11 @@ export class RestoreJob implements AsyncDisposable {
   async #surroundingsOf({ stream, action }: RestorePlan, bystanders: Bystanders): Promise<Surroundings | undefined> {
     if (this.options.dryRun || (action !== "merge" && action !== "replace")) return undefined;
     const streams = await bystanders.streams();
-    const live = streams.find(({ config }) => config.name === stream);
-    const others = streams.filter(({ config }) => !bystanders.changed.has(config.name));
-    return live && (await noteSurroundings(this.session.api, live, others));
+    const { api } = this.session;
+    const live =
+      streams?.find(({ config }) => config.name === stream) ?? (await api.findStream(stream).catch(ignoring()));
+    const others = streams?.filter(({ config }) => !bystanders.changed.has(config.name));
+    return live && (await noteSurroundings(api, live, others));
   }
 
   async #checked(result: Restored, before: Surroundings): Promise<Restored> {
@@ -157,8 +156,8 @@ type Restored = Extract<StreamRestoreResult, { readonly status: "restored" }>;
 interface Bystanders {
   /** The names of the streams that the job changes. */
   readonly changed: ReadonlySet<string>;
-  /** All streams of the account, or none if they cannot be listed. */
-  readonly streams: () => Promise<readonly StreamInfo[]>;
+  /** All streams of the account, or undefined if they cannot be listed. */
+  readonly streams: () => Promise<readonly StreamInfo[] | undefined>;
 }
 
 /** The account, and what killed restores have noted of it, once the job holds its streams. */

@@ -17,7 +17,8 @@ export interface Surroundings {
   readonly stream: StreamInfo;
   /** Undefined if they cannot be listed. */
   readonly consumers: readonly ConsumerInfo[] | undefined;
-  readonly copies: readonly StreamInfo[];
+  /** Undefined if the streams cannot be listed. */
+  readonly copies: readonly StreamInfo[] | undefined;
   /** The streams that store what it republishes. */
   readonly targets: readonly StreamInfo[];
 }
@@ -25,7 +26,8 @@ export interface Surroundings {
 /** The streams among `streams` that store what this one republishes. Pure. */
 export function republishTargets({ republish }: StreamConfig, streams: readonly StreamInfo[]): readonly StreamInfo[] {
   const { dest } = (republish ?? {}) as { readonly dest?: string };
-  const pattern = dest?.replace(/\{\{[^}]*\}\}|\$\d+/g, "*");
+  // A split or a slice makes any number of tokens.
+  const pattern = dest?.replace(/\{\{\s*(?:split|slice).*$/i, ">").replace(/\{\{[^}]*\}\}|\$\d+/g, "*");
   return streams.filter(({ config }) => pattern && config.subjects?.some((one) => subjectsOverlap(one, pattern)));
 }
 
@@ -33,15 +35,15 @@ export function republishTargets({ republish }: StreamConfig, streams: readonly 
 export async function noteSurroundings(
   api: JetStreamApi,
   stream: StreamInfo,
-  streams: readonly StreamInfo[],
+  streams: readonly StreamInfo[] | undefined,
 ): Promise<Surroundings> {
   const { config, state } = stream;
   const listed = state.consumer_count > 0 ? await api.consumers(config.name).catch(ignoring()) : { consumers: [] };
   return {
     stream,
     consumers: listed?.consumers.filter(isReader),
-    copies: streams.filter((one) => originNames(one.config).includes(config.name) && !one.config.sealed),
-    targets: republishTargets(config, streams),
+    copies: streams?.filter((one) => originNames(one.config).includes(config.name) && !one.config.sealed),
+    targets: republishTargets(config, streams ?? []),
   };
 }
 
@@ -60,11 +62,13 @@ export async function checkSurroundings(
     if (!now) return { notes: [`it is unknown whether "${other.config.name}" takes messages`] };
     return joinFindings([checkRoom(other, now), plan.merge?.way === "append" ? checkRemoved(other, now) : {}]);
   };
+  const { copies = [] } = before;
   return joinFindings([
     await checkConsumers(api, before, plan),
     checkRoom(before.stream, info),
-    await checkCopies(context, api, info, before.copies, patience),
-    ...(await Promise.all([...before.targets, ...before.copies].map(roomOf))),
+    before.copies ? {} : { notes: ["it is unknown whether other streams copy from it: they cannot be listed"] },
+    await checkCopies(context, api, info, copies, patience),
+    ...(await Promise.all([...before.targets, ...copies].map(roomOf))),
   ]);
 }
 

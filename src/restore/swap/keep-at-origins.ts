@@ -30,25 +30,34 @@ async function interestOrigins(api: JetStreamApi, copy: StreamConfig): Promise<S
   return found.flatMap((info) => (info?.config.retention === "interest" ? info : []));
 }
 
+/** Creates the consumer that keeps the messages of `origin`. Returns for how long, in ms. Throws what the API throws. */
+async function createKeeper(api: JetStreamApi, origin: StreamConfig, keeper: Keeper): Promise<number> {
+  const { name, description } = keeper;
+  const thresholdNs = Math.min(keeper.lastsNs, origin.consumer_limits?.inactive_threshold || keeper.lastsNs);
+  const config = { durable_name: name, description, ack_policy: "explicit", inactive_threshold: thresholdNs };
+  await api.request(`CONSUMER.CREATE.${origin.name}.${name}`, { stream_name: origin.name, config });
+  return thresholdNs / 1e6;
+}
+
+interface Keeper {
+  readonly name: string;
+  readonly description: string;
+  readonly lastsNs: number;
+}
+
 /** Call it before the copy stops copying. Throws RESTORE_REFUSED, and what the API throws. */
 export async function keepAtOrigins(api: JetStreamApi, copy: StreamConfig): Promise<void> {
+  const description = `relight: keeps messages for ${copy.name} during its swap`;
   for (const { config: origin } of await interestOrigins(api, copy)) {
-    const name = keeperOf(copy.name);
-    const config = {
-      durable_name: name,
-      description: `relight: keeps messages for ${copy.name} during its swap`,
-      ack_policy: "explicit",
-      inactive_threshold: Math.min(keptNs, origin.consumer_limits?.inactive_threshold || keptNs),
-    };
-    await api
-      .request(`CONSUMER.CREATE.${origin.name}.${name}`, { stream_name: origin.name, config })
-      .catch((error: unknown) => {
+    await createKeeper(api, origin, { name: keeperOf(copy.name), description, lastsNs: keptNs }).catch(
+      (error: unknown) => {
         const text = `the interest stream "${origin.name}" would drop messages while "${copy.name}" is away`;
         throw new RelightError("RESTORE_REFUSED", `${text}, and takes no consumer: ${asRelightError(error).message}`, {
           context: { stream: copy.name },
           hint: "Allow this user one more consumer on that stream.",
         });
-      });
+      },
+    );
   }
 }
 
@@ -61,22 +70,14 @@ const returnNs = 180e9;
  */
 export async function keepForCopies(api: JetStreamApi, origin: StreamConfig): Promise<Partial<Findings>> {
   if (origin.retention !== "interest") return {};
-  const { streams = [] } = (await api.streams().catch(ignoring())) ?? {};
-  const copies = streams.filter(({ config }) => originsOf(config).some(({ name }) => name === origin.name));
-  if (copies.length === 0) return {};
-  const names = shortNameList(copies.map(({ config }) => `"${config.name}"`));
-  const name = keeperOf(origin.name);
-  const config = {
-    durable_name: name,
-    description: keeperDescription,
-    ack_policy: "explicit",
-    inactive_threshold: Math.min(returnNs, origin.consumer_limits?.inactive_threshold || returnNs),
-  };
+  const listed = await api.streams().catch(ignoring());
+  const copies = listed?.streams.filter(({ config }) => originsOf(config).some(({ name }) => name === origin.name));
+  if (copies?.length === 0) return {};
+  const names = copies ? shortNameList(copies.map(({ config }) => `"${config.name}"`)) : "any stream that copies it";
+  const keeper = { name: keeperOf(origin.name), description: keeperDescription, lastsNs: returnNs };
   const hint = "Compare their messages with what the publishers have sent.";
-  return await api.request(`CONSUMER.CREATE.${origin.name}.${name}`, { stream_name: origin.name, config }).then(
-    () => ({
-      notes: [`it keeps its messages for ${spanText(config.inactive_threshold / 1e6)}, until ${names} can copy again`],
-    }),
+  return await createKeeper(api, origin, keeper).then(
+    (lastsMs) => ({ notes: [`it keeps its messages for ${spanText(lastsMs)}, until ${names} can copy again`] }),
     (error: unknown) => ({
       faults: [
         { text: `${names} may miss messages, because it takes no consumer: ${asRelightError(error).message}`, hint },
