@@ -68,7 +68,9 @@ const all = await playRounds(rounds, { parallel, onPlayed: report });
 const failed = all.filter(({ faults }) => faults.length > 0).map(({ round }) => round.number);
 const acknowledged = all.reduce((sum, played) => sum + played.acknowledged, 0).toLocaleString("en");
 const killed = all.filter(({ wasKilled }) => wasKilled).length;
-console.log(`${acknowledged} acknowledged messages, ${killed} kills, ${Math.round((Date.now() - began) / 1000)} s`);
+const asked = all.filter(({ story }) => story.some((line) => line.includes("[y/N]"))).length;
+const seconds = Math.round((Date.now() - began) / 1000);
+console.log(`${acknowledged} acknowledged messages, ${asked} questions, ${killed} kills, ${seconds} s`);
 for (const [excuse, reason] of Object.entries(excuseReasons)) {
   const rounds = all.filter(({ excused }) => excused.has(excuse as Excuse)).length;
   console.log(`excused in ${rounds} of them: ${reason}`);

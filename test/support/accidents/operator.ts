@@ -1,11 +1,17 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { AgentProcess } from "../agent-process.ts";
 import { type RelightRun, runRelight, startRelight } from "../relight-process.ts";
 import { type KillPoint, runUntil } from "./run-until.ts";
 
 /** An undo that takes longer hangs. */
 const commandMs = 150_000;
+
+/** Publishers go on while the question is open. */
+const answeringLate = {
+  NODE_OPTIONS: `--require=${JSON.stringify(fileURLToPath(new URL("answer-late.mjs", import.meta.url)))}`,
+};
 
 /** Runs the commands of a round, each as on another host, and notes what they say. */
 export class Operator {
@@ -54,7 +60,8 @@ export class Operator {
 
   /** Returns whether it has restored a stream. Throws unless it ends with 0, or with 3 and names what is wrong. */
   async undo(words: readonly string[]): Promise<boolean> {
-    const { child, ended } = startRelight(await this.#home(), [...words, "--yes", "--json", ...this.#flags]);
+    const all = [...words, "--json", ...this.#flags];
+    const { child, ended } = startRelight(await this.#home(), all, undefined, answeringLate);
     const limit = setTimeout(() => child.kill("SIGKILL"), commandMs);
     const run = await ended.finally(() => clearTimeout(limit));
     if (run.signal) throw new Error(`${words[0]} did not end; it had said: ${run.stderr} ${run.stdout.slice(-2_000)}`);
