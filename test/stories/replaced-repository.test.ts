@@ -41,6 +41,8 @@ describe("a repository that is not encrypted, although a key is given", () => {
     ];
     await using agent = new AgentProcess(shared.directory, join(shared.directory, "agent.yaml"), settings);
     await agent.says("alarm", /makes no backups.*is not encrypted/);
+    const variables = { RELIGHT_CONFIG: join(shared.directory, "agent.yaml"), RELIGHT_PASSWORD: "pw" };
+    assert.equal((await startRelight(shared.directory, ["backup"], undefined, variables).ended).code, 12);
     assert.deepEqual(await readdir(join(shared.address, "packs")).catch(() => []), []);
 
     await shared.backUp(place);

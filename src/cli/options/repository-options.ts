@@ -30,6 +30,8 @@ export interface RepositoryFlags extends StoreSettings, SiteChoiceFlags {
   readonly passwordFile?: string | undefined;
   readonly passwordCommand?: string | undefined;
   readonly identity?: readonly string[] | undefined;
+  /** The agent's file gives a key, also if another one takes its place. */
+  readonly hasConfiguredKey?: boolean | undefined;
   /** Bytes per second. */
   readonly limitUpload?: number | undefined;
   readonly limitDownload?: number | undefined;
@@ -107,7 +109,7 @@ export async function openWhole(
   const store = wrap(await storeOf(flags));
   const { encryption } = await Repository.readConfig(store);
   if (encryption === "none") {
-    if (isForBackups && namesKey(flags)) throw notEncrypted(store);
+    if (isForBackups && (namesKey(flags) || flags.hasConfiguredKey)) throw notEncrypted(store);
     if (namesKey(flags) || process.env[source.variable])
       warnOnce(`${store.address} is not encrypted, although a key is given: whoever reads it sees the messages`);
     return await Repository.open(store, {});

@@ -135,6 +135,7 @@ async function takeRepository(
     repository: named ?? found.repository,
     ...storeSettingsOf(({ name, variables }) => !variables?.some(isSet) && settings[name]),
     ...(passwordFile || passwordCommand || identity || isSet("RELIGHT_PASSWORD") ? {} : key),
+    hasConfiguredKey: Object.values(key).some((one) => one?.length) || undefined,
   });
   return isOwn;
 }
