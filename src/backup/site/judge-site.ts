@@ -59,7 +59,9 @@ export async function judgeSite(
     const isCopy = kinship.kind === "fork" && names !== "different";
     return verdict(isNamed || isCopy || shareAddress(known, live) ? "claim" : "other");
   }
-  if (!isRestored && mayBeLeft(site, live, kinship, isAtAddress)) return verdict("claim");
+  // After a move, a name is no longer enough, because the old servers' cron jobs have it too.
+  if (!isRestored && (isNamed || isRelated(kinship)) && mayBeLeft(site, live, kinship, isAtAddress))
+    return verdict("claim");
   if (isAtAddress || isAnonymous || kinship.kind === "continues") return verdict("site");
   const isAlike = isNamed || names === "same" || (names === "unknown" && isRelated(kinship));
   if (!isAlike) return verdict("other");
@@ -78,12 +80,13 @@ function hasLeft({ left = [], stays }: KnownSite, live: Servers, kinship: Kinshi
   // The new servers may have taken the old address. Only they have messages from after the move.
   if (sharedUntil > Date.parse(stays[0]?.since ?? "")) return false;
   const isMember = shareAddress(known, live) || sharePeer(known, live) || (isSameCluster && names === "same");
-  return shareAddress(left, live) && compareNames(left, live) !== "different" && !isMember;
+  const isWhereLeft = shareAddress(left, live) || sharePeer(left, live);
+  return isWhereLeft && compareNames(left, live) !== "different" && !isMember;
 }
 
 /** Servers that a site has left may be back under its names, restarted and at another address or its own. Pure. */
 function mayBeLeft({ left = [], stays }: KnownSite, live: Servers, kinship: Kinship, isAtAddress: boolean): boolean {
-  if (left.length === 0 || compareNames(left, live) === "different" || !isRelated(kinship)) return false;
+  if (left.length === 0 || compareNames(left, live) === "different") return false;
   if (isAtAddress) return kinship.kind === "behind" && shareAddress(left, live);
   return (kinship.sharedUntil ?? 0) <= Date.parse(stays[0]?.since ?? "");
 }
