@@ -114,6 +114,17 @@ describe("a backup only adds", () => {
     assert.equal(await shared.backUp(west, named), "prod");
   });
 
+  it("ST-25: a twin that was dismissed does not get the site when it is built again", async () => {
+    await using shared = await SharedRepository.start();
+    const [prod, twin] = [await shared.place("n1"), await shared.place("n1")];
+    for (const place of [prod, twin]) await write(place.url, place === prod ? real : later);
+    for (const place of [prod, twin]) await shared.backUp(place, named);
+    await shared.ends(0, undefined, "site keep prod");
+    await twin.restart({ emptyDisk: true });
+    await write(twin.url, later);
+    assert.match(await shared.ends(1, twin, `backup ${named}`), /is not site prod/);
+  });
+
   it("ST-25: a restore after a move names the newer backup that the servers made as another site", async () => {
     await using shared = await SharedRepository.start();
     const { east } = await failOver(shared);

@@ -73,9 +73,11 @@ export async function judgeSite(
 /** Servers that a site has left keep its data, and may keep running. Pure. */
 function hasLeft({ left = [], stays }: KnownSite, live: Servers, kinship: Kinship): boolean {
   const { isSameCluster, isLeftCluster, sharedUntil = 0 } = kinship;
-  if (isLeftCluster || shareProcess(left, live)) return true;
   const known = serversOf({ stays });
   const names = compareNames(known, live);
+  // A cluster of another name that shows the site's own streams lies behind a gateway.
+  if (isSameCluster && kinship.isInPlace && names === "different") return false;
+  if (isLeftCluster || shareProcess(left, live)) return true;
   if (compareNames(left, live) === "same" && names !== "same") return true;
   // The new servers may have taken the old address. Only they have messages from after the move.
   if (sharedUntil > Date.parse(stays[0]?.since ?? "")) return false;

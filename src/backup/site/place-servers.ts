@@ -92,6 +92,11 @@ async function asNamed(search: Search, named: KnownSite): Promise<Placement> {
   const isRestored = vacant?.site.restoredFrom?.includes(named.number);
   const match = await matcher.judge(named, { isNamed: true, isRestored });
   if (named.ended || match.kind === "left") throw mismatch(named, servers, "that site has moved away from there");
+  // A host that was built again has the name in its old cron job, and is still at the other site's address.
+  const isElsewhere =
+    other && !vacant && !shareAddress(serversOf(named), servers) && shareAddress(serversOf(other.site), servers);
+  if (isElsewhere && !(match.kinship && isRelated(match.kinship)))
+    throw mismatch(named, servers, `it is site ${other.site.name}`);
   const placement = await succeeding(search, match, vacant);
   if (placement.claim && search.purpose === "restore")
     throw mismatch(named, servers, "other servers claim to be that site");

@@ -54,6 +54,7 @@ export async function siteKinship(
   const relations: Relation[] = [];
   let [hasStrangers, lacksSome, isInPlace] = [false, false, false];
   let sharedUntil = 0;
+  const clusters = new Set(repository.site?.stays.at(-1)?.servers.map(({ cluster }) => cluster));
   for (const one of accounts) {
     const { account, session, streams, names } = one;
     const onServer = await serverClock(repository, one);
@@ -71,6 +72,10 @@ export async function siteKinship(
       const isExplained = entry.isSafety || since(entry).length > 0;
       relations.push(isExplained && ["fork", "foreign", "earlier"].includes(relation) ? "nothing" : relation);
     }
+    // Also a new stream shows that the site's cluster lies behind a gateway.
+    const isKnownCluster = (name: string | undefined): boolean =>
+      name !== undefined && name !== session.api.connection.info?.cluster && clusters.has(name);
+    isInPlace ||= streams.some(({ cluster }) => isKnownCluster(cluster?.name));
     lacksSome ||= (byAccount.get(account) ?? []).some(({ stream, vanishedAt }) => !vanishedAt && !names.has(stream));
     const isKnown = byAccount.has(account);
     hasStrangers ||= pairs.some(({ info: { config, state }, entry }) => {

@@ -71,6 +71,8 @@ export function questionHint({ kind, asker, other, displacedAt, name = "" }: Ope
   }
   const move = suggested`relight site move ${other.name} --to ${asker.name}`;
   const effect = displacedAt ? " (this sets the first's snapshots aside)" : "";
+  if (kind === "claim" && serversText(currentServers(asker)) === serversText(currentServers(other)) && !displacedAt)
+    return hintWith`Both have one name and one address. Only if they are two installations, and the first is ${other.name}: ${keep}. If the servers were just restarted, or the second is ${other.name}: ${move}`;
   return kind === "claim"
     ? hintWith`If the first is ${other.name}: ${keep}. If the second is${effect}: ${move}`
     : hintWith`If it is a site of its own: ${keep}. Only if it has replaced ${other.name}: ${move}`;
