@@ -95,6 +95,14 @@ describe("the surroundings of an undo", () => {
     );
   });
 
+  it("MG-47: so is one that was full before, one with a limit for each subject, and a copy of such a one", async () => {
+    await stage.create("ROLLING", { subjects: ["rolling.>"], max_msgs: 20 });
+    await createStream(stage.nc, { name: "LAST", sources: [{ name: "ROLLING" }], max_msgs_per_subject: 1 });
+    await purged(stage, "R2", { republish: { src: ">", dest: "rolling.>" } });
+    const said = await stage.expect(3, "undo", "R2", "--append", "--yes");
+    assert.match(said, /"ROLLING" has reached max_msgs, and has removed.*"LAST" has reached max_msgs_per_subject/s);
+  });
+
   it("MG-46: a person may cancel an undo that was killed during the hold, or append instead", async () => {
     const old = await purged(stage, "K");
     await createConsumer(stage.nc, "K", { durable_name: "work", description: "mine", inactive_threshold: 3_600e9 });
@@ -225,6 +233,25 @@ describe("copies on a server that tests the headers of a message again", () => {
     const said = await stage.expect(3, "undo", "S", "--append", "--yes");
     assert.match(said, /WRONG: its mirror "S_COPY" has stopped at message \d+, which has/);
   });
+});
+
+it("MG-47: on 2.10, a mirror that lacks the revisions of a bucket is named, and one that skips a subject is not", async () => {
+  await using stage = await UndoStage.start({ version: "2.10" });
+  const bucket = await RawBucket.create(stage.nc, "conf");
+  const keys = Array.from({ length: 20 }, (_, at) => `k${at}`);
+  await bucket.putAll(Object.fromEntries(keys.map((key) => [key, "v"])));
+  await stage.expect(0, "backup");
+  for (const key of keys) await bucket.delete(key);
+  await bucket.put("later", "v");
+  await createStream(stage.nc, { name: "LATE", mirror: { name: "KV_conf", opt_start_seq: 41 } });
+  await eventually(async () => assert.equal((await stage.info("LATE")).state.last_seq, 41));
+  assert.match(await stage.expect(3, "undo", "conf", "--yes"), /"LATE" has stopped at message 42, which has/);
+
+  await purged(stage, "S");
+  const transforms = [{ src: "S.new", dest: "copy" }];
+  await createStream(stage.nc, { name: "PART", mirror: { name: "S", subject_transforms: transforms } });
+  await publishAll(stage.nc, [{ subject: "S.other", payload: "x", headers: [["Nats-Expected-Stream", "S"]] }]);
+  await stage.expect(0, "undo", "S", "--append", "--yes");
 });
 
 describe("the copies of an interest stream", { concurrency: true }, () => {

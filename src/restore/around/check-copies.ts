@@ -1,7 +1,7 @@
 import { ignoring } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { findMessage } from "../../jetstream/capture/find-message.ts";
+import { type FoundMessage, findMessage } from "../../jetstream/capture/find-message.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
@@ -84,14 +84,34 @@ async function whyStuck(api: JetStreamApi, copy: StreamInfo, earlier: StreamInfo
     };
   }
   if (!versionRules(api.serverVersion).mirrorTestsExpectations) return undefined;
-  const next = await findMessage(api, origin, {
-    seq: state.last_seq + 1,
-    next_by_subj: String(config.mirror?.filter_subject || ">"),
-  });
-  const expected = /\r\nNats-Expected-Stream: *([^\r]*)/.exec(next?.headers ?? "")?.[1];
-  if (expected === undefined || expected === config.name) return undefined;
+  const transforms = (config.mirror?.subject_transforms ?? []) as readonly { readonly src?: string }[];
+  const filters = transforms.length > 0 ? transforms.map(({ src }) => src) : [config.mirror?.filter_subject];
+  const firsts = await Array.fromAsync(filters, (filter) =>
+    findMessage(api, origin, { seq: state.last_seq + 1, next_by_subj: String(filter || ">") }),
+  );
+  const [next] = firsts.filter((one) => one !== undefined).sort((a, b) => a.seq - b.seq);
+  const header = next && (await unmetExpectation(api, copy, next));
+  if (!header) return undefined;
   return {
-    text: `its mirror "${config.name}" has stopped at message ${next?.seq}, which has Nats-Expected-Stream`,
+    text: `its mirror "${config.name}" has stopped at message ${next.seq}, which has ${header}`,
     hint: "Upgrade the mirror's servers to 2.11.5 or newer.",
   };
+}
+
+/** The header of a message for which a mirror refuses it. Throws what the API throws. */
+async function unmetExpectation(
+  api: JetStreamApi,
+  mirror: StreamInfo,
+  next: FoundMessage,
+): Promise<string | undefined> {
+  const expected = (name: string): string | undefined =>
+    new RegExp(`\\r\\n${name}: *([^\\r]*)`).exec(next.headers)?.[1];
+  const [stream, revision] = ["Nats-Expected-Stream", "Nats-Expected-Last-Subject-Sequence"];
+  if ((expected(stream) ?? mirror.config.name) !== mirror.config.name) return stream;
+  // With a transform, the mirror has the key under another subject.
+  if (expected(revision) === undefined || mirror.config.mirror?.subject_transforms) return undefined;
+  // Any message from that revision on shows that the mirror has it, or has taken the next one by now.
+  const wanted = Number(expected(revision));
+  const own = await findMessage(api, mirror, { seq: Math.max(1, wanted), next_by_subj: next.subject ?? ">" });
+  return (wanted > 0 ? own === undefined : own !== undefined && own.seq < next.seq) ? revision : undefined;
 }

@@ -3,6 +3,7 @@ import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Context } from "../../system/context.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
 import { type Findings, joinFindings } from "../plan/fault.ts";
@@ -19,7 +20,7 @@ export interface Surroundings {
   readonly consumers: readonly ConsumerInfo[] | undefined;
   /** Undefined if the streams cannot be listed. */
   readonly copies: readonly StreamInfo[] | undefined;
-  /** The streams that store what it republishes. */
+  /** The streams that store what it republishes, and those that get its messages through others. */
   readonly targets: readonly StreamInfo[];
 }
 
@@ -29,6 +30,17 @@ export function republishTargets({ republish }: StreamConfig, streams: readonly 
   // A split or a slice makes any number of tokens.
   const pattern = dest?.replace(/\{\{\s*(?:split|slice).*$/i, ">").replace(/\{\{[^}]*\}\}|\$\d+/g, "*");
   return streams.filter(({ config }) => pattern && config.subjects?.some((one) => subjectsOverlap(one, pattern)));
+}
+
+/** The streams that get a stream's messages, but not as its direct copies. Pure. */
+function furtherStreams(config: StreamConfig, streams: readonly StreamInfo[]): readonly StreamInfo[] {
+  const copiesOf = ({ name }: StreamConfig) => streams.filter((one) => originNames(one.config).includes(name));
+  const direct = copiesOf(config);
+  const reached = new Set([...direct, ...republishTargets(config, streams)]);
+  // A loop over a set also visits what is added meanwhile.
+  for (const one of reached)
+    for (const next of [...copiesOf(one.config), ...republishTargets(one.config, streams)]) reached.add(next);
+  return [...reached].filter((one) => !direct.includes(one));
 }
 
 /** `streams`: those of the account that the restore leaves alone. It changes nothing, and never throws. */
@@ -43,7 +55,7 @@ export async function noteSurroundings(
     stream,
     consumers: listed?.consumers.filter(isReader),
     copies: streams?.filter((one) => originNames(one.config).includes(config.name) && !one.config.sealed),
-    targets: republishTargets(config, streams ?? []),
+    targets: furtherStreams(config, streams ?? []),
   };
 }
 
@@ -121,10 +133,15 @@ function checkRoom(before: StreamInfo, now: StreamInfo): Partial<Findings> {
 
 /** For a stream that has got appended messages a second time. Pure. */
 function checkRemoved(before: StreamInfo, now: StreamInfo): Partial<Findings> {
-  const limit = !fullLimit(before.config, before.state) && fullLimit(now.config, now.state);
-  if (!limit || before.state.messages === 0 || now.state.first_seq <= before.state.first_seq) return {};
-  const { name } = now.config;
-  const text = `"${name}" has reached ${limit}, and has removed its messages below sequence ${now.state.first_seq}`;
+  const { config, state } = now;
+  const limit = fullLimit(config, state) ?? (Number(config.max_msgs_per_subject) > 0 && "max_msgs_per_subject");
+  // The sequences of a mirror with a filter grow faster than its messages.
+  const hasAllSequences = !config.mirror?.filter_subject && !config.mirror?.subject_transforms;
+  const hasFewer = state.messages - before.state.messages < state.last_seq - before.state.last_seq;
+  const hasRemoved = state.first_seq > before.state.first_seq || (hasAllSequences && hasFewer);
+  if (!limit || before.state.messages === 0 || removesAcknowledged(config) || !hasRemoved) return {};
+  const { name } = config;
+  const text = `"${name}" has reached ${limit}, and has removed messages to make room`;
   const hint = `If it needs them, raise ${limit}, and take them from its backup: ${shellCommand`relight restore latest ${name} --if-exists merge`}`;
   return { faults: [{ text, hint }] };
 }

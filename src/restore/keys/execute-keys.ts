@@ -6,6 +6,7 @@ import type { Context } from "../../system/context.ts";
 import { countText, groupDigits } from "../../text/text.ts";
 import { byKey, entryWord, type KeysOutcome, type KeysPlan, type LeftKey } from "../plan/keys-plan.ts";
 import { BucketWriter } from "./bucket-writer.ts";
+import { roomRefusals } from "./keys-checks.ts";
 import type { KeysRun } from "./keys-run.ts";
 import type { PreparedKeys } from "./prepare-keys.ts";
 import { writeObjects } from "./write-objects.ts";
@@ -37,6 +38,9 @@ export async function executeKeys(
     // A new bucket counts its revisions from 1, so a write could meet the expected one by chance.
     throw new RelightError("PLAN_OUTDATED", `"${stream}" was created again after the plan was made`);
   }
+  // Clients have gone on writing while the plan was shown.
+  const refusals = roomRefusals({ kind, info, writes: writes.map(({ old }) => old?.entry) });
+  if (refusals.length > 0) throw keysRefusal({ ...prepared, refusals });
   const written = { "change-back": 0, "bring-back": 0, delete: 0, expired: 0, impossible: 0 };
   const left = impossibleKeys(plan);
 

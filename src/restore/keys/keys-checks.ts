@@ -23,7 +23,7 @@ const underAnotherName = "Restore the backup under another name with --as, and c
 /** Why nothing may be written. Pure. */
 export function keysRefusals(checked: CheckedWrites): readonly Refusal[] {
   const { kind, info, backups, selection, writes } = checked;
-  const { name, mirror, sealed, no_ack, subject_transform, discard } = info.config;
+  const { name, mirror, sealed, no_ack, subject_transform } = info.config;
   const refuse = (code: string, text: string, hint: string): Refusal[] => [{ code, text, hint }];
   if (backups.some(({ origin }) => bucketKind(origin.config) !== kind)) {
     return refuse("other-kind", `"${name}" has ${entryWord(kind)}s, but the backup has none`, underAnotherName);
@@ -41,10 +41,16 @@ export function keysRefusals(checked: CheckedWrites): readonly Refusal[] {
     const text = `"${name}" has ${setting}, so a write cannot depend on the revision of a key`;
     return refuse("unwritable", text, `Remove ${setting} from the stream, then run the command again.`);
   }
-  const limit = discard === "new" ? undefined : exceededLimit(checked);
+  return roomRefusals(checked);
+}
+
+/** A bucket that discards old entries would drop live ones for the writes. Pure. */
+export function roomRefusals(checked: Pick<CheckedWrites, "kind" | "info" | "writes">): readonly Refusal[] {
+  const { name, discard } = checked.info.config;
+  const limit = discard === "new" || checked.writes.length === 0 ? undefined : exceededLimit(checked);
   if (!limit) return [];
-  const text = `the writes may exceed ${limit}, and "${name}" would then drop its oldest ${entryWord(kind)}s`;
-  return refuse("no-room", text, "Raise the limit, or select less with --key.");
+  const text = `the writes may exceed ${limit}, and "${name}" would then drop its oldest ${entryWord(checked.kind)}s`;
+  return [{ code: "no-room", text, hint: "Raise the limit, or select less with --key." }];
 }
 
 /** What a person should know before the writes. Pure. */
@@ -68,7 +74,10 @@ export function keysWarnings(checked: CheckedWrites): readonly string[] {
 const overheadBytes = 160;
 
 /** It does not count on the room that replaced values free. */
-function exceededLimit({ info: { config, state }, writes }: CheckedWrites): string | undefined {
+function exceededLimit({
+  info: { config, state },
+  writes,
+}: Pick<CheckedWrites, "info" | "writes">): string | undefined {
   let { bytes, messages } = state;
   for (const entry of writes) {
     const count = 1 + (entry?.object?.chunks ?? 0);

@@ -191,6 +191,16 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2
       assert.deepEqual(await kv.values(), { a: "bad" });
     });
 
+    it("pushes out no key that was written after the plan", async () => {
+      const kv = await RawBucket.create(story.nc, "rolling", { max_msgs: 3, discard: "old" });
+      await kv.put("a", "1");
+      const options = { backups: [await backUp(kv)], to: await thisMoment() };
+      await kv.put("a", "bad");
+      const prepared = await prepare(kv, options);
+      await kv.putAll({ b: "new", c: "new" });
+      await assert.rejects(execute(prepared), { code: "RESTORE_REFUSED" });
+    });
+
     it("does not write into a bucket that was created again after the plan", async () => {
       const kv = await RawBucket.create(story.nc, "again");
       await kv.put("a", "1");

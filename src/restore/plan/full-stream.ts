@@ -18,6 +18,8 @@ export function fullWarnings(config: StreamConfig, size: Size, isAppend = false)
   const full = `the stream will be at its ${limit}`;
   if (limit && config.discard === "new")
     return [`${full}, and refuse new messages until there is room; raise that first`];
+  if (config.discard === "new" && config.discard_new_per_subject)
+    return ["a subject that the old messages fill to max_msgs_per_subject will refuse new messages"];
   return limit && isAppend
     ? [`${full}, so each new message will remove a live one before any old one; raise that first`]
     : [];

@@ -58,10 +58,9 @@ export function planLifetimes(
     }
   }
   const ephemeral = consumers.filter(({ config }) => !config.durable_name);
-  if (ephemeral.length > 0) {
-    const shortest = Math.min(...ephemeral.map((consumer) => idleLimit(consumer) ?? ephemeralNs));
+  for (const [limit, alike] of Map.groupBy(ephemeral, (consumer) => idleLimit(consumer) ?? ephemeralNs)) {
     warnings.push(
-      `the server deletes ephemeral ${consumerNames(ephemeral)} unless a client subscribes within ${spanText(shortest / 1e6)} of the restore`,
+      `the server deletes ephemeral ${consumerNames(alike)} unless a client subscribes within ${spanText(limit / 1e6)} of the restore`,
     );
   }
   return { change, changes, warnings };
