@@ -3,16 +3,13 @@ import { describe, it } from "node:test";
 import { entryBatch } from "../../test/support/entry-batch.ts";
 import { compareOutlines, type Outline } from "../formats/compare-outlines.ts";
 import { Kernels } from "../formats/kernels/kernels.ts";
-import { KeyedHash } from "../repository/snapshots/keyed-hash.ts";
-import { segmentOutliner } from "./outliner.ts";
-
-const hash = new KeyedHash("key");
+import { entryOutliner } from "./outliner.ts";
 
 /** Of messages with these payloads; undefined: deleted. `atOnce`: messages in a batch. */
 function outlineOf(payloads: readonly (string | undefined)[], atOnce = 100): Outline {
-  const outliner = segmentOutliner(hash);
+  const outliner = entryOutliner();
   const messages = payloads.flatMap((text, index) =>
-    text === undefined ? [] : [{ sequence: index + 1, name: "s", payload: Buffer.alloc(20_000, text) }],
+    text === undefined ? [] : [{ sequence: index + 1, name: "s", payload: Buffer.alloc(76, text) }],
   );
   const kernels = Kernels.create();
   for (let at = 0; at < messages.length; at += atOnce) {
@@ -23,12 +20,12 @@ function outlineOf(payloads: readonly (string | undefined)[], atOnce = 100): Out
 
 describe("outlines of streams", () => {
   // Several runs.
-  const payloads: readonly (string | undefined)[] = Array.from({ length: 300 }, (_, index) => String(index));
+  const payloads: readonly (string | undefined)[] = Array.from({ length: 35_000 }, (_, index) => String(index));
   const before = outlineOf(payloads);
 
   it("are the same for the same messages, however they are read", () => {
     assert.ok(before.runs.length > 1);
-    assert.deepEqual(compareOutlines(before, outlineOf(payloads, 7)), []);
+    assert.deepEqual(compareOutlines(before, outlineOf(payloads, 3_999)), []);
   });
 
   it("tell which messages are missing or unexpected", () => {

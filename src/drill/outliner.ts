@@ -2,11 +2,10 @@ import { createHash, type Hash } from "node:crypto";
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
 import type { Outline, Run } from "../formats/compare-outlines.ts";
 import { headerFields } from "../formats/header-block.ts";
+import type { Kernels } from "../formats/kernels/kernels.ts";
 import { messagesOf } from "../formats/message-batches.ts";
 import { SequenceRanges } from "../formats/sequence-ranges.ts";
-import { reuse } from "../repository/snapshots/build-area.ts";
-import type { KeyedHash } from "../repository/snapshots/keyed-hash.ts";
-import { SegmentCutter } from "../repository/snapshots/segment-cutter.ts";
+import { BuildArea } from "../repository/snapshots/build-area.ts";
 
 /** Makes an outline. Two outlines can be compared only if their outliners were made alike. */
 export interface Outliner {
@@ -16,18 +15,39 @@ export interface Outliner {
   finish(): Outline;
 }
 
-/** The fast one: its runs are the segments that a backup would cut. */
-export function segmentOutliner(hash: KeyedHash): Outliner {
+/** A run ends after this many messages, so that its borders depend on nothing but the sequences. */
+const runMessages = 10_000;
+
+/** The fast one: it hashes the entries that a backup would store. */
+export function entryOutliner(): Outliner {
+  const sequences = new SequenceRanges();
   const runs: Run[] = [];
-  const cutter = new SegmentCutter(hash, ({ first, last, name, content }) => {
-    runs.push({ first, last, name });
-    reuse(content);
-  });
+  const areas = new Map<Kernels, BuildArea>();
+  let open: { readonly first: number; readonly hash: Hash } | undefined;
+  const endRun = (): void => {
+    if (open) runs.push({ first: open.first, last: sequences.last, name: open.hash.digest("base64") });
+    open = undefined;
+  };
+  let total = 0;
   return {
-    messages: (batch) => cutter.messages(batch),
+    messages: ({ kernels, rows, count }) => {
+      const area = areas.get(kernels) ?? new BuildArea(kernels);
+      areas.set(kernels, area);
+      for (let from = 0; from < count; ) {
+        const to = Math.min(count, from + runMessages - (total % runMessages));
+        const { sequence } = rows;
+        open ??= { first: sequence[from] as number, hash: createHash("sha256") };
+        for (let row = from; row < to; row++) sequences.append(sequence[row] as number);
+        area.build(rows, from, to);
+        open.hash.update(area.takeView());
+        total += to - from;
+        if (total % runMessages === 0) endRun();
+        from = to;
+      }
+    },
     finish: () => {
-      cutter.flush();
-      return { sequences: cutter.taken, runs };
+      endRun();
+      return { sequences, runs };
     },
   };
 }

@@ -79,7 +79,8 @@ export class SegmentComparer implements SegmentComparison {
     this.#live = live;
     this.#range = range;
     this.#left = segments.filter(({ first, last }) => last >= range.first && first <= range.last).reverse();
-    this.#cutter = new SegmentCutter(repository.hash, (segment) => this.#current.push(segment));
+    // Another release may have cut the stored segments elsewhere.
+    this.#cutter = new SegmentCutter(repository.hash, (segment) => this.#current.push(segment), { onlyOnFlush: true });
   }
 
   messages(batch: EntryBatch): void {

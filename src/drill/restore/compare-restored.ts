@@ -1,9 +1,9 @@
 import { rolledBackNotes } from "../../archive/captured-state.ts";
 import type { Outline } from "../../formats/compare-outlines.ts";
-import type { ConsumerInfo } from "../../jetstream/api-types.ts";
+import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
+import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
-import type { KeyedHash } from "../../repository/snapshots/keyed-hash.ts";
 import { withPosition } from "../../restore/compare/compare-consumers.ts";
 import { compareStream } from "../../restore/compare/compare-stream.ts";
 import { judgeDeviations } from "../../restore/compare/deviation.ts";
@@ -19,20 +19,23 @@ export async function compareRestored(
   context: Context,
   session: Session,
   restored: RestoredStream,
-  hash: KeyedHash,
 ): Promise<StreamComparison> {
   const { record } = restored.planned;
   const { stream } = record;
   if (restored.error) return notCompared(stream, `it was not restored: ${restored.error.message}`);
   const notes = [...restored.notes];
   try {
-    const outliner = outlinerFor(restored.route, hash);
+    const outliner = outlinerFor(restored.route);
     // A mirror or source goes on with what the backup of its origin has beyond its own.
-    const upTo = isCopy(restored.planned) ? restored.outline.sequences.last : undefined;
+    const upTo =
+      isCopy(restored.planned) || takesServerEvents(record.config) ? restored.outline.sequences.last : undefined;
     const found = await readStream(context, session, stream, outliner, upTo);
     const { outline: after, info } = found;
     const hasGoneOn = upTo !== undefined && info.state.last_seq > Math.max(upTo, record.through);
-    if (hasGoneOn) notes.push(`it went on copying, up to sequence ${info.state.last_seq}`);
+    if (hasGoneOn)
+      notes.push(
+        `it went on ${isCopy(restored.planned) ? "copying" : "taking events"}, up to sequence ${info.state.last_seq}`,
+      );
     const lasting = record.consumers.filter(outlivesRestart);
     const passing = record.consumers.length - lasting.length;
     if (passing > 0) notes.push(`consumers that end with their client or with the server, not compared: ${passing}`);
@@ -50,7 +53,7 @@ export async function compareRestored(
       "consumer-at-floor": "note",
       "consumer-added": restored.route && "ignore",
     });
-    const differences = [...restored.differences, ...judged.differences];
+    const differences = [...(restored.differences ?? []), ...judged.differences];
     notes.push(...judged.notes);
     if (restored.route) notes.push(...rolledBackNotes(lasting));
     return { stream, messages: after.sequences.count, consumers: lasting.length, differences, notes };
@@ -58,6 +61,10 @@ export async function compareRestored(
     return unreadable(stream, error);
   }
 }
+
+/** The drill's own server publishes those too. */
+const takesServerEvents = ({ subjects = [] }: StreamConfig): boolean =>
+  subjects.some((subject) => ["$JS.EVENT.>", "$SYS.>"].some((events) => subjectsOverlap(subject, events)));
 
 /** An ephemeral consumer ends with its client, and one in memory with the server. */
 const outlivesRestart = ({ config }: ConsumerInfo): boolean => Boolean(config.durable_name) && !config.mem_storage;

@@ -71,7 +71,7 @@ describe("a restore drill", () => {
     const of = (name: string): DrilledStream => streams.find(({ stream }) => stream === name) ?? assert.fail(name);
     assert.ok(!passed);
     assert.match(String(of("MIRROR").differences), /cannot restore the messages of a mirror in memory/);
-    assert.match(String(of("BRIEF").differences), /a restore refuses it, because max_age would remove 10 of 10/);
+    assert.deepEqual([of("BRIEF").differences, of("BRIEF").messages], [[], 10]);
     assert.deepEqual([of("LONG").differences, of("CACHE").differences, of("CACHE").messages], [[], [], 10]);
     assert.match(String(of("CACHE").notes), /get the time of the restore/);
   });
@@ -80,10 +80,7 @@ describe("a restore drill", () => {
     const minutesAgo = (minutes: number): bigint => BigInt(Date.now() - minutes * 60_000) * 1_000_000n;
     const ages = new MessageAges({ name: "S", max_age: 3_600e9 });
     ages.messages({ count: 3, rows: { timestamp: [70, 59.5, 1].map(minutesAgo) } } as unknown as EntryBatch);
-    assert.match(String(ages.findings().differences), /a restore loses 1 of its 3 messages/);
-    ages.messages({ count: 20, rows: { timestamp: Array(20).fill(minutesAgo(1)) } } as unknown as EntryBatch);
-    assert.deepEqual(ages.findings().differences, []);
-    assert.match(String(ages.findings().notes), /a restore loses 1 of its 23 messages/);
+    assert.match(String(ages.notes()), /a restore loses 1 of its 3 messages/);
   });
 
   it("fails for a stream that cannot be read, and proves the others; the repository tells both later", async () => {

@@ -34,7 +34,7 @@ export interface RestoreDrillOptions extends EventContext<RestoreDrillEvent>, St
   readonly shard?: Shard | undefined;
   /** Default: that of the server that was backed up last. */
   readonly serverVersion?: string | undefined;
-  /** Drill a restore with --lift-max-age: messages that are older than `max_age` are no failure. */
+  /** Drill a restore with --lift-max-age: messages that are older than `max_age` get no note. */
   readonly liftMaxAge?: boolean | undefined;
   /** The disk space that it may use. Default: $RELIGHT_DRILL_SPACE, or all that is free. */
   readonly maxBytes?: number | undefined;
@@ -143,7 +143,7 @@ export async function runDrill(repository: Repository, options: RestoreDrillOpti
   };
   const copied = new Set(plan.batches.flat().flatMap(({ record }) => originNames(record.config)));
   const compare = (session: Session, one: RestoredStream): Promise<StreamComparison> =>
-    compareRestored(options, session, one, repository.hash);
+    compareRestored(options, session, one);
   const inMemory = new Map<RestoredStream, StreamComparison>();
   let comparedEarly = 0;
   for (const batch of plan.batches) {

@@ -1,10 +1,9 @@
 import { factsOfState } from "../../formats/directory/archive-facts.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
-import type { KeyedHash } from "../../repository/snapshots/keyed-hash.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { unlimitedAccount } from "../../restore/plan/account-limits.ts";
 import { messageRoute } from "../../restore/plan/plan-by-message.ts";
-import { messageOutliner, type Outliner, segmentOutliner } from "../outliner.ts";
+import { entryOutliner, messageOutliner, type Outliner } from "../outliner.ts";
 
 export type MessageRoute = ReturnType<typeof messageRoute>;
 
@@ -15,7 +14,7 @@ export function drillRoute({ config, live }: StreamRecord, version: ServerVersio
 }
 
 /** Outlines all that a route keeps of the messages. */
-export const outlinerFor = (route: MessageRoute, hash: KeyedHash): Outliner =>
+export const outlinerFor = (route: MessageRoute): Outliner =>
   route
     ? messageOutliner({ runLength: 1_000, withTimes: route === "through-mirror", withNatsHeaders: false })
-    : segmentOutliner(hash);
+    : entryOutliner();

@@ -1,7 +1,6 @@
 import { asRelightError, type RelightError } from "../../errors.ts";
 import type { Outline } from "../../formats/compare-outlines.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
-import type { KeyedHash } from "../../repository/snapshots/keyed-hash.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
 import { drillRoute, type MessageRoute, outlinerFor } from "./drill-route.ts";
@@ -19,8 +18,8 @@ export interface RestoredStream {
   /** Messages that the server may have dropped, as every consumer has acknowledged them. */
   readonly mayDrop: number;
   readonly route: MessageRoute;
-  /** What a real restore would refuse or lose, although the drill's copy has it. */
-  readonly differences: readonly string[];
+  /** What the restore of a site has found wrong with it. */
+  readonly differences?: readonly string[] | undefined;
   /** What the restore says it changes. */
   readonly notes: readonly string[];
 }
@@ -28,7 +27,6 @@ export interface RestoredStream {
 interface DrilledBackupOptions {
   /** Of the drill's servers. */
   readonly version: ServerVersion;
-  readonly hash: KeyedHash;
   readonly liftMaxAge: boolean;
   /** Default: 1. */
   readonly replicas?: number;
@@ -64,8 +62,8 @@ export class DrilledBackup {
     source: BackupSource,
     ...[take, options]: Parameters<BackupSource["read"]>
   ): ReturnType<BackupSource["read"]> {
-    const { hash, liftMaxAge } = this.#options;
-    const outliner = outlinerFor(this.#route, hash);
+    const { liftMaxAge } = this.#options;
+    const outliner = outlinerFor(this.#route);
     // Messages that are published again get a new time.
     const ages = liftMaxAge || this.#route === "by-message" ? undefined : new MessageAges(this.planned.record.config);
     const end = yield* source.read((messages) => {
@@ -79,9 +77,9 @@ export class DrilledBackup {
 
   /** `result`: the restore's, or why there was none. */
   restored(result: StreamRestoreResult | { readonly error: unknown }, seconds: number): RestoredStream {
-    const { differences = [], notes = [] } = this.#ages?.findings() ?? {};
-    const outline = this.#outline ?? outlinerFor(this.#route, this.#options.hash).finish();
-    const about = { planned: this.planned, route: this.#route, differences, notes, outline, seconds };
+    const notes = this.#ages?.notes() ?? [];
+    const outline = this.#outline ?? outlinerFor(this.#route).finish();
+    const about = { planned: this.planned, route: this.#route, notes, outline, seconds };
     if ("error" in result || result.status !== "restored") {
       return { ...about, mayDrop: 0, error: asRelightError("error" in result ? result.error : "it was passed over") };
     }

@@ -26,7 +26,7 @@ export async function restoreBatch(
   batch: readonly PlannedStream[],
   { restored, liftMaxAge, tool, onRestored }: BatchRequest,
 ): Promise<void> {
-  const options = { version: session.api.serverVersion, hash: repository.hash, liftMaxAge };
+  const options = { version: session.api.serverVersion, liftMaxAge };
   const backups = new Map(batch.map((planned) => [planned.record.stream, new DrilledBackup(planned, options)]));
   const sources = [...backups.values()].map((one) => one.wrap(new RepositorySource(repository, one.planned.state)));
   let seconds = stopwatch(context);

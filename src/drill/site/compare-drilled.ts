@@ -45,7 +45,7 @@ export function withFindings(
     const waits = textsOf(waiting, name);
     return {
       ...one,
-      differences: [...one.differences, ...textsOf(differing, name), ...(shouldReach ? waits : [])],
+      differences: [...(one.differences ?? []), ...textsOf(differing, name), ...(shouldReach ? waits : [])],
       notes: [...one.notes, ...(shouldReach ? [] : waits)],
     };
   });
@@ -57,7 +57,7 @@ export async function compareAll(
   options: RestoreSiteOptions,
   restored: readonly RestoredStream[],
 ): Promise<DrilledStream[]> {
-  const { repository, backup } = options;
+  const { backup } = options;
   const run = new SiteRun(access, options);
   for (const { id, jwt } of backup.accounts) if (jwt !== null) run.jwts.set(id, jwt);
   const targets = new Map(options.accountMap);
@@ -82,7 +82,7 @@ export async function compareAll(
               stream,
               one.error ? `it was not restored: ${one.error.message}` : `it cannot be read: ${session?.message}`,
             )
-          : await compareRestored(options, session, one, repository.hash);
+          : await compareRestored(options, session, one);
       streams.push({ ...comparison, account, takenAt, restoreSeconds: one.seconds });
     }
   }

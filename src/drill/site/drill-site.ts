@@ -103,7 +103,7 @@ async function runSiteDrill(
   onEvent?.({ kind: "started", version: found.version, servers: servers.count });
 
   const sinceRestore = stopwatch(options);
-  const common = { version: parseServerVersion(found.version) as ServerVersion, hash: repository.hash, liftMaxAge };
+  const common = { version: parseServerVersion(found.version) as ServerVersion, liftMaxAge };
   const backups = new Map(
     planned.map((one) => [keyOf(one.record), new DrilledBackup(one, { ...common, replicas: replicasOf(one.record) })]),
   );

@@ -15,13 +15,16 @@ export interface CutSegment extends Omit<Segment, "pack" | "offset" | "length"> 
 
 const leastBytes = 1024 * 1024;
 const mostBytes = 8 * 1024 * 1024;
+/** An entry's header counts with a fixed size, because its real one is known only once the entry is built. */
+const headBytes = 40;
 
 /**
- * Cuts messages into segments. The boundaries depend only on the messages, not on where reading began. Reading the same
+ * Cuts messages into segments. The boundaries depend only on the messages, not on batches or on where reading began. Reading the same
  * messages again therefore soon gives segments that are already stored.
  */
 export class SegmentCutter {
   readonly #hash: KeyedHash;
+  readonly #leastBytes: number;
   readonly #take: (segment: CutSegment) => void;
   /** Entries that were built outside the current `#area`. */
   #parts: Uint8Array[] = [];
@@ -39,7 +42,9 @@ export class SegmentCutter {
   /** The marks of the last messages received. */
   marks: readonly MessageMark[] = [];
 
-  constructor(hash: KeyedHash, take: (segment: CutSegment) => void) {
+  /** `onlyOnFlush`: the caller sets all boundaries. */
+  constructor(hash: KeyedHash, take: (segment: CutSegment) => void, { onlyOnFlush = false } = {}) {
+    this.#leastBytes = onlyOnFlush ? Number.POSITIVE_INFINITY : leastBytes;
     this.#hash = hash;
     this.#take = take;
   }
@@ -56,11 +61,12 @@ export class SegmentCutter {
       let cut = false;
       while (to < count && !cut) {
         const size = sizeOf(columns, to);
-        bytes += size;
+        bytes += size + headBytes;
         this.taken.append(sequence[to] as number);
-        cut = bytes >= leastBytes && (isBoundary(sequence[to] as number, size) || bytes >= mostBytes);
+        cut = bytes >= this.#leastBytes && (isBoundary(sequence[to] as number, size) || bytes >= mostBytes);
         to++;
       }
+      this.#bytes = bytes;
       this.#outline.add(batch, from, to);
       this.#build(batch, from, to);
       if (cut || to === count) this.#mark({ ...batch, count: to });
@@ -118,7 +124,7 @@ export class SegmentCutter {
     this.#areas.set(kernels, area);
     if (this.#area && this.#area !== area) this.#parts.push(this.#area.take());
     this.#area = area;
-    this.#bytes += area.build(rows, from, to);
+    area.build(rows, from, to);
   }
 }
 
