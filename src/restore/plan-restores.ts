@@ -43,7 +43,12 @@ export async function planRestores(job: RestoreJob, ground: Ground): Promise<Wor
     options.as === undefined && options.ifExists !== "side-by-side" ? sources.map(({ stream }) => stream) : [];
   const left = leftPlaceholders(ground.target, names);
   const target = withoutStreams(ground.target, [...left.values()]);
-  const planned = await planJob(session.api, sources, target, { ...options, pending, onFailure });
+  const planned = await planJob(session.api, sources, target, {
+    isOfMany: sources.length > 1,
+    ...options,
+    pending,
+    onFailure,
+  });
   return new Restores(job, { ...ground, target }, planned, left);
 }
 

@@ -17,10 +17,16 @@ export function runChecks<Case>({ refusals, warnings }: PlanChecks<Case>, one: C
 }
 
 /** Messages that the server removes because of their age. `when`: "at once". */
-export function checkAges(expired: number, messages: number, config: StreamConfig, when: string): Findings {
+export function checkAges(
+  expired: number,
+  messages: number,
+  config: StreamConfig,
+  when: string,
+  mayBeEmpty = false,
+): Findings {
   if (expired === 0 || (config.max_age ?? 0) === 0) return { warnings: [], refusals: [] };
   const text = `max_age would remove ${expired} of ${messages} messages ${when}`;
-  if (expired < messages) return { warnings: [`${text}; --lift-max-age keeps them`], refusals: [] };
+  if (expired < messages || mayBeEmpty) return { warnings: [`${text}; --lift-max-age keeps them`], refusals: [] };
   const hint = "Pass --lift-max-age to keep them, and set max_age again when you have what you need.";
   return { warnings: [], refusals: [{ code: "max-age", text: `${text}: the stream would be empty`, hint }] };
 }

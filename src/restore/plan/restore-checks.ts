@@ -182,12 +182,14 @@ const checkLeftovers: WarningCheck = ({ source, target, options, config }) => {
 };
 
 // Messages that are published again get a new time, so none of them has expired. A merge has left expired ones out.
-const ages = ({ source, config, route, outcome }: RestoreCase): Findings =>
+const ages = ({ source, config, route, outcome, options }: RestoreCase): Findings =>
   checkAges(
     route === "by-message" || outcome === "merge" ? 0 : source.expired,
     source.facts.messages,
     config,
     "at once",
+    // Applications need the stream and its consumers, also without a message.
+    outcome !== "replace" && (options.isOfMany || options.withOrigins),
   );
 
 export const restoreChecks: PlanChecks<RestoreCase> = {

@@ -36,6 +36,8 @@ export interface RestoreOptions extends Pick<Context, "clock"> {
   readonly liftMaxAge?: boolean | undefined;
   /** Remove the `inactive_threshold` of durable consumers, so that the server keeps them while they are idle. */
   readonly liftInactiveThreshold?: boolean | undefined;
+  /** Nobody has asked for just this stream, so it is created also if all its messages have expired. */
+  readonly isOfMany?: boolean | undefined;
   /** The caller restores the origins too, and makes sure that their copies continue where they were. */
   readonly withOrigins?: boolean | undefined;
 }
