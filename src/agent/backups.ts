@@ -204,7 +204,12 @@ export class Backups {
     if (failures.length > 0 || !isWhole) return failures.length === 0;
     await view.refresh({ atOnce: true });
     const hasStreams = settings.shard ? view.overview.total !== null : results.length > 0;
-    if (settings.heartbeat !== undefined && hasStreams && snapshot.unexpected.length === 0 && this.#isAllWell()) {
+    if (
+      settings.heartbeat !== undefined &&
+      hasStreams &&
+      snapshot.unexpected.every(({ code }) => code === "restarted") &&
+      this.#isAllWell()
+    ) {
       await request(settings.heartbeat, { method: "GET", clock: this.#context.clock }).catch(
         ({ message, hint }: RelightError) => {
           report("trouble", `the heartbeat did not arrive: ${message}`, hint);

@@ -30,7 +30,8 @@ export function exitCodeOfRun({ results, failedAccounts, unexpected, hasLoss, is
   const errors = [...failedAccounts.map(({ error }) => error), ...errorsOf(results)];
   const code = exitCodeOf(errors, results.length + failedAccounts.length + (isSite ? 1 : 0));
   if (code !== ExitCode.ok) return code;
-  if (hasLoss || unexpected.some((one) => one.code !== "failed" && one.code !== "incomplete")) return ExitCode.diverged;
+  if (hasLoss || unexpected.some((one) => !["failed", "incomplete", "restarted"].includes(one.code)))
+    return ExitCode.diverged;
   return unexpected.some((one) => one.code === "incomplete") ? ExitCode.incomplete : code;
 }
 

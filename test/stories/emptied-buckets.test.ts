@@ -63,6 +63,29 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     assert.match(await stage.expect(16, "backup", "sessions"), /100 of its 130 keys were deleted/);
   });
 
+  for (const isLastStepSeen of [true, false]) {
+    it(`is one loss over several backups, which one undo takes back ${isLastStepSeen ? "after" : "before"} the last`, async () => {
+      const name = `steps${isLastStepSeen}`;
+      const [bucket, keys] = [await RawBucket.create(stage.nc, name), names("k", 100)];
+      await bucket.putAll(valuesOf(keys));
+      await stage.expect(0, "backup", name);
+      for (const [from, to, code] of [
+        [0, 15, 0],
+        [15, 30, 0],
+        [30, 60, 16],
+        [60, 100, 0],
+      ] as const) {
+        if (from === 15) await bucket.putAll(valuesOf(["meanwhile"]));
+        if (from === 30) await bucket.delete("meanwhile");
+        for (const key of keys.slice(from, to)) await bucket.delete(key);
+        if (to < 100 || isLastStepSeen) await stage.expect(code, "backup", name);
+      }
+      await stage.expect(0, "undo", name, "--yes");
+      assert.deepEqual(await bucket.values(), valuesOf([...keys, "meanwhile"]));
+      assert.doesNotMatch(await stage.expect(0, "backup", name, "--fail-until-released"), /LOSS/);
+    });
+  }
+
   it("commands take the name of a bucket where it means one stream", async () => {
     await (await RawBucket.create(stage.nc, "named")).put("a", "1");
     assert.match(await stage.expect(0, "stream", "info", "named"), /KV_named/);

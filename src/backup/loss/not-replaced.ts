@@ -2,7 +2,7 @@ import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
 import { type Rollup, rollupsOf } from "../../repository/snapshots/segment-outline.ts";
 import type { Segment } from "../../repository/snapshots/stream-record.ts";
-import { countBetween, type StreamChange, strictest } from "./stream-change.ts";
+import { countBetween, markersOf, type StreamChange, strictest } from "./stream-change.ts";
 
 /** A lower bound for what was lost, and how many of those there were: messages, subjects or objects. */
 export interface Shortfall {
@@ -26,7 +26,11 @@ export function notReplaced(change: StreamChange, evicted: number): readonly Sho
   }
   const mayRollAll = unknown > 0 && gone.count === known.live.count && !Number.isFinite(perSubject);
   if (mayRollAll || rollups.some(({ isAll }) => isAll)) return [];
-  const subjects = lostSubjects(change, evicted);
+  // `nats kv compact` purges the subjects of deleted keys. Of those that went lately, it leaves the marker.
+  const { all = 0, fresh = 0 } = change.markers ?? {};
+  const purged = change.markers ? Math.max(0, markersOf(known) - (all - fresh)) : 0;
+  const compacted = Number.isFinite(perSubject) ? purged * perSubject + all * (perSubject - 1) : purged;
+  const subjects = lostSubjects(change, evicted + purged);
   // A lower limit removes messages of all subjects, but leaves each one some.
   if (perSubject < limitOf(known.config.max_msgs_per_subject)) return subjects;
   const rolledUp = rollups.length + unknown > 0 ? (rollups.length + unknown) * (perSubject - 1) : 0;
@@ -34,7 +38,7 @@ export function notReplaced(change: StreamChange, evicted: number): readonly Sho
   const successors = change.exactThrough === undefined ? change.added - change.unseen : change.added;
   const hasFullSubject = rolledUp > 0 || live.count - (info.state.num_subjects ?? 1) >= perSubject - 1;
   const overwritten = hasFullSubject || evicted > 0 ? successors + known.through - since : 0;
-  const replaced = rolledUp + (Number.isFinite(perSubject) ? overwritten : 0);
+  const replaced = compacted + rolledUp + (Number.isFinite(perSubject) ? overwritten : 0);
   return [{ lost: gone.count - evicted - replaced, of: known.live.count }, ...(replaced > 0 ? subjects : [])];
 }
 

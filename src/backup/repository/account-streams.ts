@@ -44,7 +44,7 @@ export interface AccountStreams {
   readonly silent: readonly FailedStream[];
   /** All streams of the account, selected or not. */
   readonly present: readonly Pick<StreamEntry, "account" | "stream">[];
-  /** Last backups of streams that the account no longer has. */
+  /** Last backups of streams that the account no longer has, and that are not excluded. */
   readonly vanished: readonly StreamEntry[];
   /** Streams of the account whose subjects a restore has set aside, selected or not. */
   readonly blocked: readonly (Pick<StreamEntry, "account" | "stream"> & Pick<UnfinishedRestore, "run">)[];
@@ -114,7 +114,9 @@ export async function accountStreams(
       return { account, stream, status: "failed", error: silentStream(stream, offline[stream]) };
     }),
     present: [...present].map((stream) => ({ account, stream })),
-    vanished: before.filter((one) => !present.has(one.stream) && isInShard(one, shard)),
+    vanished: before.filter(
+      (one) => !present.has(one.stream) && isInShard(one, shard) && !exclude.some((name) => isNamed(one, name)),
+    ),
     blocked: (await unfinishedRestores(session.api, streams))
       .flatMap(({ name, kind, run }) => (kind === "blocked" ? [{ account, stream: name, run }] : []))
       .filter((one) => isInShard(one, shard)),

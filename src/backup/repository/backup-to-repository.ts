@@ -5,10 +5,10 @@ import { readSuspects } from "../../repository/reports/differences.ts";
 import { reportRepack } from "../../repository/reports/repacks.ts";
 import { ifWritable } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { writeRelease } from "../../repository/retention/releases.ts";
 import type { UnreleasedLoss } from "../../repository/retention/unreleased-losses.ts";
 import { Run } from "../../repository/runs/run.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { writeRelease } from "../../repository/snapshots/releases.ts";
 import { isInShard, type Shard } from "../../repository/snapshots/shard.ts";
 import type { Snapshot, StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { damagedPacks } from "../../repository/verify/verify-repository.ts";
@@ -41,6 +41,7 @@ import type { Repack } from "./repack-streams.ts";
 import { RestoreWatch } from "./restore-watch.ts";
 import { newTurns, type StreamInRun, storeAccount } from "./store-account.ts";
 import type { StoreContext } from "./store-context.ts";
+import { vanishedAtRestart } from "./vanished-at-restart.ts";
 
 export type { FailedAccount } from "./named-accounts.ts";
 export type { StreamInRun } from "./store-account.ts";
@@ -156,7 +157,11 @@ export async function backupToRepository(
   const { done, failedAccounts, accounts, present } = visited;
   await progress.settled();
   const gone = await restores.reallyGone([...done.flatMap((one) => one.vanished), ...visited.vanished]);
-  const vanished = await Array.fromAsync(gone, (last) => followed.ofVanished({ repository, run, now, signal }, last));
+  const { vanished, warnings } = await vanishedAtRestart(
+    repository,
+    await Array.fromAsync(gone, (last) => followed.ofVanished({ repository, run, now, signal }, last)),
+    { serverId: connection?.info?.server_id, now: now() },
+  );
   if (done.some(({ blocked }) => blocked.length > 0)) await restores.refresh();
   const postponed = [...restores.postponed.values()];
   const nowhere = missingStreams(
@@ -174,7 +179,7 @@ export async function backupToRepository(
   const { deletedCopies } = restores;
   for (const { account, stream, takenAt } of deletedCopies)
     await writeRelease(repository, { account, stream, until: takenAt });
-  const ofRest = { known: run.known, vanished, deletedCopies, failedAccounts, started: shared.started };
+  const ofRest = { known: run.known, vanished, warnings, deletedCopies, failedAccounts, started: shared.started };
   const { repack, packs, results, known } = await repackInRun(shared, {
     accounts: ofRun,
     present,
@@ -229,6 +234,7 @@ function contentOf(run: {
   readonly results: readonly StreamInRun[];
   readonly known: ReadonlyMap<string, StreamEntry>;
   readonly vanished: readonly StreamEntry[];
+  readonly warnings: readonly Unexpected[];
   readonly deletedCopies: readonly StreamEntry[];
   readonly failedAccounts: readonly FailedAccount[];
   /** RFC 3339. */
@@ -240,7 +246,7 @@ function contentOf(run: {
   const unexpected: Unexpected[] = failedAccounts.map(({ account, error }) => {
     return { account, stream: "*", code: "failed", text: error.message };
   });
-  unexpected.push(...vanishedSince(vanished));
+  unexpected.push(...vanishedSince(vanished), ...run.warnings);
   for (const entry of vanished) entries.set(keyOf(entry), { ...entry, vanishedAt: entry.vanishedAt ?? started });
   for (const result of results) {
     const { account, stream } = result;

@@ -1,14 +1,13 @@
-import { isBucketName } from "../../archive/read/bucket-content.ts";
 import { ignoring } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { streamMatcher } from "../../repository/reports/targets.ts";
 import type { Unexpected } from "../../repository/snapshots/snapshot.ts";
-import type { EarlierStream, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { throwIfCancelled } from "../../system/context.ts";
 import { groupDigits } from "../../text/text.ts";
 import { compareStates } from "../loss/compare-states.ts";
+import { countKeys } from "../loss/count-keys.ts";
 import type { RunClock } from "../loss/evicted.ts";
-import { deletionsAfter, findMassDeletion, isUnusual } from "../loss/mass-deletion.ts";
 import type { CurrentStream } from "../loss/stream-change.ts";
 import type { StoreContext } from "./store-context.ts";
 
@@ -34,21 +33,19 @@ export function findLoss(
   return { code, text: `it lost ${count} messages of its last backup, which its limits do not explain` };
 }
 
-/** The mass deletion in a bucket that continues its last backup, unless the user expects its purges. Never throws, but for CANCELLED. */
-export async function findDeletedKeys(
-  context: Pick<StoreContext, "session" | "signal" | "expectPurges">,
+/** The same, but a bucket is asked whether only deleted keys have gone. Never throws, but for CANCELLED. */
+export async function findLossOfMessages(
+  context: RunClock & Pick<StoreContext, "session" | "signal" | "expectPurges">,
   known: StreamRecord,
-  { info, live, segments }: CurrentStream,
-): Promise<{ readonly loss: Loss; readonly deletion: EarlierStream["deletion"] } | undefined> {
-  if (!isBucketName(known.stream) || streamMatcher(context.expectPurges)(known)) return undefined;
-  if (segments && !isUnusual(deletionsAfter(segments, live, known.through), known)) return undefined;
-  // The backup itself is whole, so a failed look must not fail it.
-  const found = await findMassDeletion(context, context.session.api, known, info).catch((error: unknown) => {
-    throwIfCancelled(context);
-    return ignoring()(error);
-  });
-  if (!found) return undefined;
-  const things = known.stream.startsWith("OBJ_") ? "objects" : "keys";
-  const text = `${groupDigits(found.deleted)} of its ${groupDigits(found.of)} ${things} were deleted, far more than is usual for it`;
-  return { loss: { code: "messages-lost", text }, deletion: { keys: found.deleted, upTo: info.state.last_seq } };
+  stream: CurrentStream,
+): Promise<Loss | undefined> {
+  const loss = findLoss(known, stream, context);
+  if (!loss || !known.stream.startsWith("KV_")) return loss;
+  const count = await countKeys(context, context.session.api, known, { ...stream, isExact: true }).catch(
+    (error: unknown) => {
+      throwIfCancelled(context);
+      return ignoring()(error);
+    },
+  );
+  return findLoss(known, { ...stream, markers: count?.markers }, context);
 }

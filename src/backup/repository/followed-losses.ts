@@ -9,7 +9,7 @@ import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { EarlierStream, Segment } from "../../repository/snapshots/stream-record.ts";
 import { StreamReader } from "../../source/stream-reader.ts";
 import { compareEnd, otherStream } from "./continue-stream.ts";
-import { findLoss, type Loss } from "./find-loss.ts";
+import { findLossOfMessages, type Loss } from "./find-loss.ts";
 import { exactState, seeStream } from "./live-messages.ts";
 import { SegmentStore } from "./segment-store.ts";
 import type { StoreContext } from "./store-context.ts";
@@ -90,7 +90,7 @@ async function lossOf(
   const diverged = compared?.other ?? wasBehind ?? (isHidden ? end.reason : undefined);
   if (diverged !== undefined) return { followed, diverged };
   const exact = await exactState(session, seen, { known, now });
-  const lost = exact && findLoss(known, exact, context);
+  const lost = exact && (await findLossOfMessages(context, known, exact));
   return lost || seen.info.created !== known.created ? { followed, lost } : undefined;
 }
 

@@ -3,9 +3,12 @@ import { onlyPublishes } from "../../repository/restores/restore-records.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
 import { timeText } from "../../text/text.ts";
+import type { LossKind } from "../loss/compare-states.ts";
+import { lostAtRestart } from "../loss/lost-at-restart.ts";
 import type { CheckedBackup, LastBackup } from "./check-backup.ts";
 import { checkRestores, type SeenAfterRestore } from "./check-restores.ts";
-import { findDeletedKeys, findLoss, type Loss, newBranch } from "./find-loss.ts";
+import { findLossOfMessages, type Loss, newBranch } from "./find-loss.ts";
+import type { JudgedKeys } from "./judge-keys.ts";
 import type { StoreContext } from "./store-context.ts";
 
 /** What has happened to a stream since its last backup, and what follows for that backup. */
@@ -15,7 +18,9 @@ export interface History {
   /** The backups that the server contradicts. */
   readonly difference?: Difference | undefined;
   /** Set if the last backup is kept until it is released. */
-  readonly pinned?: Pick<EarlierStream, "isContinued" | "reason" | "restoredAt" | "deletion"> | undefined;
+  readonly pinned?: Pick<EarlierStream, "isContinued" | "reason" | "restoredAt" | "deletion" | "isRestart"> | undefined;
+  /** Set if an earlier backup is kept in its place. */
+  readonly start?: JudgedKeys["start"];
   /** For the new entry. */
   readonly beforeLosses: readonly string[];
 }
@@ -26,6 +31,7 @@ export interface JudgedStream extends SeenAfterRestore {
   readonly checked: CheckedBackup | undefined;
   /** A loss of messages that a follower has stored after the last backup. */
   readonly lostOfLog?: Loss | undefined;
+  readonly keys: JudgedKeys;
 }
 
 /**
@@ -55,7 +61,7 @@ export async function judgeHistory(
     return { ...plain, beforeLosses: plain.beforeLosses.filter(isOpen) };
   }
   // A stream that had vanished was reported already. That lasts if the restore brought back only a part of it.
-  const isStillLost = entry.vanishedAt !== null && plain.pinned !== undefined;
+  const isStillLost = entry.vanishedAt !== null && !entry.isRestart && plain.pinned !== undefined;
   const beforeLosses = [...(isStillLost ? [entry.takenAt] : []), ...(entry.beforeLosses ?? [])].filter(isOpen);
   if (!isSurprise && restore.action !== "merge") return { notes: [], beforeLosses };
   const hasOthers = checked?.kind === "diverged" || (checked?.kind === "differed" && checked.hasOtherMessages);
@@ -75,19 +81,26 @@ async function withoutRestores(
   { entry, record }: LastBackup,
   current: JudgedStream,
 ): Promise<History> {
-  const { checked, info } = current;
+  const { checked, info, keys } = current;
   const ofMessages =
     checked?.kind === "diverged"
       ? newBranch(record, info, checked.reason)
-      : (findLoss(record, current, context) ?? current.lostOfLog);
+      : ((await findLossOfMessages(context, record, current)) ?? current.lostOfLog);
+  const isOpen = (entry.vanishedAt !== null && !entry.isRestart) || context.restores.since(entry).length > 0;
+  const restart = { serverId: context.session.api.connection.info?.server_id, now: context.now() };
+  const warnings = ofMessages && !isOpen && lostAtRestart(record, { ...restart, kind: ofMessages.code as LossKind });
+  if (warnings) {
+    const pinned = { isContinued: false, reason: "a restart has emptied it", isRestart: true } as const;
+    return { notes: entry.isRestart ? [] : warnings, pinned, beforeLosses: entry.beforeLosses ?? [] };
+  }
   // A purge of the stream and deleted keys can come together, and an undo has to know of both.
-  const ofKeys = checked?.kind === "diverged" ? undefined : await findDeletedKeys(context, record, current);
-  const loss = ofMessages ?? ofKeys?.loss;
+  const loss = ofMessages ?? keys.loss;
+  const start = ofMessages ? undefined : keys.start;
   const notes: Loss[] = loss ? [loss] : [];
   let pinned: History["pinned"] = loss && {
     isContinued: loss.code === "messages-lost",
     reason: loss.text,
-    deletion: ofKeys?.deletion,
+    deletion: keys.deletion,
   };
   const difference = checked?.kind === "differed" ? checked.difference : undefined;
   if (checked?.kind === "differed") {
@@ -96,6 +109,6 @@ async function withoutRestores(
     // The server may be the one that is wrong.
     if (checked.hasOtherMessages) pinned = { isContinued: false, reason: text };
   }
-  const beforeLosses = [...(pinned ? [entry.takenAt] : []), ...(entry.beforeLosses ?? [])];
-  return { notes, difference, pinned, beforeLosses };
+  const beforeLosses = [...(pinned ? [start?.lastSeenAt ?? entry.takenAt] : []), ...(entry.beforeLosses ?? [])];
+  return { notes, difference, pinned, start, beforeLosses };
 }

@@ -97,7 +97,7 @@ export function missingStreams(
 /** Reports the streams that have vanished since the last backup. */
 export const vanishedSince = (vanished: readonly StreamEntry[]): readonly Unexpected[] =>
   vanished
-    .filter(({ vanishedAt }) => vanishedAt === null)
+    .filter(({ vanishedAt, isRestart }) => vanishedAt === null && !isRestart)
     .map(({ account, stream }) => {
       const text = "the stream is no longer in the account; its last backup is kept";
       return { account, stream, code: "vanished", text };

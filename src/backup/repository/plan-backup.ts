@@ -23,6 +23,7 @@ import { otherStream } from "./continue-stream.ts";
 import type { Loss } from "./find-loss.ts";
 import { readIntact } from "./intact-record.ts";
 import { judgeHistory } from "./judge-history.ts";
+import { judgeKeys } from "./judge-keys.ts";
 import { exactState } from "./live-messages.ts";
 import { type FailedAccount, missingStreams, type NamedSession, vanishedSince } from "./named-accounts.ts";
 import { RestoreWatch } from "./restore-watch.ts";
@@ -136,6 +137,14 @@ async function planStream(
       ...(exact ?? { info, live: span() }),
       checked: reason === undefined ? undefined : { kind: "diverged", reason },
       isContinued: reason === undefined && !disagrees,
+      keys:
+        reason === undefined && exact
+          ? await judgeKeys(
+              { ...context, session },
+              { entry: before, record: known },
+              { ...exact, through: state.last_seq },
+            )
+          : {},
     },
   );
   return { ...plan, notes: history?.notes };

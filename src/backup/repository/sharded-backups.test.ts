@@ -96,6 +96,7 @@ describe("backups in shards", () => {
       await api.request(`STREAM.CREATE.M${index}`, { name: `M${index}`, storage: "memory" });
     const list = await api.streams((name) => name === "M7");
     assert.deepEqual([list.streams.length, list.others?.length], [1, 259]);
+    await api.connection.request("M7", "an empty stream in memory has nothing to lose");
     await backUpShards(story, shardsOf(3));
     await api.deleteStream("M7");
     const found = (await backUpShards(story, shardsOf(3))).flatMap(({ snapshot }) => snapshot.unexpected);

@@ -1,4 +1,3 @@
-import { isBucketName } from "../../archive/read/bucket-content.ts";
 import type { StreamInfo, StreamState } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { isHeld as isHeldConsumer } from "../../jetstream/held-consumer.ts";
@@ -9,7 +8,6 @@ import { ifWritable } from "../../repository/reports/reports.ts";
 import { storedBytesOf, storeRecord } from "../../repository/snapshots/record-index.ts";
 import type { StreamEntry, Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { packsOfRecord, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
-import { habitOf } from "../loss/mass-deletion.ts";
 import { type CheckedBackup, checkBackup, type LastBackup } from "./check-backup.ts";
 import { compactSegments } from "./compact-segments.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
@@ -20,6 +18,7 @@ import { comparedInFull, overdue } from "./due-slice.ts";
 import type { JudgedBy } from "./followed-losses.ts";
 import { readIntact } from "./intact-record.ts";
 import { hasOpenLoss, judgeHistory } from "./judge-history.ts";
+import { judgeKeys } from "./judge-keys.ts";
 import { type SeenStream, seeStream } from "./live-messages.ts";
 import { mergeSegments } from "./merge-segments.ts";
 import type { StoreContext } from "./store-context.ts";
@@ -83,19 +82,21 @@ export async function storeStream(
       ? await storeChanges(context, first, { last, checked: early, isInDoubt })
       : await storeFirst(context, first);
   const { info, takenAt, live, through, exactThrough, marks } = stored;
-  const judged = { ...stored, checked, isContinued: how === "continued", lostOfLog: loss?.lost };
+  const keys = await judgeKeys(context, checked?.kind === "diverged" ? undefined : last, stored);
+  const judged = { ...stored, checked, keys, isContinued: how === "continued", lostOfLog: loss?.lost };
   const history = last && (await judgeHistory(context, last, judged));
   if (last && history === undefined) return undefined;
-  const { notes = [], difference, pinned, beforeLosses = before?.beforeLosses } = history ?? {};
+  const { notes = [], difference, pinned, start, beforeLosses = before?.beforeLosses } = history ?? {};
   if (difference) await ifWritable(markDifference(repository, difference));
   for (const { code, text } of notes) note(code, text);
   if (stored.incomplete) note("incomplete", stored.incomplete);
-  const earlier = [...(known?.before ?? [])];
+  const earlier = (known?.before ?? []).filter(({ isRestart }) => !(isRestart && pinned?.isRestart));
   if (pinned && before && known) {
     // The older losses name their own packs.
     const packs = intact.isWhole ? packsOfRecord({ ...known, before: [] }) : before.packs;
-    earlier.unshift({ record: before.record, packs, takenAt: known.takenAt, followed: loss?.followed, ...pinned });
-  }
+    const kept = start ?? { record: before.record, packs, takenAt: known.takenAt, followed: loss?.followed };
+    earlier.unshift({ ...kept, ...pinned });
+  } else if (keys.deletion && earlier[0]?.deletion) earlier[0] = { ...earlier[0], deletion: keys.deletion };
   const segments = await compactSegments(context, stored);
   const merged = await mergeSegments(context, { ...stored, segments }, known);
   const record: StreamRecord = {
@@ -116,7 +117,8 @@ export async function storeStream(
     segments: merged.segments,
     pages: known?.pages,
     before: earlier,
-    usualDeletions: isBucketName(name) && !pinned?.deletion ? habitOf(known, stored) : known?.usualDeletions,
+    keyLevel: keys.level,
+    serverId: info.config.storage === "memory" ? session.api.connection.info?.server_id : undefined,
   };
   const addedBytes = storedBytesOf(stored.segments.filter(({ pack }) => !context.run.isUsable(pack)));
   const written = await storeRecord(context.run, record, addedBytes);

@@ -3,11 +3,11 @@ import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { lastBackups } from "../../repository/retention/forget.ts";
-import { isReleased, readReleases, writeRelease } from "../../repository/retention/releases.ts";
 import { Run } from "../../repository/runs/run.ts";
 import { withAccountKeys } from "../../repository/sites/site-records.ts";
 import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import { storeRecord } from "../../repository/snapshots/record-index.ts";
+import { isReleased, readReleases, writeRelease } from "../../repository/snapshots/releases.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { isNamed as hasName } from "../../source/select-streams.ts";
 import { inParallel } from "../../system/in-parallel.ts";
@@ -114,7 +114,8 @@ export async function releaseStreams(
   await inParallel(plans, atOnce, async ({ entry, isGone, kept }) => {
     if (kept.length === 0) return;
     const { account, stream, takenAt } = entry;
-    if (isGone) await writeRelease(repository, { account, stream, until: takenAt });
+    const until = isGone ? takenAt : entry.beforeLosses?.[0];
+    if (until) await writeRelease(repository, { account, stream, until });
     const known = run.find(account, stream);
     if (known === undefined || known.takenAt > takenAt) return;
     if (isGone) entries.delete(keyOf(known));

@@ -7,13 +7,13 @@ import type { Catalogue, SnapshotName } from "../snapshots/catalogue.ts";
 import { retryIfForgotten } from "../snapshots/find-snapshot.ts";
 import { readLastBackups } from "../snapshots/last-backups.ts";
 import { keyOf, readableSnapshots, readUndamaged } from "../snapshots/latest-entries.ts";
+import { isReleased, readReleases } from "../snapshots/releases.ts";
 import type { Shard } from "../snapshots/shard.ts";
 import { newestCover, overlaps, ShardCover, shardKey } from "../snapshots/shard-cover.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
 import { isInFuture } from "../snapshots/times.ts";
 import { tryDelete } from "../store/deletions.ts";
 import { heldSnapshots } from "./holds.ts";
-import { isReleased, readReleases } from "./releases.ts";
 import { unreleasedLosses } from "./unreleased-losses.ts";
 import { noteUnwanted } from "./unwanted.ts";
 

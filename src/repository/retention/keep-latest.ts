@@ -1,9 +1,9 @@
 import type { Run } from "../runs/run.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { keyOf, latestEntries } from "../snapshots/latest-entries.ts";
+import { isReleased, readReleases } from "../snapshots/releases.ts";
 import { isInShard } from "../snapshots/shard.ts";
 import type { Snapshot, StreamEntry } from "../snapshots/snapshot.ts";
-import { isReleased, readReleases } from "./releases.ts";
 
 /**
  * Adds a copied or imported snapshot, and includes the entries that other streams had at its time. `latest` and the

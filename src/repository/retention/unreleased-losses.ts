@@ -22,10 +22,10 @@ export function unreleasedLosses(
   const since = restoresSince(restores);
   return entries.flatMap((entry) => {
     const { account, stream, takenAt, vanishedAt, beforeLosses = [] } = entry;
-    const all = vanishedAt === null ? beforeLosses : [takenAt, ...beforeLosses];
+    const all = vanishedAt === null || entry.isRestart ? beforeLosses : [takenAt, ...beforeLosses];
     const own = since(entry);
     const [newest, ...older] = all.filter((time) => !isUndone(own, { account, stream, takenAt: time }));
-    const isGone = vanishedAt !== null && own.every(({ isElsewhere }) => isElsewhere);
+    const isGone = vanishedAt !== null && !entry.isRestart && own.every(({ isElsewhere }) => isElsewhere);
     return newest === undefined ? [] : [{ account, stream, isGone, backups: [newest, ...older] }];
   });
 }

@@ -3,6 +3,7 @@ import { readAhead } from "../../system/in-parallel.ts";
 import { isWithheld } from "../store/store.ts";
 import type { Catalogue, SnapshotName } from "./catalogue.ts";
 import { retryIfForgotten } from "./find-snapshot.ts";
+import { withoutReleased } from "./releases.ts";
 import { isInShard, type Shard } from "./shard.ts";
 import { overlaps } from "./shard-cover.ts";
 import { lastShardRuns, newestRuns, type RunSearch } from "./shard-runs.ts";
@@ -21,6 +22,11 @@ export async function latestEntries(
 
 /** The readable ones among the last snapshots up to a time, oldest first. With shards, those of each shard. */
 export async function lastRuns(repository: Catalogue, search: RunSearch = {}): Promise<readonly Snapshot[]> {
+  const runs = await storedRuns(repository, search);
+  return search.until ? runs : await withoutReleased(repository, runs);
+}
+
+async function storedRuns(repository: Catalogue, search: RunSearch): Promise<readonly Snapshot[]> {
   const { until = endOfTime, isExact, read = (name: SnapshotName) => readUndamaged(repository, name) } = search;
   return await retryIfForgotten(async () => {
     const listed = await listUpTo(repository, until);

@@ -14,6 +14,8 @@ export interface StreamEntry {
   readonly takenAt: string;
   /** When the stream was found missing, or null if it exists. Its last backup is kept until it is released. */
   readonly vanishedAt: string | null;
+  /** It is in memory, and has vanished with a restart. That is no loss. */
+  readonly isRestart?: true | undefined;
   /** The `takenAt` of the last backup before each loss that is neither undone nor released. `forget` keeps their snapshots. */
   readonly beforeLosses?: readonly string[] | undefined;
   /** Undefined for imported backups, and for those of versions that did not compare. */
@@ -38,7 +40,7 @@ const losses = ["vanished", "created-anew", "went-back", "messages-lost"] as con
 export interface Unexpected {
   readonly account: string;
   readonly stream: string;
-  readonly code: (typeof losses)[number] | "consumers-missing" | "differed" | "incomplete" | "failed";
+  readonly code: (typeof losses)[number] | "consumers-missing" | "differed" | "incomplete" | "failed" | "restarted";
   readonly text: string;
 }
 
@@ -88,6 +90,8 @@ interface StoredSnapshot extends Omit<Snapshot, "id" | "shard" | "streams"> {
   readonly compared?: readonly (readonly [at: string | null, since: string, next: number] | null)[];
   /** The indexes of the streams that have `isSafety`. */
   readonly safety?: readonly number[] | undefined;
+  /** The same for `isRestart`. */
+  readonly restarted?: readonly number[] | undefined;
 }
 
 type StoredEntry = readonly [
@@ -108,6 +112,7 @@ export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot
   const index = new Map(packs.map((name, at) => [name, at]));
   const at = (pack: string): number => index.get(pack) as number;
   const safety = streams.flatMap(({ isSafety }, index) => (isSafety ? [index] : []));
+  const restarted = streams.flatMap(({ isRestart, vanishedAt }, index) => (isRestart && vanishedAt ? [index] : []));
   const stored: StoredSnapshot = {
     format: "relight-snapshot",
     formatVersion: 1,
@@ -115,6 +120,7 @@ export function encodeSnapshot({ id, shard: _shard, streams, ...rest }: Snapshot
     packs,
     compared: streams.map(({ compared }) => (compared ? [compared.at, compared.since, compared.next] : null)),
     safety: safety.length > 0 ? safety : undefined,
+    restarted: restarted.length > 0 ? restarted : undefined,
     streams: streams.map((one) => [
       one.account,
       one.stream,
@@ -138,7 +144,7 @@ const stumblingBlock = [["", "", ["a snapshot of a shard. Upgrade Relight", 0, 0
 
 export function decodeSnapshot(id: string, stored: unknown): Snapshot {
   const { ofShard = stored as StoredSnapshot } = stored as { readonly ofShard?: StoredSnapshot };
-  const { format: _format, formatVersion: _version, packs, streams, compared, safety, ...rest } = ofShard;
+  const { format: _format, formatVersion: _version, packs, streams, compared, safety, restarted, ...rest } = ofShard;
   const saved = new Set(safety ?? savedByOlderRelease(ofShard));
   const shard = shardOfId(id);
   const name = (at: number): string => packs[at] as string;
@@ -166,6 +172,7 @@ export function decodeSnapshot(id: string, stored: unknown): Snapshot {
         beforeLosses: before.length > 0 ? before : undefined,
         ...comparedOf(index),
         ...(saved.has(index) && { isSafety: true as const }),
+        ...(restarted?.includes(index) && { isRestart: true as const }),
       }),
     ),
   };

@@ -62,8 +62,10 @@ export interface StreamRecord {
   readonly exactThrough?: number | undefined;
   /** The next run recognises the stream by these last messages, because servers can reuse sequences after a crash. */
   readonly marks: readonly MessageMark[];
-  /** A bucket's habit, against which a mass deletion is measured. */
-  readonly usualDeletions?: UsualDeletions | undefined;
+  /** Of a bucket. A mass deletion is measured against it. */
+  readonly keyLevel?: KeyLevel | undefined;
+  /** Of a stream in memory: the server process that the backup was connected to. */
+  readonly serverId?: string | undefined;
   /** The last records before each loss or restore, newest first. They are kept until a person releases them. */
   readonly before: readonly EarlierStream[];
   /** Only in a followed state, never stored. */
@@ -80,11 +82,36 @@ interface FollowedPart {
   readonly missed: SequenceRanges;
 }
 
-/** The most keys or objects that were deleted between two backups lately, without being a loss. */
-export interface UsualDeletions {
-  readonly count: number;
-  /** RFC 3339. */
+/** How many keys or objects a bucket has, and usually has. Times are RFC 3339. */
+export interface KeyLevel {
+  readonly keys: number;
+  /** How many more subjects have only the marker of a deletion. */
+  readonly markers: number;
+  /** By how much both may be off, because a large bucket is not counted at each backup. */
+  readonly error: number;
+  /** The last sequence that the count covers. */
+  readonly through: number;
+  readonly usual: {
+    readonly keys: number;
+    /** The bucket was at that level from `since` until `seenAt`. */
+    readonly since: string;
+    readonly seenAt?: string | undefined;
+    /** It has fallen back to that level before, and nobody has undone that. */
+    readonly isLow?: true | undefined;
+  };
+  readonly fall?: KeyFall | undefined;
+}
+
+/** Deletions over one or more backups, between which the number of keys has not risen. */
+export interface KeyFall {
+  /** The last backup before it, and the keys that it has. */
+  readonly backup: { readonly record: PiecePlace; readonly takenAt: string };
+  readonly keys: number;
+  readonly deleted: number;
+  /** How many backups have found deletions, and when the last one did. */
+  readonly steps: number;
   readonly at: string;
+  readonly isReported?: true | undefined;
 }
 
 /** A list of segments that several records share. */
@@ -123,8 +150,15 @@ export interface EarlierStream {
   readonly restoredAt?: string | undefined;
   /** Set if the loss was found by a followed state: its chain, and its number in that. */
   readonly followed?: { readonly chain: string; readonly number: number } | undefined;
-  /** Set if the loss is a mass deletion of keys or objects: how many, and the last sequence that the next backup saw. */
-  readonly deletion?: { readonly keys: number; readonly upTo: number } | undefined;
+  /**
+   * Set if the loss is a mass deletion of keys or objects: how many, and the last sequence that the backup after it saw.
+   * `during`: the time of the last backup that was made while it went on.
+   */
+  readonly deletion?:
+    | { readonly keys: number; readonly upTo: number; readonly during?: string | undefined }
+    | undefined;
+  /** A restart has emptied this stream in memory. Only the newest of such records is kept. */
+  readonly isRestart?: true | undefined;
 }
 
 /** The backups before the losses that a stream's last backup still lists, newest first, with the times of that list. */

@@ -1,9 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import { compareStates, type LossKind } from "../../backup/loss/compare-states.ts";
-import { findMassDeletion } from "../../backup/loss/mass-deletion.ts";
+import type { KeyCount } from "../../backup/loss/count-keys.ts";
 import { exactState } from "../../backup/repository/live-messages.ts";
-import { ignoring } from "../../errors.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
@@ -25,7 +24,7 @@ import {
   readRestores,
   restoresSince,
 } from "../../repository/restores/restore-records.ts";
-import { exactEntries, keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
+import { exactEntries, keyOf, readUndamaged, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import {
@@ -38,6 +37,7 @@ import { currentDate } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { stateOfNote } from "../journal/repository-journal.ts";
 import { findLed, reportedConsumers } from "../swap/find-led.ts";
+import { backupsBetween, countLiveKeys, deletionSince } from "./deleted-keys.ts";
 import { isOvertaken, type LaterStream, laterIn, lossBetween } from "./loss-between.ts";
 import { LossesInLog, type Span } from "./losses-in-log.ts";
 
@@ -183,7 +183,11 @@ export class Accidents {
     if (note && !(await isRepaired(this.#repository, note, info)))
       return [accident("unfinished", last, note.backups.map(stateOfNote))];
     const latest = await this.#sinceBackup(last, info, false);
-    const found = [...(latest ? [latest] : []), ...(await this.#reported(last, followed))];
+    // A deletion that has gone on since a backup reported it is one accident.
+    const isPartOfLatest = (one: FoundAccident): boolean =>
+      !!latest?.deleted && !!one.deleted && isSameStart(one, latest);
+    const reported = (await this.#reported(last, followed)).filter((one) => !isPartOfLatest(one));
+    const found = [...(latest ? [latest] : []), ...reported];
     // Somebody has asked for the losses that a killed merge was undoing, so they come back with the last one.
     const ended = [note, this.#repaired.get(keyOf(last))];
     const count = found.findLastIndex((one) => ended.some((merge) => merge && isNoted(one, merge))) + 1;
@@ -201,17 +205,29 @@ export class Accidents {
     const known = await this.#repository.readRecord(last.record);
     const isQueue = removesAcknowledged(info.config);
     const restored = this.#restores.findLast((one) => keyOf(one) === keyOf(last));
-    const later = await this.#look(last, known, info);
+    // A follower has the deletions too, so they are counted from the backup that it builds on.
+    const base = isBucketName(last.stream) ? await this.#snapshotOf(last) : undefined;
+    const count = base && (await countLiveKeys(this.#session.api, base.record, info));
+    const markers = () => (last.stream.startsWith("KV_") ? count?.markers : undefined);
+    const later = { ...(await this.#look(last, known, info)), markers };
     // After an append, the stream still lacks the old sequences.
     const isAppended = restored?.action === "append" && isUndone(this.#since(last), last);
     const kind =
       (isAppended ? undefined : lossBetween(known, later, evenSmall)) ?? (restored && lossSince(restored, last, later));
-    const keys = await this.#deletedKeys(last, known, info, kind);
-    if (kind || keys) {
-      const base = keys && last.record.followed ? [{ entry: (await this.#snapshotOf(last)).entry }] : [];
-      const states = inTimeOrder([...base, ...(await this.#lastStates(last))]);
-      return withDeletion(accident(kind ?? "messages-lost", base[0]?.entry ?? last, states), keys);
+    const mayHaveDeletions = base && count && (!kind || kind === "messages-lost") && !isUndone(this.#since(last), last);
+    const keys = mayHaveDeletions && (await this.#deletedKeys(last, base, count, evenSmall));
+    if (keys) {
+      const during = keys.start === base.entry ? [] : await backupsBetween(this.#repository, keys.start, last.takenAt);
+      const states = inTimeOrder([
+        { entry: keys.start },
+        ...during,
+        { entry: base.entry },
+        ...(await this.#lastStates(last)),
+      ]);
+      const found = accident("messages-lost", keys.start, states);
+      return withDeletion(found, { keys: keys.deleted, upTo: info.state.last_seq });
     }
+    if (kind) return accident(kind, last, await this.#lastStates(last));
     if (!last.record.followed || !(isQueue || evenSmall) || (restored?.at ?? "") > last.record.followed.since)
       return undefined;
     // The follower has gone on after such a loss, so its last state does not show it.
@@ -229,20 +245,27 @@ export class Accidents {
     return { info: exact?.info ?? info, live: exact?.live, consumers, at: now(), isRestored };
   }
 
-  /** A follower has the deletions too, so they are counted from the backup that it builds on. */
-  async #deletedKeys(
-    last: StreamEntry,
-    known: StreamRecord,
-    info: StreamInfo,
-    loss: LossKind | undefined,
-  ): Promise<EarlierStream["deletion"]> {
-    if (!isBucketName(last.stream) || (loss && loss !== "messages-lost") || isUndone(this.#since(last), last))
-      return undefined;
-    const record = last.record.followed ? (await this.#snapshotOf(last)).record : known;
-    const found = await findMassDeletion({}, this.#session.api, record, info).catch(
-      ignoring("STREAM_NOT_FOUND", "SNAPSHOT_UNSUPPORTED"),
+  /** A mass deletion that goes on after the last backup, with the last backup before its beginning. */
+  async #deletedKeys(last: StreamEntry, base: Pick<Span, "entry" | "record">, count: KeyCount, isNamed: boolean) {
+    const { entry, record } = base;
+    // An undo since that backup has ended the fall that it saw.
+    const { keyLevel } = record;
+    const isOver = keyLevel && this.#since(last).length > 0;
+    const found = deletionSince(
+      { entry, record: isOver ? { ...record, keyLevel: { ...keyLevel, fall: undefined } } : record },
+      count,
+      isNamed,
     );
-    return found && { keys: found.deleted, upTo: info.state.last_seq };
+    if (!found) return undefined;
+    const { record: place, takenAt } = found.backup;
+    const isReleased = found.isReported && !last.beforeLosses?.length;
+    // Retention may have deleted that backup.
+    const first =
+      takenAt !== entry.takenAt && !isReleased && (await this.#repository.readRecord(place).catch(unlessUnreadable));
+    const start = first
+      ? { ...entry, record: place, takenAt, messages: first.live.count, lastSequence: first.through }
+      : entry;
+    return { deleted: found.deleted, start };
   }
 
   /** The backup that a followed state builds on. */
@@ -306,8 +329,11 @@ export class Accidents {
         const small = kind === "messages-lost" && at === 0 ? await this.#log.statesBefore(span) : [];
         const isEnd = end?.record.pack === entry.record.pack && end.record.offset === entry.record.offset;
         const states = [entry, ...small.filter((one) => one.takenAt !== end?.takenAt), ...(isEnd ? [end] : [])];
+        const deletion = before[at]?.deletion;
+        const during = deletion?.during ? await backupsBetween(this.#repository, entry, deletion.during) : [];
         const sources = states.map((one) => ({ entry: one }));
-        found.push(withDeletion(accident(kind, states.at(-1) ?? entry, sources), before[at]?.deletion));
+        const all = during.length > 0 ? inTimeOrder([...sources, ...during]) : sources;
+        found.push(withDeletion(accident(kind, states.at(-1) ?? entry, all), deletion));
       }
       laterCreated = known.created;
     }
@@ -355,6 +381,9 @@ function isNoted({ backup, states }: FoundAccident, { backups, saved }: MergeNot
   const times = noted.map(({ takenAt }) => takenAt);
   return noted.some(isSame) || (times.some((time) => time <= backup) && times.some((time) => time >= backup));
 }
+
+const isSameStart = ({ states: [one] }: FoundAccident, { states: [other] }: FoundAccident): boolean =>
+  isDeepStrictEqual(one?.entry.record, other?.entry.record);
 
 /** Each state once, oldest first. Pure. */
 export function inTimeOrder(states: readonly StreamState[]): readonly StreamState[] {

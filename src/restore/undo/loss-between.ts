@@ -1,4 +1,5 @@
 import { compareStates, type LossKind } from "../../backup/loss/compare-states.ts";
+import { deletionsAfter, type Markers, markersOf } from "../../backup/loss/stream-change.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
@@ -17,17 +18,17 @@ export interface LaterStream {
   readonly at: string;
   /** A restore has made it, which can give it a new creation time. */
   readonly isRestored: boolean;
+  /** Of a key-value bucket. `since`: the last sequence of the backup that it is compared with. */
+  readonly markers?: ((since: number) => Markers | undefined) | undefined;
 }
 
 /** A stream as a backup has it. Pure. */
-export const laterIn = ({ config, created, state, live, consumers, takenAt }: StreamRecord): LaterStream => ({
-  info: { config, created, state },
-  live,
-  consumers,
-  isEarly: true,
-  at: takenAt,
-  isRestored: false,
-});
+export function laterIn(record: StreamRecord): LaterStream {
+  const { stream, config, created, state, live, segments, consumers, takenAt } = record;
+  const markers = (since: number): Markers | undefined =>
+    stream.startsWith("KV_") ? { all: markersOf(record), fresh: deletionsAfter(segments, live, since) } : undefined;
+  return { info: { config, created, state }, live, consumers, isEarly: true, at: takenAt, isRestored: false, markers };
+}
 
 /**
  * Whether messages left a queue after a backup had read its consumers. Only a later look shows whether those got them.
@@ -46,7 +47,7 @@ export function lossBetween(known: StreamRecord, later: LaterStream, evenSmall =
   const hasOldMessages = state.messages > 0 && Date.parse(state.first_ts) <= Date.parse(known.state.last_ts);
   if (known.live.count === 0 && known.consumers.length === 0) return undefined;
   const messages = live && {
-    stream: { info, live },
+    stream: { info, live, markers: later.markers?.(known.through) },
     times: { now: () => at },
     evenSmall,
     wereConsumed: (gone: SequenceRanges, unseen: number) => consumersExplain(known, { ...later, live }, gone, unseen),

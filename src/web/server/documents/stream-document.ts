@@ -36,6 +36,7 @@ const kinds: Readonly<Record<Unexpected["code"], StreamEvent["kind"]>> = {
   "consumers-missing": "failed",
   differed: "differed",
   incomplete: "failed",
+  restarted: "went-back",
 };
 
 /** Pure. */

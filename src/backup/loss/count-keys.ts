@@ -1,0 +1,96 @@
+import { bucketKind } from "../../archive/read/bucket-content.ts";
+import { headerFields, isKeyMarker } from "../../formats/header-block.ts";
+import { subjectText } from "../../formats/subjects/subject-text.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { CaptureSink } from "../../jetstream/capture/capture-sink.ts";
+import { captureHeaders } from "../../jetstream/capture/capture-stream.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { Context } from "../../system/context.ts";
+import { type CurrentStream, deletionsAfter, type Markers, markersOf } from "./stream-change.ts";
+
+/** The keys or objects of a bucket at one moment. */
+export interface KeyCount {
+  readonly keys: number;
+  readonly markers: Markers;
+  /** At most how many of them clients have deleted since the last backup. */
+  readonly deletions: number;
+  /** By how many keys the count may be off. 0: the server was asked. */
+  readonly error: number;
+}
+
+/** A larger bucket is read only once its count may be off by this share, so that a backup costs what has changed. */
+const [smallMessages, mostError] = [2_000, 0.05];
+
+/** Whether its keys are counted. A mirror only follows its origin. Pure. */
+export const hasKeys = ({ config }: Pick<StreamInfo, "config">): boolean =>
+  !config.mirror && bucketKind(config) !== undefined;
+
+/**
+ * Counts the keys of a bucket that continues `known`. Without `segments`, or with `isExact`, it always asks the server.
+ * Throws what reading a stream throws.
+ */
+export async function countKeys(
+  context: Context,
+  api: JetStreamApi,
+  known: StreamRecord | undefined,
+  { info, live, segments, isExact }: Pick<CurrentStream, "info" | "segments"> & Partial<CurrentStream> & Exactness,
+): Promise<KeyCount> {
+  const { config, state } = info;
+  const [since, subjects, before] = [known?.through ?? 0, state.num_subjects ?? 0, known ? markersOf(known) : 0];
+  const fresh = segments && live && deletionsAfter(segments, live, since);
+  if (bucketKind(config) === "objects") {
+    const keys = await countObjects(api, config.name);
+    // An object has a subject for its chunks, and one for its description. A deleted one keeps the second.
+    const all = Math.max(0, subjects - 2 * keys);
+    return { keys, markers: { all, fresh: fresh ?? 0 }, deletions: fresh ?? Math.max(0, all - before), error: 0 };
+  }
+  if (fresh !== undefined && !isExact) {
+    // A new value or a limit may have removed an old marker.
+    const changed = state.last_seq - since + Math.max(0, (known?.state.num_subjects ?? 0) - subjects);
+    const error = (known?.keyLevel?.error ?? before) + fresh + Math.min(before, changed);
+    const all = Math.min(subjects, before + fresh);
+    const estimate = { keys: subjects - all, markers: { all, fresh }, deletions: fresh, error };
+    if (error === 0 || (state.messages > smallMessages && error < mostError * estimate.keys)) return estimate;
+  }
+  const found = [...(await readMarkers(context, api, info)).values()];
+  const recent = found.filter(({ sequence }) => sequence > since);
+  return {
+    keys: Math.max(0, subjects - found.length),
+    markers: { all: found.length, fresh: recent.length },
+    deletions: recent.filter(({ isOfClient }) => isOfClient).length,
+    error: 0,
+  };
+}
+
+interface Exactness {
+  readonly isExact?: boolean | undefined;
+}
+
+async function countObjects(api: JetStreamApi, stream: string): Promise<number> {
+  // An offset behind the last subject leaves only their number.
+  const request = { subjects_filter: `$O.${stream.slice("OBJ_".length)}.C.>`, offset: 2 ** 30 };
+  const { total = 0 } = await api.request<{ readonly total?: number }>(`STREAM.INFO.${stream}`, request);
+  return total;
+}
+
+interface Marker {
+  readonly sequence: number;
+  /** Otherwise the server has written it, for a key that has expired. */
+  readonly isOfClient: boolean;
+}
+
+/** The subjects whose last message marks a deletion. It reads the headers of the whole bucket. */
+async function readMarkers({ signal }: Context, api: JetStreamApi, info: StreamInfo): Promise<Map<string, Marker>> {
+  const markers = new Map<string, Marker>();
+  const take: CaptureSink["take"] = (sequence, _time, subject, headers) => {
+    const fields = headerFields(headers);
+    const isOfClient = fields.some(({ name }) => name === "KV-Operation");
+    if (isKeyMarker(fields)) markers.set(subjectText(subject), { sequence, isOfClient });
+    else markers.delete(subjectText(subject));
+  };
+  const sink = { take, room: async () => {} };
+  const { messages, last_seq: through } = info.state;
+  if (messages > 0) await captureHeaders(api, info, { sink, signal, through, inboxPrefix: api.inboxPrefix });
+  return markers;
+}

@@ -1,0 +1,98 @@
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { KeyFall, KeyLevel, StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { dayMs, hourMs } from "../../time/duration.ts";
+import type { KeyCount } from "./count-keys.ts";
+import { markersOf } from "./stream-change.ts";
+
+/** Keys or objects that clients have deleted in bulk. */
+export interface MassDeletion {
+  readonly deleted: number;
+  /** How many there were. */
+  readonly of: number;
+  /** The last backup before the first of them went. */
+  readonly backup: KeyFall["backup"];
+  /** An earlier backup has reported its beginning. */
+  readonly isReported: boolean;
+}
+
+/** A mass deletion takes so many of the usual keys, and this share of them between two backups or over several. */
+const least = { keys: 10, atOnce: 0.2, inSteps: 0.5 };
+/** A fall has ended after this time without another deletion. */
+const pauseMs = hourMs;
+/** Longer than a month, so that the level after a monthly clean-up stays usual. */
+const rememberedMs = 35 * dayMs;
+
+/** The backup that a bucket is compared with. */
+export interface LastLevel {
+  readonly level: KeyLevel;
+  readonly backup: Pick<StreamEntry, "record" | "takenAt">;
+}
+
+export interface Counted extends KeyCount {
+  readonly through: number;
+  /** RFC 3339. */
+  readonly at: string;
+}
+
+/** The level of a bucket without a history. Pure. */
+export const firstLevel = ({ keys, markers, error, through, at }: Counted): KeyLevel => ({
+  keys,
+  markers: markers.all,
+  error,
+  through,
+  usual: { keys, since: at },
+});
+
+/** The level at a backup, which an earlier release may have made without one. Pure. */
+export function levelOf(record: StreamRecord): KeyLevel {
+  const { keyLevel, state, through, takenAt } = record;
+  if (keyLevel) return keyLevel;
+  const markers = Math.min(state.num_subjects ?? 0, markersOf(record));
+  const keys = (state.num_subjects ?? 0) - markers;
+  const own = record.stream.startsWith("OBJ_") ? Math.floor(keys / 2) : keys;
+  return { keys: own, markers, error: markers, through, usual: { keys: own, since: takenAt } };
+}
+
+/**
+ * Follows the number of a bucket's keys, and says whether clients have taken it far below its usual level. That is the
+ * level at which the bucket has stayed, or the lowest one that it has come back from. Pure.
+ */
+export function nextLevel(last: LastLevel, now: Counted): { level: KeyLevel; deletion?: MassDeletion } {
+  const { keys, at } = now;
+  const before = last.level;
+  const goesOn = before.fall && keys <= before.keys && msBetween(before.fall.at, last.backup.takenAt) < pauseMs;
+  const earlier = goesOn ? before.fall : undefined;
+  const usual = earlier ? before.usual : usualAt(last, at);
+  const step = Math.min(before.keys - keys, now.deletions);
+  const level = { ...firstLevel(now), usual, fall: earlier };
+  if (step <= 0) return { level };
+
+  const { record, takenAt } = last.backup;
+  const begun = earlier ?? { keys: before.keys, deleted: 0, steps: 0, backup: { record, takenAt } };
+  const fall = { ...begun, deleted: begun.deleted + step, steps: begun.steps + 1, at };
+  const isBelow = (from: number, deleted: number, share: number): boolean =>
+    Math.min(deleted, Math.min(from, usual.keys) - keys) >= Math.max(least.keys, share * Math.min(from, usual.keys));
+  const isReported = earlier?.isReported === true;
+  // A single deletion after a sudden accident is the application's. After a slow one, it is the accident's tail.
+  const isMass = isReported
+    ? begun.steps > 1 || step >= least.keys
+    : isBelow(before.keys, step, least.atOnce) || isBelow(fall.keys, fall.deleted, least.inSteps);
+  if (!isMass) return { level: { ...level, fall: isReported ? earlier : fall } };
+  const deletion = { deleted: fall.deleted, of: fall.keys, backup: fall.backup, isReported };
+  return { level: { ...level, fall: { ...fall, isReported: true } }, deletion };
+}
+
+/** The usual level, once the bucket is no longer falling. */
+function usualAt({ level: { keys, usual, fall }, backup }: LastLevel, now: string): KeyLevel["usual"] {
+  if (keys <= usual.keys * (1 + least.atOnce)) {
+    const isLow = (fall !== undefined && keys <= fall.keys * (1 - least.atOnce)) || undefined;
+    const since = isLow || keys < usual.keys * (1 - least.atOnce) ? backup.takenAt : usual.since;
+    return { keys: Math.min(keys, usual.keys), since, seenAt: backup.takenAt, isLow: isLow ?? usual.isLow };
+  }
+  // More keys are a burst, until they have stayed for as long as the level before them, or for a day.
+  const { since, seenAt = since } = usual;
+  const burstMs = usual.isLow ? rememberedMs : Math.min(dayMs, msBetween(since, seenAt));
+  return msBetween(seenAt, now) > burstMs ? { keys, since: seenAt, seenAt: backup.takenAt } : usual;
+}
+
+const msBetween = (from: string, to: string): number => Date.parse(to) - Date.parse(from);

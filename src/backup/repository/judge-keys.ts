@@ -1,0 +1,84 @@
+import { ignoring } from "../../errors.ts";
+import { streamMatcher } from "../../repository/reports/targets.ts";
+import { unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
+import { type EarlierStream, type KeyLevel, packsOfRecord } from "../../repository/snapshots/stream-record.ts";
+import { throwIfCancelled } from "../../system/context.ts";
+import { groupDigits } from "../../text/text.ts";
+import { countKeys, hasKeys } from "../loss/count-keys.ts";
+import { firstLevel, levelOf, type MassDeletion, nextLevel } from "../loss/key-level.ts";
+import type { CurrentStream } from "../loss/stream-change.ts";
+import type { LastBackup } from "./check-backup.ts";
+import type { Loss } from "./find-loss.ts";
+import type { StoreContext } from "./store-context.ts";
+
+/** What a backup finds about the keys or objects of a bucket. */
+export interface JudgedKeys {
+  readonly level?: KeyLevel | undefined;
+  /** For the backup that is kept until a mass deletion is undone. */
+  readonly deletion?: EarlierStream["deletion"];
+  /** Set unless an earlier backup has reported the beginning of that deletion. */
+  readonly loss?: Loss | undefined;
+  /** The backup before the deletion, if that is not the last one. */
+  readonly start?: KeptBackup | undefined;
+}
+
+export interface KeptBackup extends Pick<EarlierStream, "record" | "packs" | "takenAt"> {
+  /** The time that snapshots have for it, which is later if the bucket stayed unchanged. */
+  readonly lastSeenAt: string;
+}
+
+/** A dry run has no `run`. */
+type Context = Pick<StoreContext, "session" | "repository" | "signal" | "expectPurges" | "now" | "restores"> &
+  Partial<Pick<StoreContext, "run">>;
+
+/** `last`: the backup that the bucket continues. Throws CANCELLED and the store's errors. */
+export async function judgeKeys(
+  context: Context,
+  last: LastBackup | undefined,
+  current: CurrentStream & { readonly through: number },
+): Promise<JudgedKeys> {
+  const { info, through } = current;
+  if (!hasKeys(info)) return {};
+  // The backup itself is whole, so a failed count must not fail it. The next one counts from the same level.
+  const count = await countKeys(context, context.session.api, last?.record, current).catch((error: unknown) => {
+    throwIfCancelled(context);
+    return ignoring()(error);
+  });
+  if (!count) return { level: last?.record.keyLevel };
+  const now = { ...count, through, at: context.now() };
+  if (!last || streamMatcher(context.expectPurges)(last.record)) return { level: firstLevel(now) };
+  const before = levelOf(last.record);
+  // An undo shows that the fall was an accident, and no level to remember.
+  const isUndone = context.restores.since(last.entry).length > 0;
+  const { level, deletion } = nextLevel(
+    { level: isUndone ? { ...before, fall: undefined } : before, backup: last.entry },
+    now,
+  );
+  if (!deletion) return { level: isUndone ? firstLevel(now) : level };
+  const isInSteps = deletion.backup.takenAt !== last.entry.takenAt;
+  const found = {
+    keys: deletion.deleted,
+    upTo: info.state.last_seq,
+    during: isInSteps ? last.entry.takenAt : undefined,
+  };
+  if (deletion.isReported) return { level, deletion: found };
+  const things = info.config.name.startsWith("OBJ_") ? "objects" : "keys";
+  const text = `${groupDigits(deletion.deleted)} of its ${groupDigits(deletion.of)} ${things} were deleted, far more than is usual for it`;
+  const start = isInSteps ? await keptBackup(context, last, deletion) : undefined;
+  return { level, deletion: found, loss: { code: "messages-lost", text }, start };
+}
+
+/** Undefined if retention has deleted that backup, or if another loss lies after it. */
+async function keptBackup(
+  { repository, run }: Context,
+  last: LastBackup,
+  { backup }: MassDeletion,
+): Promise<KeptBackup | undefined> {
+  const record = await repository.readRecord(backup.record).catch(unlessUnreadable);
+  if (!record || !run || last.record.before.some(({ takenAt }) => takenAt >= record.takenAt)) return undefined;
+  const packs = packsOfRecord({ ...record, before: [] });
+  const needed = new Set([backup.record.pack, ...packs]);
+  const usable = await run.findUsable(needed);
+  if (![...needed].every((pack) => usable.has(pack))) return undefined;
+  return { record: backup.record, packs, takenAt: record.takenAt, lastSeenAt: backup.takenAt };
+}

@@ -1,0 +1,60 @@
+import { randomBytes } from "node:crypto";
+import { isRelightError } from "../../errors.ts";
+import { readAhead } from "../../system/in-parallel.ts";
+import { withoutWithdrawn } from "../store/deletions.ts";
+import { listOwn } from "../store/object-names.ts";
+import { isWithheld } from "../store/store.ts";
+import type { Catalogue } from "./catalogue.ts";
+import type { Snapshot, StreamEntry } from "./snapshot.ts";
+
+/** A person no longer needs the backups before the losses of a stream. */
+export interface Release {
+  readonly account: string;
+  readonly stream: string;
+  /** The release covers backups up to this time (RFC 3339), and not a later stream of the same name. */
+  readonly until: string;
+}
+
+const prefix = "snapshots/release-";
+
+/** List the snapshots first: that finds the times which a wrong clock gave. */
+export async function readReleases(catalogue: Catalogue): Promise<readonly Release[]> {
+  const read = async ({ name }: { readonly name: string }): Promise<Release | []> => {
+    try {
+      const release = (await catalogue.readNote(name)) as Release;
+      return { ...release, until: catalogue.timeline?.corrections.ofTime(release.until) ?? release.until };
+    } catch (error) {
+      // A release that cannot be read only keeps a backup for longer.
+      if (isRelightError(error, "REPOSITORY_DAMAGED", "OBJECT_MISSING") || isWithheld(error)) return [];
+      throw error;
+    }
+  };
+  return (await Array.fromAsync(readAhead(withoutWithdrawn(await listOwn(catalogue.store, prefix)), 16, read))).flat();
+}
+
+export async function writeRelease(catalogue: Catalogue, release: Release): Promise<void> {
+  await catalogue.writeNote(`${prefix}${randomBytes(8).toString("hex")}`, release);
+}
+
+export const isReleased = (releases: readonly Release[], { account, stream, takenAt }: StreamEntry): boolean =>
+  releases.some((one) => one.account === account && one.stream === stream && takenAt <= one.until);
+
+/**
+ * A backup that runs beside a release repeats the losses that it knew at its start. So a release counts whichever
+ * snapshot is the last. It asks the store only if a loss is open. Throws the store's errors.
+ */
+export async function withoutReleased(
+  catalogue: Catalogue,
+  snapshots: readonly Snapshot[],
+): Promise<readonly Snapshot[]> {
+  const hasLoss = ({ vanishedAt, beforeLosses }: StreamEntry): boolean => vanishedAt !== null || !!beforeLosses;
+  const releases = snapshots.some(({ streams }) => streams.some(hasLoss)) ? await readReleases(catalogue) : [];
+  if (releases.length === 0) return snapshots;
+  const openOf = (entry: StreamEntry): StreamEntry | [] => {
+    if (!hasLoss(entry)) return entry;
+    if (entry.vanishedAt !== null && isReleased(releases, entry)) return [];
+    const open = entry.beforeLosses?.filter((takenAt) => !isReleased(releases, { ...entry, takenAt }));
+    return { ...entry, beforeLosses: open?.length ? open : undefined };
+  };
+  return snapshots.map((snapshot) => ({ ...snapshot, streams: snapshot.streams.flatMap(openOf) }));
+}

@@ -1,0 +1,69 @@
+import { countKeys, hasKeys, type KeyCount } from "../../backup/loss/count-keys.ts";
+import { levelOf, type MassDeletion, nextLevel } from "../../backup/loss/key-level.ts";
+import { ignoring } from "../../errors.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { placeOf } from "../../repository/packs/pack-writer.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
+import { isInShard } from "../../repository/snapshots/shard.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { StreamState } from "../../source/stream-state.ts";
+import { currentDate } from "../../system/context.ts";
+
+/** The keys of a live bucket. Undefined for other streams, and if nothing has changed. Throws what reading throws. */
+export async function countLiveKeys(
+  api: JetStreamApi,
+  known: StreamRecord,
+  info: StreamInfo,
+): Promise<KeyCount | undefined> {
+  const isUnchanged = info.state.last_seq === known.through && info.state.messages === known.live.count;
+  if (!hasKeys(info) || isUnchanged) return undefined;
+  return await countKeys({}, api, known, { info }).catch(ignoring("STREAM_NOT_FOUND", "SNAPSHOT_UNSUPPORTED"));
+}
+
+/**
+ * The mass deletion that the next backup would find. `isNamed`: somebody has named the bucket, so the end of a burst
+ * counts too, and so do all of a few keys. Pure.
+ */
+export function deletionSince(
+  { entry: backup, record }: { readonly entry: StreamEntry; readonly record: StreamRecord },
+  count: KeyCount,
+  isNamed: boolean,
+): MassDeletion | undefined {
+  const level = levelOf(record);
+  const usual = isNamed ? { keys: level.keys, since: backup.takenAt } : level.usual;
+  const now = { ...count, through: record.through, at: currentDate().toISOString() };
+  const { deletion } = nextLevel({ level: { ...level, usual }, backup }, now);
+  const deleted = Math.min(level.keys, count.deletions);
+  const isEmptied = isNamed && count.keys === 0 && deleted >= 3;
+  return deletion ?? (isEmptied ? { deleted, of: level.keys, backup, isReported: false } : undefined);
+}
+
+/** An undo reads each of them whole. */
+const mostBetween = 8;
+
+/**
+ * Some backups of a bucket from the time of a slow deletion, oldest first. Only they have the keys that came meanwhile.
+ * Throws the store's errors.
+ */
+export async function backupsBetween(
+  repository: Repository,
+  start: StreamEntry,
+  until: string,
+): Promise<StreamState[]> {
+  const later = (await repository.snapshots()).filter(
+    ({ time, shard }) => time.toISOString() > start.takenAt && isInShard(start, shard),
+  );
+  // A snapshot is dated after the backups in it.
+  const count = later.findIndex(({ time }) => time.toISOString() >= until) + 1 || later.length;
+  const step = Math.ceil(count / mostBetween);
+  const found = new Map<string, StreamState>();
+  for (const name of later.slice(0, count).filter((_, at) => (count - 1 - at) % step === 0)) {
+    const entry = (await readUndamaged(repository, name))?.streams.find((one) => keyOf(one) === keyOf(start));
+    if (entry && entry.takenAt <= until) found.set(placeOf(entry.record), { entry });
+  }
+  found.delete(placeOf(start.record));
+  return [...found.values()];
+}
