@@ -12,7 +12,7 @@ import type { Clock } from "../system/clock.ts";
 import { type Context, clockOf } from "../system/context.ts";
 import { agentLogins } from "./agent-logins.ts";
 import { clusterWords } from "./agent-whereabouts.ts";
-import { type AlarmedThing, thingsWithDisks } from "./emptied-servers.ts";
+import { type AlarmedThing, settledLosses, thingsWithDisks } from "./emptied-servers.ts";
 import type { JobContext } from "./job-context.ts";
 
 /** Every probe asks every server for every stream. */
@@ -21,7 +21,7 @@ const retryMs = 30_000;
 /** How often the repository gets what is remembered of the cluster. */
 const shareEveryMs = 5 * 60_000;
 
-type WatchContext = Pick<JobContext, "settings" | "repository" | "tool" | "report" | "signal" | "clock">;
+type WatchContext = Pick<JobContext, "settings" | "repository" | "tool" | "report" | "signal" | "clock" | "view">;
 
 /** Watches the cluster with a user of the system account. It changes nothing. */
 export class ClusterWatch {
@@ -68,7 +68,9 @@ export class ClusterWatch {
           clock,
           onEvent: (event) => {
             if (event.kind === "probed") {
-              this.#alarms.see(thingsWithDisks(event.status));
+              this.#alarms.see(
+                thingsWithDisks(event.status, settledLosses(this.#context.view.facts, event.clusterState)),
+              );
               if (cluster)
                 this.#remembering = this.#remembering.then(() => this.#remember(cluster, event.clusterState));
             }

@@ -20,7 +20,7 @@ import {
 } from "./ledger.ts";
 import { isBehind, isCurrent, laggards, localOrigins } from "./observed-stream.ts";
 import { isRestored } from "./pending-restores.ts";
-import { asState, creationTimes, isSameStream, knownTimes } from "./stream-identity.ts";
+import { asState, creationTimes, isSameStream, knownTimes, wasRestored } from "./stream-identity.ts";
 
 /** How long a stream that was deleted on request can still be restored by its name, in ms: a week. */
 const forgottenMs = 604_800_000;
@@ -121,6 +121,7 @@ function mergeStream(before: LedgerStream | undefined, seen: ObservedStream, pro
     unbroken &&
     pending === null &&
     compareStates(asState(known?.counters), asState(state)) === undefined;
+  const positions = known === undefined || (grew && wasRestored(known, seen)) ? [] : known.consumers;
   const peers = knownOr(seen.peers, []);
   const servers = peers.length > 0 ? peers.map(({ name, peer }) => name ?? peer) : leader === null ? [] : [leader];
   // A stream that no server reports may be on a server that answers but has forgotten it.
@@ -147,10 +148,7 @@ function mergeStream(before: LedgerStream | undefined, seen: ObservedStream, pro
     counters: grew ? state : (known?.counters ?? null),
     countersAt: grew ? at : (known?.countersAt ?? null),
     seenAt: at,
-    consumers:
-      grew && isKnown(seen.consumers)
-        ? seen.consumers.map((one) => remember(one, known, at))
-        : (known?.consumers ?? []),
+    consumers: grew && isKnown(seen.consumers) ? seen.consumers.map((one) => remember(one, positions, at)) : positions,
     leaderlessSince: since(leaderless, known?.leaderlessSince),
     behindSince: since(behind, known?.behindSince),
     movingSince: since(moving, known?.movingSince),
@@ -185,8 +183,8 @@ function furtherOf(
 }
 
 /** Positions never go back, like counters. So a consumer that was reset shows less than the ledger. */
-function remember(consumer: ObservedConsumer, stream: LedgerStream | undefined, at: string): LedgerConsumer {
-  const known = stream?.consumers.find(({ name }) => name === consumer.name);
+function remember(consumer: ObservedConsumer, positions: readonly LedgerConsumer[], at: string): LedgerConsumer {
+  const known = positions.find(({ name }) => name === consumer.name);
   const further = (seen: number | null, before: number | null | undefined): number | null =>
     seen === null ? (before ?? null) : Math.max(seen, before ?? 0);
   const peers = knownOr(consumer.peers, []).map(({ name, peer }) => name ?? peer);

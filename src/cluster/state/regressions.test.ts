@@ -9,6 +9,7 @@ import {
   unanswered,
 } from "../../../test/support/sketch-situation.ts";
 import { isKnown } from "./known.ts";
+import { mergeLedger } from "./merge-ledger.ts";
 import { type Regression, regressions } from "./regressions.ts";
 
 const three = ["n1", "n2", "n3"];
@@ -85,6 +86,27 @@ describe("signs that something was lost", () => {
     assert.deepEqual(
       signs.map(({ kind, consumer, certain }) => [kind, consumer, certain]),
       [["consumer-reset", "work", true]],
+    );
+  });
+
+  it("RG-05: but not if an undo has made its stream again, also after the next probe", () => {
+    const consumers = [{ name: "work", durable: true, replicas: 1, servers: ["n1"], delivered: 90, ackFloor: 80 }];
+    const seen = { ...consumer, name: "work", delivered: 10, ackFloor: 0 };
+    const { ledger, clusterState } = sketchRequest({
+      servers: three,
+      memory: [remembered("ONE", ["n1"], { consumers, raftGroup: "old", created: "2026-01-01T00:00:00.001Z" })],
+      streams: [
+        {
+          ...replicated("ONE", ["+n1"], "n1"),
+          raftGroup: "new",
+          created: "2026-01-01T00:00:00.002Z",
+          consumers: [seen],
+        },
+      ],
+    });
+    assert.deepEqual(
+      [ledger, mergeLedger(ledger, clusterState)].flatMap((one) => regressions(one, clusterState)),
+      [],
     );
   });
 

@@ -4,7 +4,7 @@ import type { ClusterState, ObservedStream, Probe, StreamCounters } from "./clus
 import { isKnown, knownOr } from "./known.ts";
 import { type Ledger, type LedgerStream, streamKey } from "./ledger.ts";
 import { isRestored, pendingText } from "./pending-restores.ts";
-import { asState, isSameStream } from "./stream-identity.ts";
+import { asState, isSameStream, wasRestored } from "./stream-identity.ts";
 
 /** A sign that something is lost that the ledger remembers. */
 export interface Regression {
@@ -124,6 +124,7 @@ function compare(
     else sign("emptied", `${text}, but is empty now, with the same creation time`, certain);
     return;
   }
+  if (wasRestored(known, seen)) return;
   for (const consumer of knownOr(seen.consumers, [])) {
     const floor = knownOr(consumer.ackFloor, null);
     const before = known.consumers.find((one) => one.name === consumer.name)?.ackFloor ?? null;

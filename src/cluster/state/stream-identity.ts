@@ -68,3 +68,13 @@ export function isBackupOf(
 /** What counters tell `compareStates`. */
 export const asState = (counters: StreamCounters | null | undefined): Pick<EarlierState, "lastSeq" | "trace"> =>
   counters ? { lastSeq: counters.lastSeq, trace: counters } : {};
+
+/**
+ * Whether a restore has made the stream again since the ledger saw it. An undo sets consumers back on purpose, so their
+ * earlier positions no longer count. A move or a new replica changes only one of these two signs.
+ */
+export function wasRestored(known: LedgerStream, seen: ObservedStream): boolean {
+  const [group, times] = [knownOr(seen.raftGroup, null), creationTimes(seen)];
+  const hasOtherGroup = group !== null && known.raftGroup !== null && group !== known.raftGroup;
+  return hasOtherGroup && times.length > 0 && !times.some((time) => knownTimes(known).includes(time));
+}

@@ -167,7 +167,7 @@ class Watch implements AsyncDisposable {
   /** Looks for new accounts now and then, and at once if a connection is closed or a probe shows streams of one. */
   async #observe(connections: ClusterSession): Promise<Probe> {
     const { signal, clock } = this.#options;
-    const earlier = this.#history.last;
+    const earlier = this.#history.last && withoutRemoved(this.#history.last);
     const observe = (): Promise<Probe> =>
       observeCluster({ ...observersOf(connections), earlier, brief: earlier !== undefined, signal, clock });
     const { findAccounts, others } = connections;
@@ -263,6 +263,14 @@ class Watch implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await closeQuietly(this.#connections);
   }
+}
+
+/** A probe reports the silent servers of the one before it, and so would miss a removed server for ever. Pure. */
+function withoutRemoved(probe: Probe): Probe {
+  const { meta, servers } = probe;
+  if (!isKnown(meta) || meta.leader === null || !isKnown(meta.peers)) return probe;
+  const members = new Set(meta.peers.map(({ peer }) => peer));
+  return { ...probe, servers: servers.filter(({ answers, peer }) => answers !== false || members.has(peer)) };
 }
 
 /** Closing a closed connection may throw. */
