@@ -50,9 +50,8 @@ export function receiverChecks(context: Context, settings: AgentSettings, page: 
       isSubject ? "alarm subject" : `alarms ${index + 1}`,
       async () => {
         await send({ began: [], ended: [] }).catch(isSubject ? undefined : failureOf(name));
-        return isSubject
-          ? `the agent may publish to ${alarms.subject}`
-          : `${name} ${key === "command" ? "is there" : "answers"}`;
+        if (isSubject) return `the agent may publish to ${alarms.subject}`;
+        return `${name} ${key === "command" ? "is there" : "answers"}; only \`relight agent test-alarm\` proves that it takes alarms`;
       },
     ];
   });

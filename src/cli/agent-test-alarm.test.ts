@@ -96,21 +96,22 @@ describe("relight agent test-alarm", () => {
   });
 });
 
-it("relight agent --check refuses redirects and unknown addresses, and alerts nobody", async () => {
+it("relight agent --check refuses redirects and addresses that are gone, passes an OPTIONS that is unknown, and alerts nobody", async () => {
   await using hooks = await startHooks();
   const at = (...paths: readonly string[]): readonly string[] => paths.map((path) => `${hooks.url}/${path}`);
   const alarms = { slack: at("400", "302"), alertmanager: at("good", "301"), webhook: at("good", "404", "302") };
-  const { stdout } = await agent({ alarms, heartbeat: at("404")[0], listen: "127.0.0.1:0" }, "--check");
+  const { stdout } = await agent({ alarms, heartbeat: at("410")[0], listen: "127.0.0.1:0" }, "--check");
   assert.deepEqual(stdout.match(/^\w+(?= +(?:alarms|heartbeat))/gm), [
     "ok",
     "FAILED",
     "ok",
     "FAILED",
     "ok",
-    "FAILED",
+    "ok",
     "FAILED",
     "FAILED",
   ]);
+  assert.match(stdout, /only\s+`?relight\s+agent\s+test-alarm`?\s+proves/);
   assert.deepEqual(
     hooks.calls.map(({ method, path, body }) => `${method} ${path} ${body}`),
     ["POST /good/api/v2/alerts []", "OPTIONS /good "],

@@ -1,6 +1,7 @@
-import { execFile } from "node:child_process";
+import { spawn } from "node:child_process";
 import { RelightError } from "../../errors.ts";
 import { type AlarmOrigin, overText } from "../../maintenance/overview/alarm.ts";
+import { systemClock } from "../../system/clock.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import { jsonWithoutSecrets, withoutSecrets } from "../../text/without-secrets.ts";
 import type { PlacedCommand } from "../configuration/scalars.ts";
@@ -12,6 +13,7 @@ const runMs = 30_000;
 export function commandSender(
   { command, directory }: PlacedCommand,
   origin: AlarmOrigin,
+  withinMs = runMs,
 ): (news: SentNews) => Promise<void> {
   // A message that fails halfway is sent again, but nobody should be paged twice.
   const told = { began: new WeakSet<SentAlarm>(), ended: new WeakSet<SentAlarm>() };
@@ -21,7 +23,7 @@ export function commandSender(
       for (const alarm of news[state].filter((one) => !told[state].has(one))) {
         const input = jsonWithoutSecrets({ type: "alarm", state, ...origin, ...plainAlarm(alarm) });
         const title = visibleText(withoutSecrets(state === "began" ? alarm.text : overText(alarm))).slice(0, 200);
-        await runShell(command, directory, { input: `${input}\n`, env: { RELIGHT_ALARM: title } });
+        await runShell(command, directory, { input: `${input}\n`, env: { RELIGHT_ALARM: title }, withinMs });
         told[state].add(alarm);
       }
     }
@@ -35,23 +37,37 @@ async function findProgram({ command, directory }: PlacedCommand): Promise<void>
 }
 
 /** The error shows neither the command nor what it printed, because each may hold a token. */
-function runShell(script: string, cwd: string, { input = "", env = {} } = {}): Promise<void> {
-  const options = { cwd, env: { ...process.env, ...env }, timeout: runMs, killSignal: "SIGKILL" } as const;
-  return new Promise((resolve, reject) => {
-    const child = execFile("sh", ["-c", `exec >/dev/null 2>&1\n${script}`], options, (error) => {
-      if (!error) return resolve();
-      const { code, killed, signal } = error;
-      const ended = killed
-        ? `it did not end within ${runMs / 1_000} s`
-        : `it ended with ${signal ?? `exit code ${code}`}`;
-      reject(
-        new RelightError("CONNECT_FAILED", code === 127 ? "its program was not found" : ended, {
-          hint: "Run it by hand as the agent's user, in the directory of the agent's file.",
-          context: { exitCode: killed ? undefined : code },
-        }),
-      );
-    });
-    // A program need not read its input.
-    child.stdin?.on("error", () => {}).end(input);
+function runShell(script: string, cwd: string, { input = "", env = {}, withinMs = runMs } = {}): Promise<void> {
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
+  const fail = (text: string, exitCode?: number | string | null): void =>
+    reject(
+      new RelightError("CONNECT_FAILED", text, {
+        hint: "Run it by hand as the agent's user, in the directory of the agent's file.",
+        context: { exitCode },
+      }),
+    );
+  // In a process group of its own, so that all parts of a pipeline can be ended. One that ran on would page twice.
+  const detached = process.platform !== "win32";
+  const child = spawn("sh", ["-c", script], {
+    cwd,
+    env: { ...process.env, ...env },
+    detached,
+    stdio: ["pipe", "ignore", "ignore"],
   });
+  const cancel = systemClock.after(withinMs, () => {
+    fail(`it did not end within ${withinMs / 1_000} s`);
+    try {
+      if (child.pid) process.kill(detached ? -child.pid : child.pid, "SIGKILL");
+    } catch {
+      // It has just ended.
+    }
+  });
+  child.on("error", ({ code }: NodeJS.ErrnoException) => fail(`it cannot be started in ${cwd}: ${code}`, code));
+  child.on("exit", (code, signal) => {
+    if (code === 0) resolve();
+    else fail(code === 127 ? "its program was not found" : `it ended with ${signal ?? `exit code ${code}`}`, code);
+  });
+  // A program need not read its input.
+  child.stdin.on("error", () => {}).end(input);
+  return promise.finally(cancel);
 }

@@ -58,9 +58,16 @@ async function follow(receiver: Receiver, call: Call & { readonly signal: AbortS
   }
 }
 
-/** Tests an address without any effect there. A server that does not know OPTIONS has answered, too. */
+/**
+ * Tests an address without any effect there. Servers answer OPTIONS with all kinds of errors although they take a POST,
+ * so only refused credentials, an address that is gone for good, and a redirect count against it.
+ */
 export const knock = (receiver: Receiver, call: Pick<Call, "followsAll" | keyof Context> = {}): Promise<void> =>
-  request(receiver, { ...call, method: "OPTIONS", accepts: ({ status }) => [400, 405, 501].includes(status) });
+  request(receiver, {
+    ...call,
+    method: "OPTIONS",
+    accepts: ({ status }) => status >= 400 && status !== 401 && status !== 410,
+  });
 
 /** Slack gives its reason as one word. Any other answer may repeat a secret, and is not shown. */
 export const wordIn = ({ reason }: Answer): string | undefined => /^[a-z]+(?:_[a-z]+){1,6}$/.exec(reason)?.[0];
