@@ -25,6 +25,7 @@ const promptMs = 2_000;
 export class RepositoryView {
   readonly #repository: Repository;
   readonly #reader: FactReader;
+  readonly #fileTargets: RepositoryFacts["fileTargets"];
   #aheadMs = 0;
   #readAt = Number.NEGATIVE_INFINITY;
   #changedAt = Number.NEGATIVE_INFINITY;
@@ -49,8 +50,9 @@ export class RepositoryView {
   constructor(
     repository: Repository,
     whereabouts: (facts: RepositoryFacts, account: string | null) => Whereabouts = () => nowhere,
-    context: Context = {},
+    context: Context & Pick<RepositoryFacts, "fileTargets"> = {},
   ) {
+    this.#fileTargets = context.fileTargets;
     this.clock = clockOf(context);
     this.whereabouts = (account) => whereabouts(this.facts, account);
     this.#repository = repository;
@@ -121,7 +123,7 @@ export class RepositoryView {
       const facts = await this.#reader.read(this.now);
       // A read that began later may have finished first.
       if (began < this.#readAt) return;
-      this.facts = withConfirmed(facts, this.#confirmed);
+      this.facts = withConfirmed({ ...facts, fileTargets: this.#fileTargets }, this.#confirmed);
       this.#readAt = began;
       this.#trouble = undefined;
     } catch (error) {

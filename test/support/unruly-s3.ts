@@ -33,6 +33,8 @@ export class UnrulyS3 implements AsyncDisposable {
   fault: (request: S3Request) => S3Fault | undefined | Promise<S3Fault | undefined> = () => undefined;
   /** So many of the last changes are not in lists yet. */
   listedLate = 0;
+  /** A truncated list does not say where it goes on. */
+  omitsTokens = false;
   /** Its clock, of which S3 tells whole seconds. */
   clock: () => Date = () => new Date();
   readonly #changes: string[] = [];
@@ -104,12 +106,12 @@ export class UnrulyS3 implements AsyncDisposable {
   #list(query: URLSearchParams): Answer {
     const after = query.get("continuation-token") ?? query.get("start-after") ?? "";
     const keys = [...this.#listed.keys()].filter((key) => key.startsWith(query.get("prefix") ?? "") && key > after);
-    const page = keys.sort().slice(0, this.amazon.pageSize);
+    const page = keys.sort().slice(0, Math.min(this.amazon.pageSize, Number(query.get("max-keys") ?? 1_000)));
     const contents = page.map((key) => {
       return `<Contents><Key>${key}</Key>${listedFacts(this.#listed.get(key) as Stored)}</Contents>`;
     });
     const more = keys.length > page.length;
-    const next = more ? `<NextContinuationToken>${page.at(-1)}</NextContinuationToken>` : "";
+    const next = more && !this.omitsTokens ? `<NextContinuationToken>${page.at(-1)}</NextContinuationToken>` : "";
     const xml = `<ListBucketResult><IsTruncated>${more}</IsTruncated>${next}${contents.join("")}</ListBucketResult>`;
     return { status: 200, headers: { "content-type": "application/xml" }, body: xml };
   }

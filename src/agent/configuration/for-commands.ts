@@ -1,7 +1,8 @@
+import type { FileTargets } from "../../repository/reports/targets.ts";
 import type { ConfigurationText } from "./configuration-text.ts";
-import { accountKeys, choiceKeys, copyPlaceKeys, placeKeys, siteKeys, siteNameKeys } from "./keys.ts";
+import { accountKeys, choiceKeys, copyPlaceKeys, placeKeys, promiseKeys, siteKeys, siteNameKeys } from "./keys.ts";
 import { type Keys, named, optional, section, type Values } from "./kinds.ts";
-import { copyRepositoryOf, type RepositorySettings, repositoryOf } from "./settings.ts";
+import { copyRepositoryOf, exceptionsOf, type RepositorySettings, repositoryOf } from "./settings.ts";
 import { type Connections, connectionsOf } from "./site.ts";
 
 /**
@@ -33,3 +34,10 @@ export function readConnections(text: ConfigurationText): Connections {
 
 /** Which streams are backed up. */
 export const readChoice = (text: ConfigurationText): Values<typeof choiceKeys> => readPart(text, choiceKeys);
+
+export function readFileTargets(text: ConfigurationText): FileTargets {
+  const given = readPart(text, { ...choiceKeys, ...promiseKeys });
+  const loseAtMostMs = given["lose at most"];
+  const choice = { streams: given.streams ?? null, exclude: given.exclude ?? [] };
+  return { ...choice, exceptions: exceptionsOf(given), ...(loseAtMostMs !== undefined && { loseAtMostMs }) };
+}

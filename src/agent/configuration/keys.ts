@@ -146,6 +146,21 @@ export const choiceKeys = {
   "expect purges": optional(list(of.stream), "[JOBS]", "These streams are purged on purpose, which raises no alarm."),
 } satisfies Keys;
 
+/** What the backups promise. */
+export const promiseKeys = {
+  "lose at most": optional(
+    time.short,
+    "15m",
+    "How much may be lost when a server dies now. Backups are made three times as often.",
+  ),
+  "back within": optional(time.short, "1h", "How long the restore of a stream may take."),
+  targets: optional(
+    named("ORDERS", section(targetKeys)),
+    "",
+    "Targets for single streams or patterns. If several match, the last one counts.",
+  ),
+} satisfies Keys;
+
 /** All keys of `relight.yaml`, in the order of the example file. */
 export const keys = {
   ...accountKeys,
@@ -161,17 +176,7 @@ export const keys = {
     "This agent is one of several that share the streams; the first is 0. --shard and $RELIGHT_SHARD replace this.",
   ),
 
-  "lose at most": optional(
-    time.short,
-    "15m",
-    "How much may be lost when a server dies now. Backups are made three times as often.",
-  ),
-  "back within": optional(time.short, "1h", "How long the restore of a stream may take."),
-  targets: optional(
-    named("ORDERS", section(targetKeys)),
-    "",
-    "Targets for single streams or patterns. If several match, the last one counts.",
-  ),
+  ...promiseKeys,
 
   backup: usual(section(whenKeys), "", "When to back up, if not by `lose at most`."),
   "compare within": optional(
@@ -203,7 +208,7 @@ export const keys = {
         "lift max age": optional(
           of.truth,
           "true",
-          "Drill a restore with --lift-max-age. Otherwise a stream fails if a tenth of its messages has expired since its backup.",
+          "Drill a restore with --lift-max-age. Otherwise the drill notes how many messages have expired since the backup.",
         ),
       }),
     ),

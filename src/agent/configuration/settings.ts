@@ -118,14 +118,17 @@ const usualPolicy: ForgetPolicy = { withinMs: 2 * dayMs, hourly: 168, daily: 365
 /** The gaps of a cron schedule depend on the date. */
 const gapOf = (schedule: Schedule): number => longestGap(schedule, new Date(systemClock.now()));
 
-function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSettings, "warnings"> {
-  const { backup, verify, drill, retention, alarms, heartbeat, listen, page } = given;
-  const exceptions = [...(given.targets ?? [])].map(([match, target]) => ({
+export const exceptionsOf = ({ targets }: Pick<Configuration, "targets">): Targets["exceptions"] =>
+  [...(targets ?? [])].map(([match, target]) => ({
     match,
     loseAtMostMs: target["lose at most"] ?? null,
     backWithinMs: target["back within"] ?? null,
     ...(target.priority === undefined ? {} : { priority: target.priority }),
   }));
+
+function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSettings, "warnings"> {
+  const { backup, verify, drill, retention, alarms, heartbeat, listen, page } = given;
+  const exceptions = exceptionsOf(given);
   const stated = scheduleOf(backup, ["backup"], text);
   const gap = stated && gapOf(stated);
   const loseAtMostMs = given["lose at most"] ?? (gap === undefined ? usualLossMs : 2 * gap);

@@ -79,7 +79,8 @@ export function registerRepositoryCheck(parent: Command): void {
         if (!thorough || isMissing) return { checks };
         const { tryStore } = await import("../../maintenance/check/try-store.ts");
         const { report, error } = await tryStore(context, setup.address, (repository) =>
-          storeOf({ ...flags, repository }),
+          // With short pages, the trials' listings need several.
+          storeOf({ ...flags, repository }, { pageSize: 2 }),
         );
         const check = { name: "conformance", text: error?.message ?? "the store passes every trial", error } as const;
         context.onEvent(check);

@@ -62,7 +62,7 @@ export function registerStatus(parent: Command): void {
           const view = new RepositoryView(
             repository,
             () => ({ ...whereaboutsOf(command), ...(site && { siteName: site }) }),
-            context,
+            { ...context, fileTargets: flags.fileTargets },
           );
           await view.refresh();
           const { facts, now, whereabouts } = view;

@@ -91,7 +91,7 @@ export function registerWeb(parent: Command): void {
             site,
             asOf,
           }),
-          { clock },
+          { clock, fileTargets: flags.fileTargets },
         );
         const log = (text: string): void =>
           void process.stderr.write(`${new Date(clock.now()).toISOString()} ${text}\n`);

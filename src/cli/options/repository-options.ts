@@ -9,6 +9,7 @@ import { writingCommands } from "../../hints/suggested-commands.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import { namesKey, notEncrypted } from "../../repository/not-encrypted.ts";
 import type { KeyHolder, Unlock } from "../../repository/packs/keys.ts";
+import type { FileTargets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { localAfterAll, seemsRemote } from "../../repository/store/other-spellings.ts";
 import type { Store } from "../../repository/store/store.ts";
@@ -30,6 +31,7 @@ export interface RepositoryFlags extends StoreSettings, SiteChoiceFlags {
   readonly passwordFile?: string | undefined;
   readonly passwordCommand?: string | undefined;
   readonly identity?: readonly string[] | undefined;
+  readonly fileTargets?: FileTargets | undefined;
   /** The agent's file gives a key, also if another one takes its place. */
   readonly hasConfiguredKey?: boolean | undefined;
   /** Bytes per second. */
@@ -72,10 +74,13 @@ export function repositoryAddress({ repository = process.env.RELIGHT_REPOSITORY 
 }
 
 /** Opens the store that the flags name. Throws USAGE. */
-export async function storeOf(flags: RepositoryFlags): Promise<Store> {
+export async function storeOf(
+  flags: RepositoryFlags,
+  { pageSize }: { readonly pageSize?: number } = {},
+): Promise<Store> {
   const { limitedStore } = await import("../../repository/store/limited-store.ts");
   const address = expandHome(repositoryAddress(flags));
-  const store = await openStore(address, storeSettingsIn(flags));
+  const store = await openStore(address, { ...storeSettingsIn(flags), ...(pageSize && { pageSize }) });
   if (seemsRemote(address) && !isStoreUrl(address)) warnOnce(localAfterAll(store.address));
   const { storeAsOf } = await import("../../repository/store/store-as-of.ts");
   return limitedStore(flags.asOf ? storeAsOf(store, flags.asOf) : store, {

@@ -7,6 +7,7 @@ import {
   readChoice,
   readConnections,
   readCopies,
+  readFileTargets,
   readRepository,
   readSiteName,
 } from "../../agent/configuration/for-commands.ts";
@@ -47,6 +48,10 @@ export async function takeFromConfiguration(command: Command, path: string): Pro
   const connection = connects ? await takeConnection(command, file) : undefined;
   if (name === "drill restore" && isOwnRepository && command.getOptionValue("allAccounts")) {
     takeDrillKeys(command, await file());
+  }
+  if (isOwnRepository && /^(?:status|web)$/.test(name)) {
+    // A fault in the file must not hide the status.
+    setConfigured(command, { fileTargets: await file().then(readFileTargets).catch(ignoring()) });
   }
   if (connection?.isOwnServer) {
     // Only the file says which cluster a repository belongs to, so a recovery of another cluster does not get it.

@@ -79,12 +79,31 @@ function printVerified(
   }
   if (damages.some(({ object }) => withinSite(object).startsWith("packs/"))) {
     printText("The next backup stores the damaged messages again, if the streams still have them.\n");
+    printForgetting(damages);
   }
   if (unavailable.some(({ code }) => code === "OBJECT_ARCHIVED")) {
     printText(
       "The next backup stores again what the streams still have. Keep the repository out of rules that archive objects.\n",
     );
   }
+}
+
+/** A command line has room for this many. */
+const mostForgotten = 200;
+
+function printForgetting(damages: readonly Damage[]): void {
+  const ids = [...new Set(damages.flatMap(({ snapshots }) => snapshots))].sort();
+  if (ids.length === 0) return;
+  const forget = suggested`relight forget ${ids.slice(0, mostForgotten)}`;
+  const which = ids.length > mostForgotten ? `the first ${mostForgotten} of the` : "just the";
+  printText(
+    suggest(
+      hintWith`After that backup, this deletes ${which} ${countText(ids.length, "damaged snapshot")}, with the state of all streams in them:\n  ${forget}\n`,
+    ),
+  );
+  printText(
+    "If a stream's new backups still need the pack, it is of a backup from before a loss or a restore: release that stream.\n",
+  );
 }
 
 function userLines({ streams, snapshots }: Pick<Damage, "streams" | "snapshots">): string {

@@ -3,8 +3,10 @@ import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { missingReceiver, sendTestAlarm, type Tried, tryAll } from "../../agent/try-receivers.ts";
 import { backupToRepository } from "../../backup/repository/backup-to-repository.ts";
 import { drillRestore } from "../../drill/restore/drill-restore.ts";
-import { RelightError } from "../../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import { logIn } from "../../jetstream/accounts/log-in.ts";
+import { failureOf } from "../../maintenance/overview/alarm.ts";
+import { reportOf } from "../../maintenance/overview/facts.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { undecided } from "../../repository/sites/site-questions.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -94,7 +96,15 @@ async function drill({ signal }: SetupContext, { repository, entries }: BackedUp
       return at === 0 || (at < mostDrilled.streams && messages <= mostDrilled.messages);
     });
   const request = { snapshot: "latest", streams: chosen.map(keyOf), tool, signal, onEvent: () => {} };
-  const { passed, serverVersion } = await drillRestore(repository, request);
+  const { passed, serverVersion } = await drillRestore(repository, request).catch(async (error: unknown) => {
+    // Without this report, the status would call backups safe that have never been restored.
+    if (isRelightError(error) && error.code !== "CANCELLED") {
+      const at = (await repository.store.now()).toISOString();
+      const attempts = request.streams.map((stream) => ({ stream, at, count: 0, failure: failureOf(error) }));
+      await reportOf(repository, "drill-attempts", { attempts }).catch(ignoring());
+    }
+    throw error;
+  });
   if (!passed)
     throw new RelightError("RESTORE_MISMATCH", "not everything came back", {
       hint: "See what differs: relight drill restore",

@@ -235,6 +235,9 @@ export function alarmChanges(before: readonly RaisedAlarm[], now: readonly Alarm
   const began = ({ since = at }: Alarm): string => (since < at ? since : at);
   const lasting = now.map((alarm): RaisedAlarm => {
     const told = known.get(alarm.id);
+    // A repair changes what is left to do.
+    if (told?.kind === "damaged")
+      return { ...told, text: alarm.text, hint: alarm.hint, ...(alarm.cause && { cause: alarm.cause }) };
     if (told?.kind !== "history") return told ?? { ...alarm, since: began(alarm) };
     // The advice for a loss depends on which others are still open.
     const { incident: _earlier, ...rest } = told;

@@ -1,5 +1,5 @@
 import { listReports, type ReportName, readIntactReport, writeReport } from "../../repository/reports/reports.ts";
-import { type CopyTarget, coverage, type Targets } from "../../repository/reports/targets.ts";
+import { type CopyTarget, coverage, type FileTargets, type Targets } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type MergeNote, readMergeReports, unfinishedMerges } from "../../repository/restores/merge-notes.ts";
 import { type RestoreRecord, readRestores } from "../../repository/restores/restore-records.ts";
@@ -17,6 +17,7 @@ import type { Failure } from "./alarm.ts";
 import { earlierLosses, type Finding, lossesOf } from "./earlier-losses.ts";
 import { type FollowedFacts, followedFacts } from "./followed-facts.ts";
 import { type FoundDrills, findDrills } from "./last-drills.ts";
+import { withoutForgotten } from "./present-damage.ts";
 import { type RestoreDrillReport, restoreDrill } from "./restore-drill-report.ts";
 import { isShardKind, ShardReader, type ShardReport, type ShardState } from "./shard-facts.ts";
 import { faultsOfRuns, readSiteFacts, type SiteFacts, type SiteFault } from "./site-facts.ts";
@@ -64,6 +65,8 @@ export interface DrillAttempt {
   readonly at: string;
   /** How many drills in a row have begun without an end. */
   readonly count: number;
+  /** Set by `setup`, if the drill has ended with an error and so has no report. */
+  readonly failure?: Failure | undefined;
 }
 
 /**
@@ -160,6 +163,7 @@ export interface RepositoryFacts extends FollowedFacts {
   readonly standing?: SiteStanding | undefined;
   /** What commands have left undone, in a repository that no agent has worked on. */
   readonly withoutAgent?: { readonly shards: readonly LateShard[]; readonly faults: readonly SiteFault[] } | undefined;
+  readonly fileTargets?: FileTargets | undefined;
   /** Undefined unless the agents are shards. */
   readonly shards?: readonly ShardState[] | undefined;
   /** Only the agent that does the work knows these. */
@@ -239,6 +243,10 @@ export class FactReader {
       read[report.kind] = { at: report.time.toISOString(), content };
     }
     const newest = read as RepositoryFacts["newest"];
+    if (newest.verification?.content.damages.length) {
+      const content = withoutForgotten(newest.verification.content, await repository.withSetAside.snapshots(), streams);
+      read.verification = { ...newest.verification, content };
+    }
     const targets = newest.targets?.content;
     const isCovered = targets ? coverage(targets) : () => true;
     // Deleted streams count too: they are the ones that a person is about to restore.

@@ -1,20 +1,25 @@
 import { catalogue } from "../../errors.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Damage, Unavailable } from "../../repository/verify/findings.ts";
 import type { VerifiedRepository } from "../../repository/verify/verify-repository.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import { type Alarm, causedBy } from "./alarm.ts";
 import type { Reported } from "./facts.ts";
+import { isRepaired } from "./present-damage.ts";
 
 type Told = Pick<Alarm, "id" | "kind" | "text" | "cause" | "hint">;
 
 /** Alarms about what a verification has found. Pure. */
-export function findingAlarms({
-  at,
-  content: { damages, unavailable = [] },
-}: Reported<VerifiedRepository>): readonly Alarm[] {
+export function findingAlarms(
+  { at, content: { damages, unavailable = [] } }: Reported<VerifiedRepository>,
+  last: readonly StreamEntry[],
+): readonly Alarm[] {
   const isOverwritten = ({ code }: Damage): boolean => code === "OBJECT_OVERWRITTEN";
   return [
-    ...damageAlarms(damages.filter((one) => !isOverwritten(one))),
+    ...damageAlarms(
+      damages.filter((one) => !isOverwritten(one)),
+      last,
+    ),
     ...overwriteAlarms(damages.filter(isOverwritten)),
     ...unavailable.map(unavailableAlarm),
   ].map((told) => ({ ...told, since: at, account: null, stream: null, until: null }));
@@ -23,11 +28,17 @@ export function findingAlarms({
 const harmless = (objects: readonly string[]): string =>
   objects.every((object) => object.startsWith("reports/")) ? ", but no backup is affected" : "";
 
-function damageAlarms(damages: readonly Damage[]): readonly Told[] {
+function damageAlarms(damages: readonly Damage[], last: readonly StreamEntry[]): readonly Told[] {
   const [first] = damages;
   if (!first) return [];
   const streams = [...new Set(damages.flatMap((one) => one.streams))];
   const objects = damages.map(({ object }) => object);
+  if (isRepaired(damages, last)) {
+    const hint =
+      "Put back a copy of the objects, or forget the snapshots that need them. The command for that is printed by: relight verify";
+    const wrong = `older backups of ${shortNameList(streams)} are damaged, and the last ones are whole`;
+    return [{ id: "damaged", kind: "damaged", ...causedBy(wrong, { text: `${first.object}: ${first.text}`, hint }) }];
+  }
   const [wrong, hint] =
     streams.length > 0
       ? [

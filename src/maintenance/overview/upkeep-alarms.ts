@@ -23,9 +23,9 @@ export function upkeepAlarms(facts: RepositoryFacts, overview: RepositoryOvervie
 
 const general = { account: null, stream: null, until: null } as const;
 
-function verificationAlarms({ newest, failures }: RepositoryFacts, now: number): readonly Alarm[] {
+function verificationAlarms({ newest, failures, streams }: RepositoryFacts, now: number): readonly Alarm[] {
   const { targets, verification } = newest;
-  const alarms: Alarm[] = [...(verification ? findingAlarms(verification) : [])];
+  const alarms: Alarm[] = [...(verification ? findingAlarms(verification, streams) : [])];
   const last = verification?.at ?? targets?.at ?? "";
   if (ageOf(last, now) > (targets?.content.verifiedWithinMs ?? Number.POSITIVE_INFINITY)) {
     alarms.push({
@@ -146,6 +146,20 @@ function drillAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, no
       ...general,
       since: overdueSince(unproven.map(waitsSince).sort()[0], withinMs),
       ...overdue(`no drill has restored ${names} for more than ${spanText(withinMs)}`, failure, failures),
+    });
+    return alarms;
+  }
+  // An agent that is told to make no drills has the last word.
+  const isWanted = facts.withoutAgent !== undefined || Number.isFinite(withinMs);
+  const { at, failure } = [...unfinishedDrills(facts).values()].find((one) => one.failure) ?? {};
+  if (failure && isWanted) {
+    const hint = `${failure.hint} Then run: relight drill restore`;
+    alarms.push({
+      id: "no-drill",
+      kind: "no-drill",
+      ...general,
+      since: at,
+      ...causedBy("the drill of setup has failed", { ...failure, hint }),
     });
   }
   return alarms;

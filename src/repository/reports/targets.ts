@@ -34,6 +34,9 @@ export interface Targets {
   readonly copies?: readonly CopyTarget[];
 }
 
+/** What the agent's file promises. It counts until an agent has stored its targets. */
+export type FileTargets = Partial<Pick<Targets, "streams" | "exclude" | "loseAtMostMs" | "exceptions">>;
+
 export interface CopyTarget {
   readonly name: string;
   /** Its address. */

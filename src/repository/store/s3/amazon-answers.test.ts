@@ -44,6 +44,13 @@ describe("an S3 store with Amazon's answers", () => {
     assert.equal((await fetch(`${server.endpoint}/backups/other`, { method: "PUT", body: "x" })).status, 400);
   });
 
+  it("takes no list for complete that is truncated and has no token", async () => {
+    await using server = await UnrulyS3.start();
+    for (const number of [1, 2, 3]) await open(server).put(packName(number), Buffer.from("x"));
+    [server.amazon.pageSize, server.omitsTokens] = [2, true];
+    await assert.rejects(open(server).list("packs/"), /cut a listing short/);
+  });
+
   it("locks an object from before the bucket's versions, on a server that cannot name its version", async () => {
     await using server = await UnrulyS3.start();
     await open(server).put(pack, Buffer.from("old"));

@@ -1,5 +1,6 @@
 import type { _Object } from "@aws-sdk/client-s3";
 import type { ListedObject, Page, PageQuery } from "../remote/remote-service.ts";
+import { RemoteFailure } from "../remote/remote-service.ts";
 import type { ArchiveTier } from "../store.ts";
 import type { S3Call } from "./s3-client.ts";
 
@@ -13,20 +14,33 @@ const archiveTiers: readonly ArchiveTier[] = [
 /** An object that was written while the bucket kept no versions has the id "null". */
 export const isVersionId = (id: string | undefined): id is string => id !== undefined && id !== "null";
 
+/** The newest snapshots come last, so a part of a listing would pass for an older repository. */
+const cutShort = (): RemoteFailure =>
+  new RemoteFailure(
+    "unusable",
+    "the server has cut a listing short, and does not say where it goes on",
+    "Upgrade the S3 server, or check the proxy before it.",
+  );
+
 export async function listObjects(
   { sdk, send, Bucket }: S3Call,
   { prefix, from, token, size }: PageQuery,
 ): Promise<Page> {
   const input = { Bucket, Prefix: prefix, StartAfter: from, ContinuationToken: token, MaxKeys: size };
-  const { Contents = [], NextContinuationToken } = await send(new sdk.ListObjectsV2Command(input));
+  const { Contents = [], NextContinuationToken, IsTruncated } = await send(new sdk.ListObjectsV2Command(input));
+  if (IsTruncated && !NextContinuationToken) throw cutShort();
   return { objects: Contents.map(listed), next: NextContinuationToken };
 }
 
-export async function listVersions({ sdk, send, Bucket }: S3Call, { prefix, from, token }: PageQuery): Promise<Page> {
+export async function listVersions(
+  { sdk, send, Bucket }: S3Call,
+  { prefix, from, token, size }: PageQuery,
+): Promise<Page> {
   // A listing begins after its marker.
   const markers = token ? (JSON.parse(token) as object) : { KeyMarker: from?.slice(0, -1) };
-  const page = await send(new sdk.ListObjectVersionsCommand({ Bucket, Prefix: prefix, ...markers }));
+  const page = await send(new sdk.ListObjectVersionsCommand({ Bucket, Prefix: prefix, MaxKeys: size, ...markers }));
   const { Versions = [], DeleteMarkers = [], NextKeyMarker: KeyMarker, NextVersionIdMarker: VersionIdMarker } = page;
+  if (page.IsTruncated && !KeyMarker) throw cutShort();
   const objects = [...Versions, ...DeleteMarkers].map((entry, at): ListedObject => {
     const { VersionId: version = "null", IsLatest: isLatest } = entry;
     const kind = at < Versions.length ? { tag: Versions[at]?.ETag } : { isDeletion: true };
@@ -34,7 +48,7 @@ export async function listVersions({ sdk, send, Bucket }: S3Call, { prefix, from
   });
   return {
     objects,
-    next: page.IsTruncated && KeyMarker !== undefined ? JSON.stringify({ KeyMarker, VersionIdMarker }) : undefined,
+    next: page.IsTruncated ? JSON.stringify({ KeyMarker, VersionIdMarker }) : undefined,
     isVersioned: objects.some(({ version }) => isVersionId(version)),
     inOrder,
   };

@@ -6,6 +6,7 @@ import { alarmChanges, alarmsOf } from "../../../maintenance/overview/alarms.ts"
 import type { RepositoryFacts } from "../../../maintenance/overview/facts.ts";
 import { streamsWithoutBackup } from "../../../maintenance/overview/new-streams.ts";
 import { overviewOf, type RepositoryOverview } from "../../../maintenance/overview/overview.ts";
+import { damagedLastBackups, isRepaired } from "../../../maintenance/overview/present-damage.ts";
 import { sharedAlarms } from "../../../maintenance/overview/shared-alarms.ts";
 import { siteFaults, streamsLeftOut } from "../../../maintenance/overview/site-alarms.ts";
 import { isUnfinished } from "../../../maintenance/overview/unfinished-alarms.ts";
@@ -21,7 +22,7 @@ import { shardRows } from "./shard-rows.ts";
 const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly note: string }>> = {
   site: { state: "wrong", note: "" },
   history: { state: "wrong", note: "lost messages" },
-  cluster: { state: "wrong", note: "" },
+  cluster: { state: "wrong", note: "does not work in its cluster" },
   damaged: { state: "wrong", note: "its backup is damaged" },
   unreadable: { state: "wrong", note: "the store refuses its backup" },
   archived: { state: "wrong", note: "has archived backups" },
@@ -42,6 +43,8 @@ const kinds: Readonly<Record<AlarmKind, { readonly state: PageState; readonly no
   "no-drill": { state: "late", note: "" },
 };
 const unreadable = { state: "wrong", note: "its backup cannot be read" } as const;
+/** As when it is gone with its server. The alarm comes once its target is missed, or from the cluster's watch. */
+const unanswered = { state: "late", note: "its last backup has failed" } as const;
 const order = Object.keys(kinds);
 const rankOf = ({ kind }: Pick<RaisedAlarm, "kind">): number => order.indexOf(kind);
 
@@ -77,11 +80,13 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const unfinished = new Set(alarms.filter(isUnfinished).map(({ account, stream }) => `${account}/${stream}`));
   const times = histories.since === "" ? [] : trendTimes(histories.since, now);
   const nameOf = (account: string): string => facts.site?.names.nameOf(account) ?? account;
+  const failedAt = new Map(facts.unexpected.filter(({ code }) => code === "failed").map((one) => [keyOf(one), one.at]));
   const rows = overview.streams.map((stream): StreamRow => {
     const key = keyOf(stream);
     const fault = faults.get(key);
     // A backup that cannot be read is not safe, however new it is.
-    const usual = trouble ? unreadable : { state: "safe" as const, note: stream.vanishedAt === null ? "" : "deleted" };
+    const well = { state: "safe" as const, note: stream.vanishedAt === null ? "" : "deleted" };
+    const usual = trouble ? unreadable : (failedAt.get(key) ?? "") > stream.safeUntil ? unanswered : well;
     const closer = unfinished.has(key) ? "its restore has not ended" : stream.vanishedAt !== null && "deleted";
     const { state, note } = fault ? { ...kinds[fault], ...(fault === "history" && closer && { note: closer }) } : usual;
     const accountName = nameOf(stream.account);
@@ -99,7 +104,10 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
   const streams = facts.site ? rows.sort((a, b) => (shown(a) < shown(b) ? -1 : 1)) : rows;
   const safe = streams.filter(({ state, vanishedAt }) => state === "safe" && vanishedAt === null).length;
   const [worst] = alarms;
-  const mayNotRestore = alarms.some(({ kind }) => ["damaged", "unreadable", "failed-drill"].includes(kind));
+  const isWholeAgain = isRepaired(facts.newest.verification?.content.damages ?? [], facts.streams);
+  const mayNotRestore = alarms.some(
+    ({ kind }) => kind === "unreadable" || kind === "failed-drill" || (kind === "damaged" && !isWholeAgain),
+  );
   const withoutBackup = [...streamsWithoutBackup(facts), ...streamsLeftOut(facts)]
     .map(({ account, stream }) => keyOf({ account: nameOf(account), stream }))
     .sort();
@@ -113,7 +121,8 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
     .filter(({ isOverdue }) => isOverdue)
     .map(({ shard }) => ({ shard: shardText(shard), state: "wrong" as const }));
   const retired = worst || trouble ? undefined : facts.standing?.retired;
-  const isWhole = total !== null && withoutBackup.length + stopped.length + unseen.length === 0;
+  const failing = streams.filter(({ note }) => note === unanswered.note).map(shown);
+  const isWhole = total !== null && withoutBackup.length + stopped.length + unseen.length + failing.length === 0;
   return {
     at,
     repository: address,
@@ -138,11 +147,13 @@ export function overviewDocument(source: OverviewSource): Omit<OverviewDocument,
             .filter((one) => !unfinished.has(keyOf(one)))
             .map(({ account, stream }) => keyOf({ account: nameOf(account), stream })),
           stopped: [...stopped, ...missed],
-          unseen,
+          unseen: [...unseen, ...failing.map((name) => ({ name, isTold: false }))],
         }),
     state: trouble ? "wrong" : (worst?.state ?? (isWhole || retired ? "safe" : "late")),
   };
 }
+
+const ofStreamInCluster = "cluster stream ";
 
 /** The worst fault of each stream. */
 function faultsOf(
@@ -154,16 +165,17 @@ function faultsOf(
   const byAccount = Map.groupBy(overview.streams, ({ account }): string | null => account);
   const faults = new Map<string, AlarmKind>();
   const note = (key: string, kind: AlarmKind): void => void (faults.has(key) || faults.set(key, kind));
-  for (const { kind, account, stream } of alarms) {
+  for (const { id, kind, account, stream } of alarms) {
     if (account !== null && stream !== null) note(keyOf({ account, stream }), kind);
+    else if (id.startsWith(ofStreamInCluster)) note(id.slice(ofStreamInCluster.length), kind);
     else if (kind === "no-access") for (const one of byAccount.get(account) ?? []) note(keyOf(one), kind);
     else if (kind === "no-backup") {
       for (const one of byAccount.get(account) ?? []) {
         if (one.lossMs > one.target.loseAtMostMs) note(keyOf(one), kind);
       }
     } else if (kind === "damaged") {
-      const damaged = newest.verification?.content.damages.flatMap((damage) => damage.streams) ?? [];
-      for (const stream of damaged) note(stream, kind);
+      for (const stream of damagedLastBackups(newest.verification?.content.damages ?? [], facts.streams))
+        note(stream, kind);
     } else if (kind === "archived" || kind === "unreadable") {
       for (const { code, streams } of newest.verification?.content.unavailable ?? []) {
         if ((code === "OBJECT_ARCHIVED") === (kind === "archived")) for (const stream of streams) note(stream, kind);
@@ -211,6 +223,7 @@ function judgedFacts(facts: RepositoryFacts): RepositoryFacts {
     exceptions: [],
     verifiedWithinMs: null,
     provenWithinMs: null,
+    ...facts.fileTargets,
   };
   return { ...facts, newest: { ...newest, targets: { at, content } } };
 }

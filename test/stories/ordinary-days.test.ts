@@ -1,0 +1,108 @@
+import assert from "node:assert/strict";
+import { mkdir, writeFile } from "node:fs/promises";
+import { after, before, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { releaseStream } from "../../src/maintenance/release/release-stream.ts";
+import { Repository } from "../../src/repository/repository.ts";
+import { Run } from "../../src/repository/runs/run.ts";
+import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
+import { RawBucket } from "../support/bucket-clients.ts";
+import { eventually } from "../support/eventually.ts";
+import { jsRequest } from "../support/js-request.ts";
+import { startRelight } from "../support/relight-process.ts";
+import { createConsumer, purgeStream } from "../support/stream-setup.ts";
+import { UndoStage } from "../support/undo-stage.ts";
+
+const keys = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
+const valuesOf = (names: readonly string[]): Record<string, string> =>
+  Object.fromEntries(names.map((key) => [key, "v"]));
+
+describe("what is no loss", () => {
+  let stage: UndoStage;
+  before(async () => {
+    stage = await UndoStage.start({ version: "2.15" });
+  });
+  after(() => stage[Symbol.asyncDispose]());
+
+  it("a compaction is none, but the purge of live keys beside many markers is one", async () => {
+    const bucket = await RawBucket.create(stage.nc, "conf", { max_msgs_per_subject: 5 });
+    await bucket.putAll(valuesOf([...keys("old.", 200), ...keys("a.", 40), ...keys("b.", 40)]));
+    await Promise.all(keys("old.", 200).map((key) => bucket.delete(key)));
+    await stage.expect(0, "backup", "conf");
+    for (const key of keys("old.", 100)) await purgeStream(stage.nc, bucket.stream, { filter: bucket.prefix + key });
+    assert.doesNotMatch(await stage.expect(0, "undo"), /KV_conf/);
+    await stage.expect(0, "backup", "conf");
+    await purgeStream(stage.nc, bucket.stream, { filter: `${bucket.prefix}a.>` });
+    await stage.expect(16, "backup", "conf");
+  });
+
+  it("the deletion of a stream that is excluded is none", async () => {
+    for (const name of ["KEPT", "TMP"]) await stage.create(name);
+    await stage.expect(0, "backup", "KEPT", "TMP");
+    await jsRequest(stage.nc, "STREAM.DELETE.TMP");
+    await stage.expect(0, "backup", "--exclude", "TMP");
+    await stage.expect(16, "backup");
+  });
+});
+
+it("a restart only warns of a stream in memory, which an undo brings back, but its deletion is a loss", async () => {
+  await using stage = await UndoStage.start({ version: "2.15" });
+  for (const name of ["CACHE", "EMPTY"]) await stage.create(name, { storage: "memory" });
+  const old = await stage.publish("CACHE.a", "old", 5);
+  await stage.expect(0, "backup");
+  await stage.servers[0]?.restart();
+  const said = await stage.expect(0, "backup");
+  assert.match(said, /CACHE: it is in memory, and a restart has emptied it/);
+  assert.doesNotMatch(said, /EMPTY|LOSS/);
+  await stage.expect(0, "undo", "CACHE", "--yes");
+  assert.deepEqual(await eventually(() => stage.texts("CACHE")), old);
+  await stage.expect(0, "backup");
+  await jsRequest(stage.nc, "STREAM.DELETE.CACHE");
+  await stage.expect(16, "backup");
+});
+
+it("a restore of all streams creates one whose messages have all expired, with its consumers", async () => {
+  await using stage = await UndoStage.start({ version: "2.14" });
+  await stage.create("BRIEF", { max_age: 50e9, duplicate_window: 1e9 });
+  await createConsumer(stage.nc, "BRIEF", { durable_name: "work" });
+  await stage.publish("BRIEF.a", "old", 5);
+  await stage.expect(0, "backup");
+  await jsRequest(stage.nc, "STREAM.DELETE.BRIEF");
+  assert.match(await stage.expect(1, "restore", "latest", "BRIEF"), /--lift-max-age/);
+  assert.match(await stage.expect(0, "restore", "latest"), /max_age would remove 5 of 5/);
+  await jsRequest(stage.nc, "CONSUMER.INFO.BRIEF.work");
+});
+
+it("a release counts although a backup that began before it ends after it", async () => {
+  await using stage = await UndoStage.start({ version: "2.15" });
+  for (const name of ["GONE", "PURGED"]) await stage.create(name).then(() => stage.publish(`${name}.a`, "old", 5));
+  await stage.expect(0, "backup");
+  await jsRequest(stage.nc, "STREAM.DELETE.GONE");
+  await purgeStream(stage.nc, "PURGED");
+  await stage.expect(16, "backup");
+  const repository = await Repository.open(new DiskStore(stage.path("repository")), {});
+  await using slow = await Run.begin(repository);
+  for (const name of ["GONE", "PURGED"]) await releaseStream(repository, name, { tool: "test" });
+  await slow.commit({ tool: "test", server: "", unexpected: [], streams: [...slow.known.values()] });
+  assert.doesNotMatch(await stage.expect(0, "backup", "--fail-until-released"), /LOSS/);
+});
+
+it("before any agent, the status goes by the file's target, and knows that the drill of setup has failed", async () => {
+  await using stage = await UndoStage.start({ version: "2.15" });
+  await stage.create("S");
+  await stage.publish("S.a", "old", 5);
+  const [home, file] = [stage.path("home"), stage.path("relight.yaml")];
+  await mkdir(home);
+  const run = (words: readonly string[], variables = {}) => startRelight(home, words, undefined, variables).ended;
+  const setup = ["setup", "--yes", "--server", stage.url, "-r", stage.path("own")];
+  assert.notEqual((await run(setup, { RELIGHT_DRILL_SPACE: "1" })).code, 0);
+  const status = await run(["status"]);
+  assert.deepEqual([status.code, /the drill of setup has failed/.test(status.stdout)], [3, true], status.stdout);
+  assert.equal((await run(["drill", "restore"])).code, 0);
+  assert.equal((await run(["status"])).code, 0);
+
+  await stage.expect(0, "backup");
+  await writeFile(file, `server: ${stage.url}\nrepository: ${stage.path("repository")}\nlose at most: 5s\n`);
+  await sleep(5_100);
+  assert.match((await run(["status"], { RELIGHT_CONFIG: file })).stdout, /more than the allowed 5 s/);
+});
