@@ -267,8 +267,24 @@ export interface RestoreOrder {
   readonly confirm: string;
 }
 
-export interface ClusterDocument {
+/** What one look at a cluster shows. */
+export interface ClusterPicture {
   readonly servers: readonly ServerRow[];
+  /** Worst first. */
+  readonly streams?: readonly ReplicaRow[];
+  /** How many are left out. */
+  readonly moreStreams?: number;
+}
+
+export interface ReplicaRow {
+  /** "ACCOUNT/STREAM". */
+  readonly name: string;
+  readonly state: PageState;
+  readonly text: string;
+  readonly replicas: readonly { readonly server: string; readonly role: "leader" | "replica" | "behind" | "down" }[];
+}
+
+export interface ClusterDocument extends ClusterPicture {
   /** Worst first. */
   readonly findings: readonly ClusterFinding[];
   /** What `relight cluster apply` would do. */

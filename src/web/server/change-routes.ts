@@ -16,6 +16,7 @@ export const changeRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
   { method: "POST", path: "/api/release", answer: release },
   { method: "POST", path: "/api/backups", answer: backUp },
   { method: "GET", path: "/api/cluster", answer: cluster },
+  { method: "GET", path: "/api/cluster-picture", answer: ({ services, signal }) => services.recovery.picture(signal) },
   { method: "POST", path: "/api/recover", answer: recover },
   { method: "GET", path: "/api/jobs/:id", answer: async ({ words: [id = ""], services }) => services.jobs.get(id) },
 ];

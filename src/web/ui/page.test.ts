@@ -219,6 +219,7 @@ describe("the page in a browser", () => {
 
   it("recovers a cluster only after the name of the server was typed", async () => {
     await open("#/cluster");
+    await page.getByRole("row", { name: /APP\/AUDIT down$/ }).waitFor();
     await page.getByLabel("plan as if n3 will not come back").check();
     await page.getByText("Remove n3 from the cluster").waitFor();
     const recover = role("button", "Recover the cluster");

@@ -259,6 +259,19 @@ export const clusterDocument: ClusterDocument = {
     { name: "n3", state: "wrong", version: "2.15.3", text: "has not answered for 4 min" },
     { name: "n4", state: "safe", version: "2.15.3", text: "spare" },
   ],
+  streams: [
+    { name: "APP/AUDIT", state: "wrong", text: "it was on n3", replicas: [{ server: "n3", role: "down" }] },
+    ...["ORDERS", "PAYMENTS", "CARTS"].map((name) => ({
+      name: `APP/${name}`,
+      state: "late" as const,
+      text: "n3 is down",
+      replicas: [
+        { server: "n1", role: "leader" },
+        { server: "n2", role: "replica" },
+        { server: "n3", role: "down" },
+      ] as const,
+    })),
+  ],
   steps: [{ text: "Start n3 again", state: "blocked", note: "A person has to do it." }],
   command: "relight cluster apply --system-context sys",
   plan: null,

@@ -13,6 +13,7 @@ export const shop: Answers = {
   "POST undo/plan": made.undoPlan,
   "POST restore": made.restoreJob,
   "GET jobs/7": made.restoreJob,
+  "GET cluster-picture": { servers: made.clusterDocument.servers, streams: made.clusterDocument.streams },
   "GET cluster": made.clusterDocument,
   "GET cluster?gone=n3": made.clusterWithoutServer,
   "POST recover": made.recoveryJob,

@@ -1,16 +1,22 @@
 import { randomBytes } from "node:crypto";
 import { applyRecovery } from "../../../cluster/apply/apply-recovery.ts";
-import type { ClusterSession } from "../../../cluster/apply/cluster-session.ts";
+import { type ClusterSession, observersOf } from "../../../cluster/apply/cluster-session.ts";
 import { planRecovery } from "../../../cluster/apply/plan-recovery.ts";
 import type { RecoveryEvent } from "../../../cluster/apply/recovery-request.ts";
 import { siteOfCluster } from "../../../cluster/apply/site-of-cluster.ts";
+import { findLedgerPath } from "../../../cluster/ledger/find-ledger-path.ts";
+import { readLedgerFile } from "../../../cluster/ledger/ledger-file.ts";
+import { observeCluster } from "../../../cluster/observe/observe-cluster.ts";
 import type { ClusterPlan } from "../../../cluster/plan/cluster-plan.ts";
 import { noWords, type OperatorWords } from "../../../cluster/plan/plan-request.ts";
+import { clusterStateOf } from "../../../cluster/state/cluster-state.ts";
+import { emptyLedger } from "../../../cluster/state/ledger.ts";
 import { RelightError } from "../../../errors.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
 import type { Repository } from "../../../repository/repository.ts";
-import type { ClusterDocument, ClusterStep, JobDocument, RecoverOrder } from "../api.ts";
+import type { ClusterDocument, ClusterPicture, ClusterStep, JobDocument, RecoverOrder } from "../api.ts";
 import { clusterDocument, standaloneDocument, stepDocument, stepText } from "../documents/cluster-document.ts";
+import { clusterPicture } from "../documents/cluster-picture.ts";
 import type { Jobs, RunningJob } from "./jobs.ts";
 import type { Servers } from "./servers.ts";
 
@@ -35,6 +41,16 @@ export class RecoveryService {
     this.#repository = repository;
     this.#servers = servers;
     this.#jobs = jobs;
+  }
+
+  /** Looks once, and so has something to show long before the plan. Throws what connecting throws. */
+  async picture(signal: AbortSignal): Promise<ClusterPicture> {
+    await using session = await this.#servers.openCluster(signal);
+    const server = (session.system ?? session.account?.connection)?.info;
+    if (!server?.cluster) return { servers: server ? standaloneDocument(server).servers : [] };
+    const probe = await observeCluster({ ...observersOf(session), signal });
+    const ledger = await readLedgerFile(await findLedgerPath(server.cluster));
+    return clusterPicture(clusterStateOf(probe, null), ledger ?? emptyLedger);
   }
 
   /** `gone`: servers that will not come back. It looks twice, 12 s apart. Throws what `planRecovery` throws. */

@@ -200,14 +200,14 @@ export class RestoreService implements AsyncDisposable {
       },
       onResult: (result) => void (isSeveral && showResult(result, job)),
     });
-    if (isSeveral) return [severalResult(results), ...warnings].join(" ");
+    if (isSeveral) return [severalResult(results), ...warnings].join("\n");
     const [result] = results;
     if (result?.status === "skipped")
-      return [`Nothing had to come back: ${request.stream} has it all.`, ...warnings].join(" ");
+      return [`Nothing had to come back: ${request.stream} has it all.`, ...warnings].join("\n");
     if (result?.status !== "restored") {
       throw result && "error" in result ? result.error : new RelightError("INTERNAL", "nothing was restored");
     }
-    return [resultText(result.done), ...warnings].join(" ");
+    return [resultText(result.done), ...warnings].join("\n");
   }
 
   /** The page shows one site, and changes no stream of another. Throws SITE_MISMATCH, and what `chooseSites` throws. */

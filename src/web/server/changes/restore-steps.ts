@@ -68,16 +68,20 @@ export function showEvent(event: StreamRestoreEvent, job: RunningJob): void {
   }
 }
 
+/** Sentences as one paragraph. Each warning begins a line of its own. Pure. */
+export const resultLines = (sentences: readonly string[]): string =>
+  sentences.reduce((text, next) => text + (/^(?:warning|note|wrong):/i.test(next) ? "\n" : " ") + next);
+
 /** What a restore did, in some sentences. Pure. */
 export function resultText(done: ExecutedRestore): string {
   const { plan, info, outcome, safetySnapshot } = done;
-  if (plan.keys && done.keys) return linesOf(keysResultText(plan.keys, done.keys, done)).join(" ");
-  if (plan.merge) return linesOf(mergeResultText(done, plan.merge, true)).join(" ");
+  if (plan.keys && done.keys) return resultLines(linesOf(keysResultText(plan.keys, done.keys, done)));
+  if (plan.merge) return resultLines(linesOf(mergeResultText(done, plan.merge, true)));
   const { messages } = info.state;
-  return [
+  return resultLines([
     `${countText(messages, "message")} ${messages === 1 ? "is" : "are"} back in ${info.config.name}.`,
     ...(safetySnapshot ? [`The stream that was replaced is in the held snapshot ${safetySnapshot}.`] : []),
     ...(outcome.faults ?? []).map(({ text, hint }) => `Wrong: ${text}. ${hint}`),
     ...outcome.notes.map((note) => `Note: ${note}.`),
-  ].join(" ");
+  ]);
 }

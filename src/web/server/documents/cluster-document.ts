@@ -1,14 +1,12 @@
 import type { ServerInfo } from "@nats-io/nats-core";
-import { clusterStatus } from "../../../cluster/diagnose/cluster-status.ts";
 import { examine } from "../../../cluster/doctor/examine.ts";
 import type { Severity } from "../../../cluster/doctor/finding.ts";
 import type { ClusterPlan, PlanStep, StepKind } from "../../../cluster/plan/cluster-plan.ts";
 import type { ClusterState } from "../../../cluster/state/cluster-state.ts";
-import { isKnown } from "../../../cluster/state/known.ts";
 import type { Ledger } from "../../../cluster/state/ledger.ts";
-import type { Light } from "../../../cluster/state/light.ts";
 import { timeText } from "../../../text/text.ts";
-import type { ClusterDocument, ClusterStep, PageState } from "../api.ts";
+import type { ClusterDocument, ClusterPicture, ClusterStep, PageState } from "../api.ts";
+import { clusterPicture } from "./cluster-picture.ts";
 
 export interface ClusterSource {
   readonly clusterState: ClusterState;
@@ -19,7 +17,6 @@ export interface ClusterSource {
 }
 
 const severities: Readonly<Record<Severity, PageState>> = { critical: "wrong", warning: "late", info: "safe" };
-const lights: Readonly<Record<Light, PageState>> = { green: "safe", yellow: "late", red: "wrong", unknown: "late" };
 
 /** Evidence that is shown; the command line has all. */
 const shownLines = 3;
@@ -27,17 +24,12 @@ const shownLines = 3;
 /** Pure. */
 export function clusterDocument(
   source: ClusterSource,
-): Pick<ClusterDocument, "servers" | "findings" | "steps" | "summary"> {
+): ClusterPicture & Pick<ClusterDocument, "findings" | "steps" | "summary"> {
   const { clusterState, ledger, known, plan } = source;
-  const { servers } = clusterStatus(clusterState, ledger);
   const { findings } = examine(clusterState, { now: plan.plannedAt, ledger: known });
   return {
     summary: plan.summary,
-    servers: servers.map(({ server, light, reason }) => {
-      const version = clusterState.later.servers.find(({ name }) => name === server)?.version;
-      const told = version !== undefined && isKnown(version) ? version : "";
-      return { name: server, state: lights[light], version: told, text: reason };
-    }),
+    ...clusterPicture(clusterState, ledger),
     findings: findings.map(({ severity, title, evidence, hint }) => {
       const more = evidence.length - shownLines;
       const seen = [...evidence.slice(0, shownLines), ...(more > 0 ? [`and ${more} more`] : [])].join("; ");

@@ -67,7 +67,8 @@ export function NextBackup() {
       </p>
       {isOnList && !document.mayBackUp && (
         <p class="soft">
-          This page is read-only. For a backup at once, run <code>relight backup</code>.
+          This page is read-only. For a backup at once, run <code>relight backup</code>, or put{" "}
+          <code>allow: [backup]</code> below <code>page</code> in the agent's file.
         </p>
       )}
       <TroubleNote trouble={trouble} />

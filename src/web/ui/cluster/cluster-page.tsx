@@ -1,14 +1,17 @@
 import { useEffect, useState } from "preact/hooks";
-import type { ClusterDocument, JobDocument, RecoverOrder } from "../../server/api.ts";
+import { countText } from "../../../text/text.ts";
+import type { ClusterDocument, ClusterPicture, JobDocument, RecoverOrder } from "../../server/api.ts";
 import { jobs } from "../live.ts";
 import { Command } from "../parts/command.tsx";
 import { Confirmation } from "../parts/confirmation.tsx";
 import { Mark, Pending, TroubleNote } from "../parts/mark.tsx";
+import { NotAllowed } from "../parts/not-allowed.tsx";
 import { JobProgress, Steps } from "../parts/steps.tsx";
 import { choose, place } from "../place.ts";
 import { ask } from "../server.ts";
 import { useDocument } from "../use-document.ts";
 import { Findings } from "./findings.tsx";
+import { ReplicaTable } from "./replica-table.tsx";
 import { ServerTable } from "./server-table.tsx";
 
 const duration = "This takes about 15 s …";
@@ -30,7 +33,8 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
   // While the plan for other servers is made, what was seen of them stays.
   const [last, setLast] = useState(document);
   if (document && document !== last) setLast(document);
-  const shown = document ?? last;
+  const picture = useDocument<ClusterPicture>("cluster-picture", 0).document;
+  const shown: (ClusterPicture & Partial<ClusterDocument>) | undefined = document ?? last ?? picture;
   const again = (
     <button type="button" disabled={isLoading} onClick={() => setLooks(looks + 1)}>
       Look again
@@ -39,28 +43,26 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
   if (!shown) {
     return (
       <>
-        <Pending
-          trouble={trouble}
-          title="The cluster cannot be examined."
-          text={`Looking at the cluster, twice. ${duration}`}
-        />
+        <Pending trouble={trouble} title="The cluster cannot be examined." text="Looking at the cluster …" />
         {trouble && <p class="headline">{again}</p>}
       </>
     );
   }
-  const { summary, findings, servers } = shown;
+  const { summary, findings = [], servers, streams = [] } = shown;
   const healthy = servers.filter((server) => server.state === "safe").length;
   const ill = servers.length - healthy;
   const isWhole = healthy === servers.length && healthy > 0;
   // Healthy servers can hold streams that are in danger.
-  const worst = findings.find(({ severity }) => severity !== "safe");
+  const worst = [...findings.map(({ severity }) => severity), ...streams.map((one) => one.state)].find(
+    (one) => one !== "safe",
+  );
   const setGone = (name: string, isGone: boolean): void =>
     choose({ gone: [...gone.filter((one) => one !== name), ...(isGone ? [name] : [])].join(",") });
   return (
     <>
       <div class="headline">
         <h1 id="title">
-          <Mark state={isWhole ? (worst?.severity ?? "safe") : "wrong"} />
+          <Mark state={isWhole ? (worst ?? "safe") : "wrong"} />
           {isWhole && servers.length === 1
             ? "The server is healthy."
             : isWhole
@@ -70,29 +72,44 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
         </h1>
         {again}
         <p role="status" class="soft">
-          {isLoading && `Looking again. ${duration}`}
+          {isLoading && (last ? `Looking again. ${duration}` : "")}
         </p>
       </div>
       {job && <JobProgress id={job} />}
       <TroubleNote trouble={trouble} />
-      {findings.length > 0 && (
-        <section aria-labelledby="findings">
-          <h2 id="findings">Findings</h2>
-          <Findings findings={findings} />
-        </section>
-      )}
-      <section aria-labelledby="servers">
-        <h2 id="servers">Servers</h2>
-        <ServerTable servers={servers} gone={gone} onGone={setGone} />
-      </section>
+      {streams.length > 0 && <ReplicaTable picture={shown} />}
       <section aria-labelledby="plan">
-        <h2 id="plan">Plan</h2>
+        <h2 id="plan">Next step</h2>
         {document && !isLoading ? (
-          <RecoveryPlan cluster={document} mayRecover={mayRecover && state !== "running"} />
+          <RecoveryPlan cluster={document} mayRecover={mayRecover} isRunning={state === "running"} />
         ) : (
-          <p class="soft">{trouble ? summary : "Making the plan …"}</p>
+          <p class="soft">{trouble ? summary : `Making the plan, from two looks at the cluster. ${duration}`}</p>
         )}
+        {servers
+          .filter(({ name, state }) => state !== "safe" || gone.includes(name))
+          .map(({ name }) => (
+            <p key={name}>
+              <label>
+                <input
+                  type="checkbox"
+                  checked={gone.includes(name)}
+                  onChange={({ currentTarget }) => setGone(name, currentTarget.checked)}
+                />
+                plan as if {name} will not come back
+              </label>
+            </p>
+          ))}
       </section>
+      {findings.length > 0 && (
+        <details open={isWhole && worst !== undefined}>
+          <summary>{countText(findings.length, "finding")}</summary>
+          <Findings findings={findings} />
+        </details>
+      )}
+      <details open={streams.length === 0}>
+        <summary>{countText(servers.length, "server")}</summary>
+        <ServerTable servers={servers} />
+      </details>
     </>
   );
 }
@@ -100,10 +117,11 @@ export function ClusterPage({ mayRecover }: { readonly mayRecover: boolean }) {
 interface Props {
   readonly cluster: ClusterDocument;
   readonly mayRecover: boolean;
+  readonly isRunning: boolean;
 }
 
 /** What would make the cluster whole again. */
-function RecoveryPlan({ cluster: { summary, steps, command, plan, confirm }, mayRecover }: Props) {
+function RecoveryPlan({ cluster: { summary, steps, command, plan, confirm }, mayRecover, isRunning }: Props) {
   const begin = async (typed: readonly string[]): Promise<void> => {
     const order: RecoverOrder = { plan: plan ?? "", confirm: typed };
     const { id } = await ask<JobDocument>("recover", { method: "POST", body: order });
@@ -113,10 +131,18 @@ function RecoveryPlan({ cluster: { summary, steps, command, plan, confirm }, may
   return (
     <>
       <p>{summary}</p>
-      <Steps steps={steps} />
+      {/* Nobody should agree to steps that are folded away. */}
+      <Steps steps={plan === null ? steps.slice(0, 1) : steps} />
+      {plan === null && steps.length > 1 && (
+        <details>
+          <summary>All {steps.length} steps</summary>
+          <Steps steps={steps} />
+        </details>
+      )}
       {plan !== null && (
         <>
-          {mayRecover && (
+          {!mayRecover && <NotAllowed action="A recovery" change="recover" />}
+          {mayRecover && !isRunning && (
             <Confirmation key={plan} words={confirm} action="Recover the cluster" onConfirm={begin}>
               <p>Some steps cannot be undone. Servers that are given up must not come back with their old disks.</p>
             </Confirmation>

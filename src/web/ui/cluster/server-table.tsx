@@ -1,14 +1,7 @@
 import type { ServerRow } from "../../server/api.ts";
 import { Mark } from "../parts/mark.tsx";
 
-interface Props {
-  readonly servers: readonly ServerRow[];
-  /** The plan is made as if these will not come back. */
-  readonly gone: readonly string[];
-  readonly onGone: (name: string, isGone: boolean) => void;
-}
-
-export function ServerTable({ servers, gone, onGone }: Props) {
+export function ServerTable({ servers }: { readonly servers: readonly ServerRow[] }) {
   return (
     <table class="servers">
       <thead>
@@ -27,19 +20,7 @@ export function ServerTable({ servers, gone, onGone }: Props) {
               {/^N[A-Z2-7]{55}$/.test(name) ? <span title={name}>{name.slice(0, 8)} …</span> : name}
             </th>
             <td>{version}</td>
-            <td>
-              {text}
-              {(state !== "safe" || gone.includes(name)) && (
-                <label>
-                  <input
-                    type="checkbox"
-                    checked={gone.includes(name)}
-                    onChange={({ currentTarget }) => onGone(name, currentTarget.checked)}
-                  />
-                  plan as if {name} will not come back
-                </label>
-              )}
-            </td>
+            <td>{text}</td>
           </tr>
         ))}
       </tbody>

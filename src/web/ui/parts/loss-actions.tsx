@@ -7,6 +7,7 @@ import { ask } from "../server.ts";
 import { useDocument } from "../use-document.ts";
 import { Command } from "./command.tsx";
 import { Confirmation } from "./confirmation.tsx";
+import { NotAllowed } from "./not-allowed.tsx";
 
 /** The two ways to end the loss of a stream, or an incident. */
 export function LossActions({ problem }: { readonly problem: Problem }) {
@@ -50,7 +51,7 @@ function Release({ order }: { readonly order: ReleaseOrder }) {
     location.assign(linkTo([], { job: id }));
   };
   if (!session) return null;
-  if (!session.allow.includes("restore")) return <p>This page may change nothing, so use the second command below.</p>;
+  if (!session.allow.includes("restore")) return <NotAllowed action="Release" change="restore" />;
   return (
     <Confirmation words={[order.confirm]} action="Release" onConfirm={begin}>
       <p>

@@ -63,7 +63,11 @@ export function JobProgress({ id }: { readonly id: string }) {
         {job.state === "failed" ? (
           <TroubleNote trouble={{ message: job.text, hint: job.hint }} />
         ) : (
-          <p class={job.state === "done" ? "note safe" : "soft"}>{inOwnZone(job.text)}</p>
+          job.text.split("\n").map((line, at) => (
+            <p key={line} class={job.state === "done" ? `note ${at === 0 ? "safe" : "late"}` : "soft"}>
+              {inOwnZone(line)}
+            </p>
+          ))
         )}
         {job.steps.length > mostSteps ? <ManySteps steps={job.steps} /> : <Steps steps={job.steps} />}
       </div>

@@ -3,6 +3,7 @@ import type { JobDocument, RestoreOrder, RestorePlanDocument } from "../../serve
 import { Advice } from "../parts/advice.tsx";
 import { Command } from "../parts/command.tsx";
 import { Confirmation } from "../parts/confirmation.tsx";
+import { NotAllowed } from "../parts/not-allowed.tsx";
 import { choose } from "../place.ts";
 import { ask } from "../server.ts";
 import { inOwnZone, sentence } from "../texts.ts";
@@ -67,6 +68,7 @@ export function RestorePlan({ plan, mayRestore, isMerge, action = "Restore", onA
       {refusals.length === 0 && (
         <>
           {canBegin && <Confirmation words={[confirm]} action={action} onConfirm={begin} />}
+          {!mayRestore && <NotAllowed action={action} change="restore" />}
           <p>{canBegin ? "Or on the command line:" : `${action} it on the command line:`}</p>
           <Command text={command} />
         </>
