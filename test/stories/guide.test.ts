@@ -1,31 +1,39 @@
-/** Follows docs/guide/ as it stands. everything-is-gone.test.ts does that for the chapter on a lost site. */
+/** Follows docs/guide/ as it stands. everything-is-gone.test.ts has the other cases of a lost site. */
 import assert from "node:assert/strict";
-import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { randomBytes } from "node:crypto";
+import { cp, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { AgentProcess } from "../support/agent-process.ts";
 import { commandsBelow } from "../support/commands-below.ts";
 import { assertSameStream } from "../support/compare-streams.ts";
 import { readProjectFile } from "../support/documented-rules.ts";
 import { eventually } from "../support/eventually.ts";
 import { startHooks } from "../support/hook-server.ts";
-import { publishOne } from "../support/publish.ts";
+import { jsRequest } from "../support/js-request.ts";
+import { publishAll, publishOne } from "../support/publish.ts";
 import { readStream } from "../support/read-stream.ts";
-import { RecoveryCluster } from "../support/recovery-cluster.ts";
 import { pasteIntoShell } from "../support/relight-process.ts";
+import { addStream } from "../support/site/fill-site.ts";
+import { paste, runbookBlocks } from "../support/site/runbook.ts";
+import { TestSite } from "../support/site/test-site.ts";
 import { StoryServer } from "../support/story-server.ts";
 import { purgeStream } from "../support/stream-setup.ts";
 
 const chapters = ["protect", "purge", "lost-server", "damaged-backup"] as const;
 type Follow = (chapter: (typeof chapters)[number], heading: string, code?: number) => Promise<string>;
 
+type Users = Readonly<Record<"prod" | "sys", object>>;
+const withPasswords: Users = { prod: {}, sys: { user: "sys", password: "sys" } };
+
 const pasted = new Set<string>();
 
 /** A person with the contexts `prod` and `sys`. Only the guide's absolute paths are changed, to lie in `home`. */
-async function readerAt(home: string, url: string, webhook: string): Promise<Follow> {
+async function readerAt(home: string, url: string, webhook: string, users: Users = withPasswords): Promise<Follow> {
   const contexts = join(home, ".config", "nats", "context");
   await mkdir(contexts, { recursive: true });
-  await writeFile(join(contexts, "prod.json"), JSON.stringify({ url }));
-  await writeFile(join(contexts, "sys.json"), JSON.stringify({ url, user: "sys", password: "sys" }));
+  await writeFile(join(contexts, "prod.json"), JSON.stringify({ url, ...users.prod }));
+  await writeFile(join(contexts, "sys.json"), JSON.stringify({ url, ...users.sys }));
   const variables = { XDG_CONFIG_HOME: join(home, ".config"), SLACK_WEBHOOK: webhook };
   let exported = "";
   return async (chapter, heading, code = 0) => {
@@ -95,26 +103,85 @@ describe("the guide", { concurrency: true }, () => {
     assert.match(await follow("damaged-backup", "If the server still has the messages"), /Everything came back/);
   });
 
-  it("brings a cluster through a lost server, and warns of restarts after an undo", async () => {
-    await using on = await RecoveryCluster.start({ version: "2.15", size: 4 });
+  it("leads one cluster through all five chapters beside its agent, and each bad day ends green", async () => {
+    await using site = await TestSite.start({
+      version: "2.15",
+      size: 4,
+      accounts: ["SHOP"],
+      server: (name) => ({ tags: [name] }),
+    });
     await using hooks = await startHooks();
-    const follow = await readerAt(on.directory, on.cluster.node("n1").url, hooks.url);
-    await on.fillReplicated("ORDERS", 3);
-    await on.fillOneOn("n2", "AUDIT");
-    const [before = assert.fail()] = await on.contents("AUDIT");
+    const home = join(site.directory, "home");
+    const users = { prod: { creds: await site.credsFile("SHOP") }, sys: { creds: site.systemCreds } };
+    const follow = await readerAt(home, site.url, hooks.url, users);
+    const file = join(home, ".config/relight/relight.yaml");
+    const run = async (command: string): Promise<string> => {
+      const { code, stdout } = await pasteIntoShell(home, `exec 2>&1; ${command}`, {
+        RELIGHT_CONFIG: file,
+        XDG_CONFIG_HOME: join(home, ".config"),
+      });
+      assert.equal(code, 0, command + stdout);
+      return stdout;
+    };
+    const startAgent = async (): Promise<AgentProcess> => {
+      const settings = (await readFile(file, "utf8")).split("\n").filter((line) => !line.startsWith("listen:"));
+      const agent = new AgentProcess(join(home, ".config"), file, [...settings, "listen: 127.0.0.1:0"]);
+      await agent.says("page");
+      return agent;
+    };
+    const isGreen = (): Promise<string> => eventually(() => run("relight status"), 3_000);
+    const messagesOf = async (stream: string) => (await readStream(await site.connect("SHOP"), stream)).messages;
+    await addStream(site, "SHOP/ORDERS", 50, { num_replicas: 3 });
+    await addStream(site, "SHOP/AUDIT", 0, { placement: { tags: ["n2"] } });
+    const noise = () => ({ subject: "hub.AUDIT.entry", payload: randomBytes(500_000) });
+    await eventually(async () => publishAll(await site.connect("SHOP"), [noise()]));
+    await publishAll(await site.connect("SHOP"), Array.from({ length: 10 }, noise));
+    const [orders, audit] = [await messagesOf("ORDERS"), await messagesOf("AUDIT")];
+    const isWhole = async (): Promise<void> => {
+      await eventually(
+        async () => assert.deepEqual([await messagesOf("ORDERS"), await messagesOf("AUDIT")], [orders, audit]),
+        500,
+      );
+      await isGreen();
+    };
+
     await follow("protect", "Set up");
     await follow("protect", "In a cluster");
+    await using agent = await startAgent();
+    await follow("protect", "See that you are safe");
 
-    await on.cluster.wipe("n2");
-    await on.reconnect();
-    await on.elected("ORDERS");
+    await purgeStream(await site.connect("SHOP"), "ORDERS");
+    assert.match(await follow("purge", "Undo it"), /do not restart servers/);
+    await isWhole();
+
+    // The stream has to be free to go to another server.
+    const { config } = await jsRequest<{ config: object }>(await site.connect("SHOP"), "STREAM.INFO.AUDIT");
+    await jsRequest(await site.connect("SHOP"), "STREAM.UPDATE.AUDIT", { ...config, placement: undefined });
+    await run("relight backup && relight cluster status");
+    await site.servers[1]?.kill();
     assert.match(await follow("lost-server", "See what is lost", 3), /AUDIT.*GONE/s);
     assert.match(await follow("lost-server", "Read the plan"), /peer-remove n2/);
     assert.match(await follow("lost-server", "Recover"), /everything is whole/);
-    assertSameStream(before, await readStream(on.nc, "AUDIT"), { rolledBackToAckFloor: true });
+    await isWhole();
 
-    await purgeStream(on.nc, "ORDERS");
-    assert.match(await follow("purge", "Undo it"), /do not restart servers/);
+    await cp(site.systemCreds, join(home, "sys.creds"));
+    await cp(site.signingKeys, join(home, "keys"), { recursive: true });
+    await cp(join(home, ".config/relight/password"), join(home, "password.txt"));
+    const reader = { home, repository: join(home, "backups/nats"), url: site.url };
+    const stepsOf = (...steps: readonly string[]) =>
+      steps.flatMap(runbookBlocks).filter((one) => one.startsWith("relight "));
+    await paste(reader, 0, ...stepsOf("6."));
+    await agent.stop();
+    await site.wipeHub();
+    assert.match(await paste(reader, 0, ...stepsOf("4.", "5.", "6.")), /Nothing remains to do/);
+    await using _restarted = await startAgent();
+    await isWhole();
+
+    await damagePacks(join(home, "backups/nats/packs"));
+    await follow("damaged-backup", "Find the damage", 13);
+    assert.match(await follow("damaged-backup", "If the server still has the messages"), /Everything came back/);
+    await run(/^ *(relight forget .*)$/m.exec(await follow("damaged-backup", "Find the damage", 13))?.[1] ?? "false");
+    await isWhole();
   });
 });
 

@@ -11,7 +11,7 @@ export interface ServerChoices {
   /** Default: the newest. */
   readonly version?: string | undefined;
   /** The servers of the hub: n1, n2, n3. Default: 1. */
-  readonly size?: 1 | 3;
+  readonly size?: 1 | 3 | 4;
   /** Adds the server "leaf" with the JetStream domain "leaf" and a resolver of its own. The hub's domain is then "hub". */
   readonly leaf?: boolean;
   /** Default: "full". A memory resolver starts with all accounts that the site has then. With "cache", only n1 is full. */
