@@ -125,6 +125,19 @@ describe("a backup only adds", () => {
     assert.match(await shared.ends(1, twin, `backup ${named}`), /is not site prod/);
   });
 
+  it("ST-22: a stranger's snapshot is set aside also if the site's own server was purged meanwhile", async () => {
+    await using shared = await SharedRepository.start();
+    const [east, other] = [await shared.place("east"), await shared.place("other")];
+    await write(east.url, real);
+    await shared.backUp(east, named);
+    await write(other.url, ["stranger"]);
+    await shared.backUp(other, named);
+    await east.api("STREAM.PURGE.ORDERS");
+    await east.restart();
+    await shared.backUp(east, named);
+    assert.match(await shared.ends(0, undefined, "site move prod --to east"), /Set aside.* 1 snapshot/);
+  });
+
   it("ST-25: a restore after a move names the newer backup that the servers made as another site", async () => {
     await using shared = await SharedRepository.start();
     const { east } = await failOver(shared);

@@ -20,9 +20,11 @@ describe("a site that has moved from east to west, and whose only stream is an e
   const kindOf = async (server: SeenServer, testimony: Testimony): Promise<string> =>
     (await judgeSite(site, [server], evidence, testimony)).kind;
 
-  it("ST-25: is not taken back through any node of east, nor by its name at a third address", async () => {
+  it("ST-25: is not taken back through any node of east, nor with only its name or its address", async () => {
     assert.equal(await kindOf(nodeOf("east", 2), { isNamed: true }), "left");
     assert.equal(await kindOf(nodeOf("north", 2), { isNamed: true }), "claim");
+    const renamed = { ...nodeOf("east", 1), name: "other", cluster: "other" };
+    assert.equal(await kindOf(renamed, { isNamed: true }), "claim");
   });
 
   it("is every node of west, and the servers that a restore has filled", async () => {

@@ -86,9 +86,9 @@ function hasLeft({ left = [], stays }: KnownSite, live: Servers, kinship: Kinshi
   return isWhereLeft && compareNames(left, live) !== "different" && !isMember;
 }
 
-/** Servers that a site has left may be back under its names, restarted and at another address or its own. Pure. */
+/** Servers that a site has left may be back, restarted and under another address or another name. Pure. */
 function mayBeLeft({ left = [], stays }: KnownSite, live: Servers, kinship: Kinship, isAtAddress: boolean): boolean {
-  if (left.length === 0 || compareNames(left, live) === "different") return false;
+  if (left.length === 0 || (compareNames(left, live) === "different" && !shareAddress(left, live))) return false;
   if (isAtAddress) return kinship.kind === "behind" && shareAddress(left, live);
   return (kinship.sharedUntil ?? 0) <= Date.parse(stays[0]?.since ?? "");
 }
@@ -110,7 +110,8 @@ async function judgeComeback(
   if (cameBetween && !(await evidence.hasSnapshots(own.since, next.since))) return { kind: "claim" };
   if (!(await evidence.hasSnapshots(next.since))) return { kind: "site" };
   // A host that was built again has the old name, but no history of its own that a move could go back to.
-  if (kinship.kind === "nothing" && !shareProcess(own.servers, live)) return { kind: "claim" };
+  const isUnproven = kinship.kind === "nothing" && !shareProcess(own.servers, live);
+  if (isUnproven && !isRelated(await evidence.kinship(next.since))) return { kind: "claim" };
   return { kind: "claim", displacedAt: next.since, hasRunAllAlong: shareProcess(own.servers, live) || undefined };
 }
 
