@@ -27,7 +27,10 @@ import type { CancelledStream, ListedAccidents, NextTry, UndoEvent, UndoneStream
 import type { SessionContext } from "./run-command.ts";
 
 export interface UndoFlags
-  extends Pick<RestoreFlags, "append" | "liftMaxAge" | "safetyDir" | "yes" | "dryRun" | "progress" | "json"> {
+  extends Pick<
+    RestoreFlags,
+    "append" | "liftMaxAge" | "liftInactiveThreshold" | "safetyDir" | "yes" | "dryRun" | "progress" | "json"
+  > {
   readonly to?: Date | undefined;
   readonly key?: readonly string[] | undefined;
 }

@@ -103,6 +103,19 @@ describe("the surroundings of an undo", () => {
     assert.match(said, /"ROLLING" has reached max_msgs, and has removed.*"LAST" has reached max_msgs_per_subject/s);
   });
 
+  it("MG-47: so are a queue that has dropped jobs and a subject that refuses messages, but no limit that is far away", async () => {
+    const perSubject = { max_msgs_per_subject: 25, discard: "new", discard_new_per_subject: true };
+    await stage.create("PART", { subjects: ["part.>"], ...perSubject });
+    await purged(stage, "R3", { republish: { src: ">", dest: "part.>" } });
+    const copies = { QUEUE: { retention: "workqueue", max_msgs: 10 }, WIDE: { max_msgs_per_subject: 1e6 } };
+    for (const [name, config] of Object.entries(copies))
+      await createStream(stage.nc, { name, sources: [{ name: "R3" }], ...config });
+    await stage.publish("R3.new", "new", 5);
+    await eventually(async () => assert.equal((await stage.info("QUEUE")).state.messages, 5));
+    const said = await stage.expect(3, "undo", "R3", "--append", "--yes");
+    assert.deepEqual(said.match(/(?<=WRONG: ")\w+/g)?.sort(), ["PART", "QUEUE"]);
+  });
+
   it("MG-46: a person may cancel an undo that was killed during the hold, or append instead", async () => {
     const old = await purged(stage, "K");
     await createConsumer(stage.nc, "K", { durable_name: "work", description: "mine", inactive_threshold: 3_600e9 });

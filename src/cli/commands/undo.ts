@@ -29,6 +29,7 @@ interface Flags extends RepositoryFlags {
   readonly append?: boolean;
   readonly cancel?: boolean;
   readonly liftMaxAge?: boolean;
+  readonly liftInactiveThreshold?: boolean;
   readonly safetyDir?: string;
   readonly yes?: boolean;
   readonly dryRun?: boolean;
@@ -57,6 +58,7 @@ export function registerUndo(parent: Command): void {
         (one, all: readonly string[] = []) => [...all, one],
       )
       .option("--lift-max-age", "remove the stream's max_age, so that old messages can come back")
+      .option("--lift-inactive-threshold", "remove the inactive_threshold of durable consumers in a swap")
       .option(
         "--safety-dir <dir>",
         "where to put the safety backup if the repository cannot take it (default with --as-of: the current directory)",
@@ -142,10 +144,19 @@ async function undo(context: CommandContext<UndoEvent>, stream: string | undefin
 
 /** The notes of an undo whose safety backup lies in `directory`. A killed one is finished by the same undo. */
 function pendingIn(directory: string, command: Command, stream: string): PendingRestoresOptions {
-  const { to, key, liftMaxAge, safetyDir, site: siteName, toSite } = command.opts<Flags>();
+  const { to, key, liftMaxAge, liftInactiveThreshold, safetyDir, site: siteName, toSite } = command.opts<Flags>();
   const { repository, connection, asOf, site = [] } = whereaboutsOf(command);
   const typed = [
-    ...optionWords({ to: to?.toISOString(), key, liftMaxAge, asOf, safetyDir, site: siteName, toSite }),
+    ...optionWords({
+      to: to?.toISOString(),
+      key,
+      liftMaxAge,
+      liftInactiveThreshold,
+      asOf,
+      safetyDir,
+      site: siteName,
+      toSite,
+    }),
     ...repository,
     ...connection,
     ...site,

@@ -1,27 +1,25 @@
 import { ignoring } from "../../errors.ts";
 import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
-import { shellCommand } from "../../hints/shell-command.ts";
 import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Context } from "../../system/context.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
 import { type Findings, joinFindings } from "../plan/fault.ts";
-import { fullLimit } from "../plan/full-stream.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { originNames } from "../plan/schedule.ts";
 import { isListening, isReader } from "../plan/workers-in-use.ts";
 import { type CopyPatience, checkCopies } from "./check-copies.ts";
+import { checkRemoved, checkRoom, type Room, readRoom } from "./check-room.ts";
 
 /** What depends on a live stream, before a restore changes it. */
 export interface Surroundings {
-  readonly stream: StreamInfo;
+  readonly own: Room;
   /** Undefined if they cannot be listed. */
   readonly consumers: readonly ConsumerInfo[] | undefined;
   /** Undefined if the streams cannot be listed. */
   readonly copies: readonly StreamInfo[] | undefined;
-  /** The streams that store what it republishes, and those that get its messages through others. */
-  readonly targets: readonly StreamInfo[];
+  /** Of its copies, of the streams that store what it republishes, and of those that get its messages through them. */
+  readonly rooms: readonly Room[];
 }
 
 /** The streams among `streams` that store what this one republishes. Pure. */
@@ -32,15 +30,14 @@ export function republishTargets({ republish }: StreamConfig, streams: readonly 
   return streams.filter(({ config }) => pattern && config.subjects?.some((one) => subjectsOverlap(one, pattern)));
 }
 
-/** The streams that get a stream's messages, but not as its direct copies. Pure. */
-function furtherStreams(config: StreamConfig, streams: readonly StreamInfo[]): readonly StreamInfo[] {
+/** The streams that get a stream's messages, also through others. Pure. */
+function receivingStreams(config: StreamConfig, streams: readonly StreamInfo[]): readonly StreamInfo[] {
   const copiesOf = ({ name }: StreamConfig) => streams.filter((one) => originNames(one.config).includes(name));
-  const direct = copiesOf(config);
-  const reached = new Set([...direct, ...republishTargets(config, streams)]);
+  const reached = new Set([...copiesOf(config), ...republishTargets(config, streams)]);
   // A loop over a set also visits what is added meanwhile.
   for (const one of reached)
     for (const next of [...copiesOf(one.config), ...republishTargets(one.config, streams)]) reached.add(next);
-  return [...reached].filter((one) => !direct.includes(one));
+  return [...reached].filter((one) => !one.config.sealed);
 }
 
 /** `streams`: those of the account that the restore leaves alone. It changes nothing, and never throws. */
@@ -52,10 +49,10 @@ export async function noteSurroundings(
   const { config, state } = stream;
   const listed = state.consumer_count > 0 ? await api.consumers(config.name).catch(ignoring()) : { consumers: [] };
   return {
-    stream,
+    own: await readRoom(api, stream),
     consumers: listed?.consumers.filter(isReader),
     copies: streams?.filter((one) => originNames(one.config).includes(config.name) && !one.config.sealed),
-    targets: furtherStreams(config, streams ?? []),
+    rooms: await Array.fromAsync(receivingStreams(config, streams ?? []), (one) => readRoom(api, one)),
   };
 }
 
@@ -69,18 +66,20 @@ export async function checkSurroundings(
   before: Surroundings,
   { plan, info, patience }: { readonly plan: RestorePlan; readonly info: StreamInfo; readonly patience: CopyPatience },
 ): Promise<Findings> {
-  const roomOf = async (other: StreamInfo): Promise<Partial<Findings>> => {
-    const now = await api.findStream(other.config.name).catch(ignoring());
-    if (!now) return { notes: [`it is unknown whether "${other.config.name}" takes messages`] };
+  const roomOf = async (other: Room): Promise<Partial<Findings>> => {
+    const { name } = other.info.config;
+    const found = await api.findStream(name).catch(ignoring());
+    if (!found) return { notes: [`it is unknown whether "${name}" takes messages`] };
+    const now = await readRoom(api, found);
     return joinFindings([checkRoom(other, now), plan.merge?.way === "append" ? checkRemoved(other, now) : {}]);
   };
   const { copies = [] } = before;
   return joinFindings([
     await checkConsumers(api, before, plan),
-    checkRoom(before.stream, info),
+    checkRoom(before.own, await readRoom(api, info)),
     before.copies ? {} : { notes: ["it is unknown whether other streams copy from it: they cannot be listed"] },
     await checkCopies(context, api, info, copies, patience),
-    ...(await Promise.all([...before.targets, ...copies].map(roomOf))),
+    ...(await Promise.all(before.rooms.map(roomOf))),
   ]);
 }
 
@@ -119,29 +118,4 @@ async function checkConsumers(api: JetStreamApi, before: Surroundings, plan: Res
       ...(silent.length > 0 ? [`${consumerNames(silent)}: no answer yet, so the state is unknown`] : []),
     ],
   };
-}
-
-/** A stream that was full before is not this restore's doing. Pure. */
-function checkRoom(before: StreamInfo, now: StreamInfo): Partial<Findings> {
-  const limit =
-    now.config.discard === "new" && !fullLimit(before.config, before.state) && fullLimit(now.config, now.state);
-  if (!limit) return {};
-  const { name } = now.config;
-  const hint = `Let its consumers or its max_age make room, or raise ${limit}: ${shellCommand`nats stream edit ${name}`}`;
-  return { faults: [{ text: `"${name}" has reached ${limit}, and refuses new messages`, hint }] };
-}
-
-/** For a stream that has got appended messages a second time. Pure. */
-function checkRemoved(before: StreamInfo, now: StreamInfo): Partial<Findings> {
-  const { config, state } = now;
-  const limit = fullLimit(config, state) ?? (Number(config.max_msgs_per_subject) > 0 && "max_msgs_per_subject");
-  // The sequences of a mirror with a filter grow faster than its messages.
-  const hasAllSequences = !config.mirror?.filter_subject && !config.mirror?.subject_transforms;
-  const hasFewer = state.messages - before.state.messages < state.last_seq - before.state.last_seq;
-  const hasRemoved = state.first_seq > before.state.first_seq || (hasAllSequences && hasFewer);
-  if (!limit || before.state.messages === 0 || removesAcknowledged(config) || !hasRemoved) return {};
-  const { name } = config;
-  const text = `"${name}" has reached ${limit}, and has removed messages to make room`;
-  const hint = `If it needs them, raise ${limit}, and take them from its backup: ${shellCommand`relight restore latest ${name} --if-exists merge`}`;
-  return { faults: [{ text, hint }] };
 }

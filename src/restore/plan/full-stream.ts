@@ -20,7 +20,9 @@ export function fullWarnings(config: StreamConfig, size: Size, isAppend = false)
     return [`${full}, and refuse new messages until there is room; raise that first`];
   if (config.discard === "new" && config.discard_new_per_subject)
     return ["a subject that the old messages fill to max_msgs_per_subject will refuse new messages"];
-  return limit && isAppend
-    ? [`${full}, so each new message will remove a live one before any old one; raise that first`]
-    : [];
+  if (!isAppend) return [];
+  const effect = "each new message will remove a live one before any old one; raise that first";
+  if (limit) return [`${full}, so ${effect}`];
+  const mayFillSubject = size.messages >= limitOf(config.max_msgs_per_subject);
+  return mayFillSubject ? [`in a subject that reaches max_msgs_per_subject, ${effect}`] : [];
 }

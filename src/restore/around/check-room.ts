@@ -1,0 +1,69 @@
+import { ignoring } from "../../errors.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { limitOf, removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { countText } from "../../text/text.ts";
+import type { Findings } from "../plan/fault.ts";
+import { fullLimit } from "../plan/full-stream.ts";
+
+/** A stream, and how many of its subjects are at `max_msgs_per_subject`. Undefined: that is unknown. */
+export interface Room {
+  readonly info: StreamInfo;
+  readonly fullSubjects: number | undefined;
+}
+
+/** One answer of the server lists this many. */
+const mostSubjects = 100_000;
+
+/** Never throws. */
+export async function readRoom(api: JetStreamApi, info: StreamInfo): Promise<Room> {
+  const { config, state } = info;
+  const [most, subjects] = [limitOf(config.max_msgs_per_subject), state.num_subjects ?? 0];
+  if (!Number.isFinite(most) || state.messages - subjects < most - 1) return { info, fullSubjects: 0 };
+  if (most === 1) return { info, fullSubjects: subjects };
+  if (subjects > mostSubjects) return { info, fullSubjects: undefined };
+  const listed = await api
+    .request<StreamInfo>(`STREAM.INFO.${config.name}`, { subjects_filter: ">" })
+    .catch(ignoring());
+  const counts = listed && Object.values((listed.state.subjects ?? {}) as Readonly<Record<string, number>>);
+  return { info, fullSubjects: counts?.filter((count) => count >= most).length };
+}
+
+/** Whether the stream still takes messages. What was full before is not this restore's doing. Pure. */
+export function checkRoom(before: Room, now: Room): Partial<Findings> {
+  const { config, state } = now.info;
+  const { name } = config;
+  if (config.discard !== "new") return {};
+  const fault = (limit: string, what: string): Partial<Findings> => {
+    const hint = `Let its consumers or its max_age make room, or raise ${limit}: ${shellCommand`nats stream edit ${name}`}`;
+    return { faults: [{ text: `"${name}" has reached ${limit}, and refuses new messages${what}`, hint }] };
+  };
+  const limit = !fullLimit(before.info.config, before.info.state) && fullLimit(config, state);
+  if (limit) return fault(limit, "");
+  // With one message for each subject, to refuse a second one is what the stream is for.
+  if (!config.discard_new_per_subject || config.max_msgs_per_subject === 1) return {};
+  const filled = (now.fullSubjects ?? Number.NaN) - (before.fullSubjects ?? Number.NaN);
+  if (Number.isNaN(filled)) return { notes: [`it is unknown whether all subjects of "${name}" take messages`] };
+  return filled > 0 ? fault("max_msgs_per_subject", ` on ${countText(filled, "subject")}`) : {};
+}
+
+/** For a stream that has got appended messages a second time. Pure. */
+export function checkRemoved(
+  { info: before }: Room,
+  { info: { config, state }, fullSubjects }: Room,
+): Partial<Findings> {
+  const dropsOld = config.discard !== "new";
+  const dropsOfSubject = fullSubjects !== 0 && !config.discard_new_per_subject;
+  const limit = (dropsOld && fullLimit(config, state)) || (dropsOfSubject && "max_msgs_per_subject");
+  // The sequences of a mirror with a filter grow faster than its messages.
+  const hasAllSequences = !config.mirror?.filter_subject && !config.mirror?.subject_transforms;
+  const hasFewer = state.messages - before.state.messages < state.last_seq - before.state.last_seq;
+  const hasRemoved = state.first_seq > before.state.first_seq || (hasAllSequences && hasFewer);
+  if (!limit || before.state.messages === 0 || !hasRemoved) return {};
+  const { name } = config;
+  // The workers of a queue remove messages too.
+  const text = `"${name}" has reached ${limit}, and ${removesAcknowledged(config) ? "may have" : "has"} removed messages to make room`;
+  const hint = `If it needs them, raise ${limit}, and take them from its backup: ${shellCommand`relight restore latest ${name} --if-exists merge`}`;
+  return { faults: [{ text, hint }] };
+}
