@@ -15,12 +15,14 @@ import { startWithin } from "./start-within.ts";
 
 /**
  * The configuration to create a consumer again. If it had started, it now starts after its acknowledgement floor,
- * because no request can set a position. A work queue needs no start: its acknowledged messages are gone. Pure.
+ * because no request can set a position. It needs no start if its acknowledged messages are gone, as in a work queue. Its
+ * application can then go on updating it with its own deliver policy. Pure.
  */
 export function recreatedConsumer(
   { name, config, state }: ConsumerFacts,
   stream: StreamConfig,
   version: ServerVersion,
+  firstSequence = 1,
 ): Readonly<Record<string, unknown>> {
   const { metadata, ...rest } = config as { readonly metadata?: Readonly<Record<string, string>> | null };
   const made: Record<string, unknown> = { ...rest, name };
@@ -29,7 +31,7 @@ export function recreatedConsumer(
   const adapted = withFields(made, adaptConsumer(made, { stream, version }).fields);
   const floor = state?.ack_floor.stream_seq ?? 0;
   // A consumer of new messages may have started without receiving any yet.
-  const begun = floor > 0 || (state !== undefined && (config.deliver_policy ?? "all") !== "all");
+  const begun = floor >= firstSequence || (state !== undefined && (config.deliver_policy ?? "all") !== "all");
   if (begun && stream.retention !== "workqueue") {
     return {
       ...withFields(adapted, { opt_start_time: null }),
@@ -44,11 +46,13 @@ export function recreatedConsumer(
 export async function recreateConsumers(
   api: JetStreamApi,
   stream: StreamConfig,
-  { consumers, streamLastSequence }: Pick<ArchiveFacts, "consumers" | "streamLastSequence">,
+  facts: Pick<ArchiveFacts, "consumers" | "streamLastSequence" | "messages" | "firstSequence">,
 ): Promise<string[]> {
+  const { consumers, streamLastSequence } = facts;
+  const first = facts.messages > 0 ? facts.firstSequence : Number.POSITIVE_INFINITY;
   const taken: string[] = [];
   for (const consumer of consumers) {
-    const config = startWithin(recreatedConsumer(consumer, stream, api.serverVersion), streamLastSequence);
+    const config = startWithin(recreatedConsumer(consumer, stream, api.serverVersion, first), streamLastSequence);
     if ((await createConsumer(api, stream.name, consumer.name, config)) > 1) taken.push(consumer.name);
   }
   return overtakenNotes(taken);
