@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { AgentProcess } from "../support/agent-process.ts";
 import { RawBucket, RawObjectStore } from "../support/bucket-clients.ts";
+import { eventually } from "../support/eventually.ts";
+import { runRelight } from "../support/relight-process.ts";
 import { UndoStage } from "../support/undo-stage.ts";
 
 const names = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
@@ -85,6 +89,49 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
       assert.doesNotMatch(await stage.expect(0, "backup", name, "--fail-until-released"), /LOSS/);
     });
   }
+
+  it("is a new loss if it goes on after a release", async () => {
+    const [bucket, keys] = [await RawBucket.create(stage.nc, "twice"), names("k", 100)];
+    await bucket.putAll(valuesOf(keys));
+    await stage.expect(0, "backup", "twice");
+    for (const some of [keys.slice(0, 25), keys.slice(25)]) {
+      await stage.run("release", bucket.stream);
+      for (const key of some) await bucket.delete(key);
+      await stage.expect(16, "backup", "twice");
+    }
+    await stage.expect(0, "undo", "twice", "--yes");
+    assert.deepEqual(await bucket.values(), valuesOf(keys.slice(25)));
+  });
+
+  it("brings back keys that only a follower has", async () => {
+    await using own = await UndoStage.start({ version: "2.15" });
+    const [bucket, keys] = [await RawBucket.create(own.nc, "users"), names("k", 130)];
+    await bucket.putAll(valuesOf(keys.slice(0, 100)));
+    const settings = [
+      `server: ${own.url}`,
+      `repository: ${own.path("repository")}`,
+      "lose at most: 5s",
+      "drill: false",
+    ];
+    await using agent = new AgentProcess(own.path(""), own.path("agent.yaml"), [...settings, "listen: 127.0.0.1:0"]);
+    await agent.says("following");
+    const hasFollowed = (text: RegExp): Promise<void> =>
+      eventually(
+        async () =>
+          assert.match(
+            (await runRelight(own.path(""), ["export", "latest", "KV_users", ...own.repository])).stdout,
+            text,
+          ),
+        500,
+      );
+    await bucket.putAll(valuesOf(keys.slice(100)));
+    await hasFollowed(/k129/);
+    await sleep(5);
+    for (const key of keys) await bucket.delete(key);
+    await hasFollowed(/k129.*DEL/);
+    await own.expect(0, "undo", "users", "--yes");
+    assert.deepEqual(await bucket.values(), valuesOf(keys));
+  });
 
   it("commands take the name of a bucket where it means one stream", async () => {
     await (await RawBucket.create(stage.nc, "named")).put("a", "1");

@@ -180,7 +180,8 @@ describe("the guide", { concurrency: true }, () => {
     await damagePacks(join(home, "backups/nats/packs"));
     await follow("damaged-backup", "Find the damage", 13);
     assert.match(await follow("damaged-backup", "If the server still has the messages"), /Everything came back/);
-    await run(/^ *(relight forget .*)$/m.exec(await follow("damaged-backup", "Find the damage", 13))?.[1] ?? "false");
+    const advice = (await follow("damaged-backup", "Find the damage", 13)).match(/^ +relight (?:release|forget) .*$/gm);
+    await run(advice?.join(" &&") ?? "false");
     await isWhole();
   });
 });

@@ -17,6 +17,8 @@ export interface KeyCount {
   readonly deletions: number;
   /** By how many keys the count may be off. 0: the server was asked. */
   readonly error: number;
+  /** Just before the first of those deletions, and before a tenth of them; RFC 3339. Only if the server was asked. */
+  readonly moments?: readonly string[] | undefined;
 }
 
 /** A larger bucket is read only once its count may be off by this share, so that a backup costs what has changed. */
@@ -55,10 +57,13 @@ export async function countKeys(
   }
   const found = [...(await readMarkers(context, api, info)).values()];
   const recent = found.filter(({ sequence }) => sequence > since);
+  const times = recent.flatMap(({ isOfClient, timeMs }) => (isOfClient ? timeMs : [])).sort((a, b) => a - b);
+  const firsts = [...new Set([times[0], times[Math.floor(times.length / 10)]])];
   return {
+    moments: firsts.flatMap((timeMs) => (timeMs ? new Date(timeMs - 1).toISOString() : [])),
     keys: Math.max(0, subjects - found.length),
     markers: { all: found.length, fresh: recent.length },
-    deletions: recent.filter(({ isOfClient }) => isOfClient).length,
+    deletions: times.length,
     error: 0,
   };
 }
@@ -76,6 +81,7 @@ async function countObjects(api: JetStreamApi, stream: string): Promise<number> 
 
 interface Marker {
   readonly sequence: number;
+  readonly timeMs: number;
   /** Otherwise the server has written it, for a key that has expired. */
   readonly isOfClient: boolean;
 }
@@ -83,10 +89,11 @@ interface Marker {
 /** The subjects whose last message marks a deletion. It reads the headers of the whole bucket. */
 async function readMarkers({ signal }: Context, api: JetStreamApi, info: StreamInfo): Promise<Map<string, Marker>> {
   const markers = new Map<string, Marker>();
-  const take: CaptureSink["take"] = (sequence, _time, subject, headers) => {
+  const take: CaptureSink["take"] = (sequence, time, subject, headers) => {
     const fields = headerFields(headers);
     const isOfClient = fields.some(({ name }) => name === "KV-Operation");
-    if (isKeyMarker(fields)) markers.set(subjectText(subject), { sequence, isOfClient });
+    if (isKeyMarker(fields))
+      markers.set(subjectText(subject), { sequence, isOfClient, timeMs: Number(time / 1_000_000n) });
     else markers.delete(subjectText(subject));
   };
   const sink = { take, room: async () => {} };

@@ -40,6 +40,10 @@ describe("KY-08: the number of a bucket's keys", () => {
     ]);
   });
 
+  it("is one also if a few keys come between the steps", () => {
+    assert.deepEqual(reports([1000, 880, 881, 760, 761, 620, 621, 499]), ["7: 504 since 0"]);
+  });
+
   it("does not count a deletion of days ago as the beginning", () => {
     assert.deepEqual(reports([1000, 990, ...times(30, 990), 0], { everyMs: hourMs }), ["32: 990 since 31"]);
   });

@@ -17,6 +17,8 @@ export interface MassDeletion {
 
 /** A mass deletion takes so many of the usual keys, and this share of them between two backups or over several. */
 const least = { keys: 10, atOnce: 0.2, inSteps: 0.5 };
+/** This share of the keys may come and go on any day. */
+const noise = 0.025;
 /** A fall has ended after this time without another deletion. */
 const pauseMs = hourMs;
 /** Longer than a month, so that the level after a monthly clean-up stays usual. */
@@ -26,6 +28,21 @@ const rememberedMs = 35 * dayMs;
 export interface LastLevel {
   readonly level: KeyLevel;
   readonly backup: Pick<StreamEntry, "record" | "takenAt">;
+  /** A person has released the deletion that was reported, so the next one is news. */
+  readonly isReleased?: boolean | undefined;
+}
+
+/** Pure. */
+export function lastLevelOf({
+  entry,
+  record,
+}: {
+  readonly entry: StreamEntry;
+  readonly record: StreamRecord;
+}): LastLevel {
+  const level = levelOf(record);
+  const isOpen = entry.beforeLosses !== undefined && record.before[0]?.deletion !== undefined;
+  return { level, backup: entry, isReleased: level.fall?.isReported && !isOpen };
 }
 
 export interface Counted extends KeyCount {
@@ -44,7 +61,7 @@ export const firstLevel = ({ keys, markers, error, through, at }: Counted): KeyL
 });
 
 /** The level at a backup, which an earlier release may have made without one. Pure. */
-export function levelOf(record: StreamRecord): KeyLevel {
+function levelOf(record: StreamRecord): KeyLevel {
   const { keyLevel, state, through, takenAt } = record;
   if (keyLevel) return keyLevel;
   const markers = Math.min(state.num_subjects ?? 0, markersOf(record));
@@ -60,8 +77,7 @@ export function levelOf(record: StreamRecord): KeyLevel {
 export function nextLevel(last: LastLevel, now: Counted): { level: KeyLevel; deletion?: MassDeletion } {
   const { keys, at } = now;
   const before = last.level;
-  const goesOn = before.fall && keys <= before.keys && msBetween(before.fall.at, last.backup.takenAt) < pauseMs;
-  const earlier = goesOn ? before.fall : undefined;
+  const earlier = goesOn(last, keys) ? before.fall : undefined;
   const usual = earlier ? before.usual : usualAt(last, at);
   const step = Math.min(before.keys - keys, now.deletions);
   const level = { ...firstLevel(now), usual, fall: earlier };
@@ -80,6 +96,12 @@ export function nextLevel(last: LastLevel, now: Counted): { level: KeyLevel; del
   if (!isMass) return { level: { ...level, fall: isReported ? earlier : fall } };
   const deletion = { deleted: fall.deleted, of: fall.keys, backup: fall.backup, isReported };
   return { level: { ...level, fall: { ...fall, isReported: true } }, deletion };
+}
+
+/** A few new keys do not end a fall that has taken many, because the application goes on beside the accident. */
+function goesOn({ level: { keys: before, fall }, backup, isReleased }: LastLevel, keys: number): boolean {
+  if (!fall || isReleased || msBetween(fall.at, backup.takenAt) >= pauseMs) return false;
+  return keys <= before || (keys - before <= noise * fall.keys && fall.keys - keys >= 2 * noise * fall.keys);
 }
 
 /** The usual level, once the bucket is no longer falling. */

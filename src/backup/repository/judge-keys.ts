@@ -5,7 +5,7 @@ import { type EarlierStream, type KeyLevel, packsOfRecord } from "../../reposito
 import { throwIfCancelled } from "../../system/context.ts";
 import { groupDigits } from "../../text/text.ts";
 import { countKeys, hasKeys } from "../loss/count-keys.ts";
-import { firstLevel, levelOf, type MassDeletion, nextLevel } from "../loss/key-level.ts";
+import { firstLevel, lastLevelOf, type MassDeletion, nextLevel } from "../loss/key-level.ts";
 import type { CurrentStream } from "../loss/stream-change.ts";
 import type { LastBackup } from "./check-backup.ts";
 import type { Loss } from "./find-loss.ts";
@@ -18,6 +18,8 @@ export interface JudgedKeys {
   readonly deletion?: EarlierStream["deletion"];
   /** Set unless an earlier backup has reported the beginning of that deletion. */
   readonly loss?: Loss | undefined;
+  /** Otherwise, what that loss has grown to. */
+  readonly reason?: string | undefined;
   /** The backup before the deletion, if that is not the last one. */
   readonly start?: KeptBackup | undefined;
 }
@@ -47,25 +49,26 @@ export async function judgeKeys(
   if (!count) return { level: last?.record.keyLevel };
   const now = { ...count, through, at: context.now() };
   if (!last || streamMatcher(context.expectPurges)(last.record)) return { level: firstLevel(now) };
-  const before = levelOf(last.record);
+  const before = lastLevelOf(last);
   // An undo shows that the fall was an accident, and no level to remember.
   const isUndone = context.restores.since(last.entry).length > 0;
   const { level, deletion } = nextLevel(
-    { level: isUndone ? { ...before, fall: undefined } : before, backup: last.entry },
+    isUndone ? { ...before, level: { ...before.level, fall: undefined } } : before,
     now,
   );
   if (!deletion) return { level: isUndone ? firstLevel(now) : level };
   const isInSteps = deletion.backup.takenAt !== last.entry.takenAt;
-  const found = {
-    keys: deletion.deleted,
-    upTo: info.state.last_seq,
-    during: isInSteps ? last.entry.takenAt : undefined,
-  };
-  if (deletion.isReported) return { level, deletion: found };
+  const { deleted: keys, of, isReported } = deletion;
   const things = info.config.name.startsWith("OBJ_") ? "objects" : "keys";
-  const text = `${groupDigits(deletion.deleted)} of its ${groupDigits(deletion.of)} ${things} were deleted, far more than is usual for it`;
+  const text = `${groupDigits(keys)} of its ${groupDigits(of)} ${things} were deleted, far more than is usual for it`;
+  const found = { keys, upTo: info.state.last_seq, during: isInSteps ? last.entry.takenAt : undefined };
+  if (isReported) return { level, deletion: found, reason: text };
   const start = isInSteps ? await keptBackup(context, last, deletion) : undefined;
-  return { level, deletion: found, loss: { code: "messages-lost", text }, start };
+  const earlier = isInSteps && !start && context.run ? (before.level.fall?.deleted ?? 0) : 0;
+  const lacking =
+    earlier > 0 ? `; an undo cannot bring back the first ${groupDigits(earlier)}, whose backup is gone` : "";
+  const loss = { code: "messages-lost", text: text + lacking } as const;
+  return { level, deletion: { ...found, keys: keys - earlier, moments: count.moments }, loss, start };
 }
 
 /** Undefined if retention has deleted that backup, or if another loss lies after it. */

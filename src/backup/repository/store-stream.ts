@@ -96,7 +96,10 @@ export async function storeStream(
     const packs = intact.isWhole ? packsOfRecord({ ...known, before: [] }) : before.packs;
     const kept = start ?? { record: before.record, packs, takenAt: known.takenAt, followed: loss?.followed };
     earlier.unshift({ ...kept, ...pinned });
-  } else if (keys.deletion && earlier[0]?.deletion) earlier[0] = { ...earlier[0], deletion: keys.deletion };
+  } else if (keys.deletion && earlier[0]?.deletion) {
+    const { deletion, reason } = earlier[0];
+    earlier[0] = { ...earlier[0], deletion: { ...deletion, ...keys.deletion }, reason: keys.reason ?? reason };
+  }
   const segments = await compactSegments(context, stored);
   const merged = await mergeSegments(context, { ...stored, segments }, known);
   const record: StreamRecord = {

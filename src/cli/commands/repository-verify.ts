@@ -86,9 +86,12 @@ async function verify(context: CommandContext<VerifyEvent>, flags: Flags): Promi
   const late = (await Array.fromAsync(sites, (site) => lateShards(site)))
     .flat()
     .filter((one) => overlaps(one.shard, shard));
-  context.onEvent({ kind: "verified", verified, late });
+  const { heldSnapshots } = await import("../../repository/retention/holds.ts");
+  const holds = await Array.fromAsync(verified.damages.length > 0 ? sites : [], (site) => heldSnapshots(site));
+  const held = new Set(holds.flatMap((ids) => [...ids]));
+  context.onEvent({ kind: "verified", verified, late, held });
   printLateShards(late);
-  return { verified, late, live: flags.againstLive ? await compare(context, whole, flags, share) : undefined };
+  return { verified, late, held, live: flags.againstLive ? await compare(context, whole, flags, share) : undefined };
 }
 
 async function compare(

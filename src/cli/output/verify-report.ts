@@ -18,6 +18,8 @@ import { suggest } from "./suggest.ts";
 export interface Verification {
   readonly verified: VerifiedRepository;
   readonly late: readonly LateShard[];
+  /** The ids of the held snapshots, if something is damaged. */
+  readonly held: ReadonlySet<string>;
   /** With `--against-live`. `isReported`: the repository has taken the findings, so that the next backup sees them. */
   readonly live: { readonly streams: readonly LiveStream[]; readonly isReported: boolean } | undefined;
 }
@@ -31,7 +33,7 @@ export const verifyRenderer = (shard: Shard | undefined): Renderer<Verification,
     if (event.kind === "compared") printText(liveLines(event.stream));
     else
       printVerified(
-        event.verified,
+        event,
         shard,
         event.late.some(({ isOverdue }) => isOverdue),
       );
@@ -58,7 +60,10 @@ function printCompared(streams: readonly LiveStream[], isReported: boolean): voi
 }
 
 function printVerified(
-  { damages, unavailable = [], snapshots, packs, messages }: VerifiedRepository,
+  {
+    verified: { damages, unavailable = [], snapshots, packs, messages },
+    held,
+  }: Pick<Verification, "verified" | "held">,
   shard: Shard | undefined,
   lacksShard: boolean,
 ): void {
@@ -79,7 +84,7 @@ function printVerified(
   }
   if (damages.some(({ object }) => withinSite(object).startsWith("packs/"))) {
     printText("The next backup stores the damaged messages again, if the streams still have them.\n");
-    printForgetting(damages);
+    printForgetting(damages, held);
   }
   if (unavailable.some(({ code }) => code === "OBJECT_ARCHIVED")) {
     printText(
@@ -91,9 +96,15 @@ function printVerified(
 /** A command line has room for this many. */
 const mostForgotten = 200;
 
-function printForgetting(damages: readonly Damage[]): void {
+function printForgetting(damages: readonly Damage[], held: ReadonlySet<string>): void {
   const ids = [...new Set(damages.flatMap(({ snapshots }) => snapshots))].sort();
   if (ids.length === 0) return;
+  for (const id of ids.filter((one) => held.has(one)))
+    printText(
+      suggest(
+        hintWith`A damaged snapshot is held. If you can do without it, end the hold:\n  ${suggested`relight release ${id}`}\n`,
+      ),
+    );
   const forget = suggested`relight forget ${ids.slice(0, mostForgotten)}`;
   const which = ids.length > mostForgotten ? `the first ${mostForgotten} of the` : "just the";
   printText(

@@ -152,10 +152,16 @@ export interface EarlierStream {
   readonly followed?: { readonly chain: string; readonly number: number } | undefined;
   /**
    * Set if the loss is a mass deletion of keys or objects: how many, and the last sequence that the backup after it saw.
-   * `during`: the time of the last backup that was made while it went on.
+   * `during`: the time of the last backup that was made while it went on. `moments`: times around its beginning, at
+   * which a follower has the keys that no backup has.
    */
   readonly deletion?:
-    | { readonly keys: number; readonly upTo: number; readonly during?: string | undefined }
+    | {
+        readonly keys: number;
+        readonly upTo: number;
+        readonly during?: string | undefined;
+        readonly moments?: readonly string[] | undefined;
+      }
     | undefined;
   /** A restart has emptied this stream in memory. Only the newest of such records is kept. */
   readonly isRestart?: true | undefined;

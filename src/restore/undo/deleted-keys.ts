@@ -1,5 +1,5 @@
 import { countKeys, hasKeys, type KeyCount } from "../../backup/loss/count-keys.ts";
-import { levelOf, type MassDeletion, nextLevel } from "../../backup/loss/key-level.ts";
+import { lastLevelOf, type MassDeletion, nextLevel } from "../../backup/loss/key-level.ts";
 import { ignoring } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
@@ -9,6 +9,7 @@ import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.
 import { isInShard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { statesAt } from "../../source/choose-state.ts";
 import type { StreamState } from "../../source/stream-state.ts";
 import { currentDate } from "../../system/context.ts";
 
@@ -32,10 +33,10 @@ export function deletionSince(
   count: KeyCount,
   isNamed: boolean,
 ): MassDeletion | undefined {
-  const level = levelOf(record);
+  const { level, isReleased } = lastLevelOf({ entry: backup, record });
   const usual = isNamed ? { keys: level.keys, since: backup.takenAt } : level.usual;
   const now = { ...count, through: record.through, at: currentDate().toISOString() };
-  const { deletion } = nextLevel({ level: { ...level, usual }, backup }, now);
+  const { deletion } = nextLevel({ level: { ...level, usual }, backup, isReleased }, now);
   const deleted = Math.min(level.keys, count.deletions);
   const isEmptied = isNamed && count.keys === 0 && deleted >= 3;
   return deletion ?? (isEmptied ? { deleted, of: level.keys, backup, isReported: false } : undefined);
@@ -66,4 +67,19 @@ export async function backupsBetween(
   }
   found.delete(placeOf(start.record));
   return [...found.values()];
+}
+
+/** What a follower has stored of a bucket at these times, after the backup `start`. Throws the store's errors. */
+export async function followedAround(
+  repository: Repository,
+  start: StreamEntry,
+  moments: readonly string[] = [],
+): Promise<StreamState[]> {
+  const later = moments.filter((moment) => moment > start.takenAt);
+  const states = await Array.fromAsync(later, async (moment) =>
+    (await statesAt(repository, new Date(moment))).get(keyOf(start)),
+  );
+  return states.flatMap((state) =>
+    state && (state.entry.record.followed || state.next?.record.followed) ? state : [],
+  );
 }

@@ -37,7 +37,7 @@ import { currentDate } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { stateOfNote } from "../journal/repository-journal.ts";
 import { findLed, reportedConsumers } from "../swap/find-led.ts";
-import { backupsBetween, countLiveKeys, deletionSince } from "./deleted-keys.ts";
+import { backupsBetween, countLiveKeys, deletionSince, followedAround } from "./deleted-keys.ts";
 import { isOvertaken, type LaterStream, laterIn, lossBetween } from "./loss-between.ts";
 import { LossesInLog, type Span } from "./losses-in-log.ts";
 
@@ -218,9 +218,11 @@ export class Accidents {
     const keys = mayHaveDeletions && (await this.#deletedKeys(last, base, count, evenSmall));
     if (keys) {
       const during = keys.start === base.entry ? [] : await backupsBetween(this.#repository, keys.start, last.takenAt);
+      const followed = last.record.followed ? await followedAround(this.#repository, base.entry, count.moments) : [];
       const states = inTimeOrder([
         { entry: keys.start },
         ...during,
+        ...followed,
         { entry: base.entry },
         ...(await this.#lastStates(last)),
       ]);
@@ -258,10 +260,8 @@ export class Accidents {
     );
     if (!found) return undefined;
     const { record: place, takenAt } = found.backup;
-    const isReleased = found.isReported && !last.beforeLosses?.length;
     // Retention may have deleted that backup.
-    const first =
-      takenAt !== entry.takenAt && !isReleased && (await this.#repository.readRecord(place).catch(unlessUnreadable));
+    const first = takenAt !== entry.takenAt && (await this.#repository.readRecord(place).catch(unlessUnreadable));
     const start = first
       ? { ...entry, record: place, takenAt, messages: first.live.count, lastSequence: first.through }
       : entry;
@@ -330,7 +330,10 @@ export class Accidents {
         const isEnd = end?.record.pack === entry.record.pack && end.record.offset === entry.record.offset;
         const states = [entry, ...small.filter((one) => one.takenAt !== end?.takenAt), ...(isEnd ? [end] : [])];
         const deletion = before[at]?.deletion;
-        const during = deletion?.during ? await backupsBetween(this.#repository, entry, deletion.during) : [];
+        const during = [
+          ...(deletion?.during ? await backupsBetween(this.#repository, entry, deletion.during) : []),
+          ...(await followedAround(this.#repository, entry, deletion?.moments)),
+        ];
         const sources = states.map((one) => ({ entry: one }));
         const all = during.length > 0 ? inTimeOrder([...sources, ...during]) : sources;
         found.push(withDeletion(accident(kind, states.at(-1) ?? entry, all), deletion));
