@@ -138,6 +138,21 @@ describe("a backup only adds", () => {
     assert.match(await shared.ends(0, undefined, "site move prod --to east"), /Set aside.* 1 snapshot/);
   });
 
+  it("ST-25: a move leaves the losses of the site that it ends open", async () => {
+    await using shared = await SharedRepository.start();
+    const [east, west] = [await shared.place("east"), await shared.place("west")];
+    await write(east.url, real);
+    await shared.backUp(east, named);
+    await write(west.url, later, "NEW");
+    await shared.backUp(west);
+    await west.api("STREAM.PURGE.NEW");
+    await shared.ends(16, west, "backup");
+    await shared.ends(0, undefined, "site move prod --to west --yes");
+    assert.match(await shared.ends(1, undefined, "status --site west"), /NEW/);
+    await shared.ends(0, undefined, "release NEW --site west");
+    await shared.ends(0, undefined, "status --site west");
+  });
+
   it("ST-25: a restore after a move names the newer backup that the servers made as another site", async () => {
     await using shared = await SharedRepository.start();
     const { east } = await failOver(shared);

@@ -40,7 +40,15 @@ export function alarmsOf(
     // Their commands need no server, and name their sites.
     return { ...alarm, hint: withWhereabouts(alarm.hint, { ...nowhere, repository: whereabouts(null).repository }) };
   });
-  if (targets === undefined || facts.standing?.retired) return questions;
+  if (targets === undefined) return questions;
+  if (facts.standing?.retired) {
+    // No backup of it is due, but a decision about sites undoes no loss.
+    const losses = historyAlarms(facts, overview);
+    return [
+      ...questions,
+      ...losses.map((one) => ({ ...one, hint: withWhereabouts(one.hint, whereabouts(one.account)) })),
+    ];
+  }
   const now = Date.parse(overview.at);
   const stalled = stalledStreams(facts, overview);
   const causeOf = causesOf(facts, stalled);
