@@ -52,9 +52,9 @@ export function messageChecker(
 }
 
 /** An interest stream acknowledges such messages, and keeps none. */
-export const unwantedRefusal = (): Refusal =>
+export const unwantedRefusal = (count: number): Refusal =>
   refusal(
-    "no consumer wants them, so the interest stream would drop them",
+    `no consumer wants ${count} of them, so the interest stream would drop those`,
     "Create its consumers, and run this again.",
   );
 

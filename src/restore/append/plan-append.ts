@@ -86,18 +86,17 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
     gets: 0,
   }));
   const check = messageChecker(config, target.maxPayload);
-  let [bytes, hasRollups, isWanted] = [0, false, false];
+  let [bytes, hasRollups, unwanted] = [0, false, 0];
   let against: Refusal | undefined;
   await read(sequences, (message, size) => {
     against ??= check(message, size);
     bytes += storedSize(config, message, size) + receiptBytes(config.name);
     hasRollups ||= fieldOf(message.headers, "Nats-Rollup") !== undefined;
-    for (const reader of readers.filter(({ filters }) => filters.some((one) => one.covers(message.subject)))) {
-      reader.gets++;
-      isWanted = true;
-    }
+    const wanting = readers.filter(({ filters }) => filters.some((one) => one.covers(message.subject)));
+    for (const reader of wanting) reader.gets++;
+    if (wanting.length === 0) unwanted++;
   });
-  if (config.retention === "interest" && sequences.count > 0 && !isWanted) against ??= unwantedRefusal();
+  if (config.retention === "interest" && unwanted > 0) against ??= unwantedRefusal(unwanted);
 
   const outcomes = new Map(given.outcomes.map((one) => [one.name, one]));
   const consumers = readers.map(({ name, gets }): MergedConsumer => {

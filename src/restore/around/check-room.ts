@@ -48,22 +48,30 @@ export function checkRoom(before: Room, now: Room): Partial<Findings> {
   return filled > 0 ? fault("max_msgs_per_subject", ` on ${countText(filled, "subject")}`) : {};
 }
 
-/** For a stream that has got appended messages a second time. Pure. */
-export function checkRemoved(
-  { info: before }: Room,
-  { info: { config, state }, fullSubjects }: Room,
-): Partial<Findings> {
-  const dropsOld = config.discard !== "new";
-  const dropsOfSubject = fullSubjects !== 0 && !config.discard_new_per_subject;
-  const limit = (dropsOld && fullLimit(config, state)) || (dropsOfSubject && "max_msgs_per_subject");
+/**
+ * For a stream that has got the old messages a second time. `areKeys`: a key's new value is meant to replace its old one.
+ * Pure.
+ */
+export function checkRemoved(before: Room, now: Room, areKeys = false): Partial<Findings> {
+  const [{ state: was }, { config, state }] = [before.info, now.info];
+  const arrived = state.last_seq - was.last_seq;
+  // Workers may have made room again, or one large message has gone. So it counts what the stream would have without a limit.
+  const limits = {
+    max_msgs: was.messages + arrived > limitOf(config.max_msgs),
+    max_bytes: was.bytes + (arrived * state.bytes) / Math.max(1, state.messages) > limitOf(config.max_bytes),
+  };
+  const passed = (["max_msgs", "max_bytes"] as const).find((limit) => limits[limit]) ?? fullLimit(config, state);
+  const dropsOfSubject = !areKeys && now.fullSubjects !== 0 && !config.discard_new_per_subject;
+  const limit = (config.discard !== "new" && passed) || (dropsOfSubject && "max_msgs_per_subject");
   // The sequences of a mirror with a filter grow faster than its messages.
   const hasAllSequences = !config.mirror?.filter_subject && !config.mirror?.subject_transforms;
-  const hasFewer = state.messages - before.state.messages < state.last_seq - before.state.last_seq;
-  const hasRemoved = state.first_seq > before.state.first_seq || (hasAllSequences && hasFewer);
-  if (!limit || before.state.messages === 0 || !hasRemoved) return {};
+  const hasRemoved = state.first_seq > was.first_seq || (hasAllSequences && state.messages - was.messages < arrived);
+  if (!limit || was.messages === 0 || arrived <= 0 || !hasRemoved) return {};
   const { name } = config;
   // The workers of a queue remove messages too.
-  const text = `"${name}" has reached ${limit}, and ${removesAcknowledged(config) ? "may have" : "has"} removed messages to make room`;
+  const text = removesAcknowledged(config)
+    ? `"${name}" may have reached ${limit}, and then has removed messages to make room`
+    : `"${name}" has reached ${limit}, and has removed messages to make room`;
   const hint = `If it needs them, raise ${limit}, and take them from its backup: ${shellCommand`relight restore latest ${name} --if-exists merge`}`;
   return { faults: [{ text, hint }] };
 }

@@ -71,7 +71,9 @@ export async function checkSurroundings(
     const found = await api.findStream(name).catch(ignoring());
     if (!found) return { notes: [`it is unknown whether "${name}" takes messages`] };
     const now = await readRoom(api, found);
-    return joinFindings([checkRoom(other, now), plan.merge?.way === "append" ? checkRemoved(other, now) : {}]);
+    const areKeys = plan.keys !== undefined;
+    const hasPublished = areKeys || plan.merge?.way === "append";
+    return joinFindings([checkRoom(other, now), hasPublished ? checkRemoved(other, now, areKeys) : {}]);
   };
   const { copies = [] } = before;
   return joinFindings([
