@@ -178,10 +178,12 @@ interface Summaries {
     })[];
   };
   "site move": DryRun &
-    Omit<MovedSite, "setAside"> & {
+    Omit<MovedSite, "setAside" | "stillAside"> & {
       readonly site: string;
       /** How many snapshots of other servers it has taken out of the site's history. */
       readonly set_aside?: number | undefined;
+      /** The id of the newest snapshot of these servers that an earlier move has set aside. It stays so. */
+      readonly still_aside?: string | undefined;
     };
   "site keep": DryRun & KeptSite & { readonly site: string };
   "site rename": DryRun & { readonly site: string };

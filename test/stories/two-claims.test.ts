@@ -138,6 +138,28 @@ describe("a backup only adds", () => {
     assert.match(await shared.ends(0, undefined, "site move prod --to east"), /Set aside.* 1 snapshot/);
   });
 
+  it("ST-24: an old host that returns is a question also if no restore was recorded", async () => {
+    await using shared = await SharedRepository.start();
+    const [east, west] = [await shared.place("east"), await shared.place("west")];
+    await write(east.url, real);
+    await shared.backUp(east, named);
+    await east.restart();
+    await using offsite = await SharedRepository.start();
+    await shared.ends(0, undefined, `copy --to ${offsite.address}`);
+    await offsite.ends(0, west, "restore latest");
+    assert.equal(await shared.backUp(west, named), "prod");
+    assert.equal(await shared.backUp(east, named), "east claims prod");
+  });
+
+  it("ST-22: a move back names the backups of those servers that stay set aside", async () => {
+    await using shared = await SharedRepository.start();
+    const { east, west } = await failOver(shared);
+    const id = (await idsOf(shared)).at(-1);
+    await shared.ends(16, east, `backup ${named}`);
+    assert.doesNotMatch(await shared.ends(0, undefined, "site move prod --to east"), /earlier move/);
+    assert.equal((await shared.json<"site move">(west, "site move prod --yes")).still_aside, id);
+  });
+
   it("ST-25: a move leaves the losses of the site that it ends open", async () => {
     await using shared = await SharedRepository.start();
     const [east, west] = [await shared.place("east"), await shared.place("west")];

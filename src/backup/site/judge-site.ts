@@ -139,10 +139,13 @@ async function earlierStay(
   if (kinship.isSameCluster || sharePeer(last, live)) return -1;
   if (compareNames(last, live) === "different" && !kinship.isInPlace) {
     const byName = lastWith((servers) => compareNames(servers, live) === "same");
-    // Two hosts that take turns on one disk have each other's messages, and need no restore.
+    // Two hosts that take turns on one disk need no restore. They have each other's messages, or have taken turns before.
     const hasLater = (kinship.sharedUntil ?? 0) > Date.parse(stays[byName + 1]?.since ?? "");
     const wasRestored = stays.slice(byName + 1).some(({ isRestored }) => isRestored);
-    const isOneDisk = (kinship.kind === "continues" || kinship.kind === "lost") && (hasLater || !wasRestored);
+    const tookTurns = stays.slice(0, byName).some(({ servers }) => compareNames(servers, last) === "same");
+    const lacksNothing = kinship.kind === "continues" && shareAddress(last, live);
+    const isAlike = kinship.kind === "continues" || kinship.kind === "lost";
+    const isOneDisk = isAlike && (hasLater || (!wasRestored && (tookTurns || lacksNothing)));
     if (byName >= 0 && !isOneDisk) return byName;
   }
   const byAddress = shareAddress(last, live) ? -1 : lastWith((servers) => shareAddress(servers, live));

@@ -1,5 +1,7 @@
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
+import { hintWith } from "../../hints/hint.ts";
+import { suggested } from "../../hints/shell-command.ts";
 import { serversText } from "../../jetstream/seen-server.ts";
 import type { Removal } from "../../maintenance/sites/change-site.ts";
 import type { SiteRow } from "../../maintenance/sites/list-sites.ts";
@@ -10,8 +12,9 @@ import { addRepositoryOptions, examples, openWhole, type RepositoryFlags } from 
 import { dryRunOption, jsonOption, yesOption } from "../options/shared-options.ts";
 import { parseSiteName } from "../options/site-choice.ts";
 import { addSiteOptions, checkSiteFlags, usesSite } from "../options/site-options.ts";
-import { printSummary, printText } from "../output/print-text.ts";
+import { printSummary, printText, warnOnce } from "../output/print-text.ts";
 import { printQuestions, questionsJson } from "../output/site-notices.ts";
+import { suggest } from "../output/suggest.ts";
 import { renderTable } from "../output/table.ts";
 import { type CommandContext, performCommand } from "../perform-command.ts";
 import type { DryRunFlags } from "../run-command.ts";
@@ -129,7 +132,7 @@ function registerMove(parent: Command): void {
       validate: () => checkSiteFlags(command),
       call: (context) => move(context, site, { ...flags, dryRun }),
       renderer: {
-        text: ({ servers, replaced, setAside }) => {
+        text: ({ servers, replaced, setAside, stillAside }) => {
           printText(`Site ${site} ${dryRun ? "would be" : "is now"} ${servers}.\n`);
           if (replaced.length > 0) printText(`The snapshots of ${nameList(replaced)} stay in the repository.\n`);
           if (setAside > 0) {
@@ -137,15 +140,25 @@ function registerMove(parent: Command): void {
               `Set aside, as other servers made them: ${countText(setAside, "snapshot")} of ${site}. They stay listed, and restore by their ids.\n`,
             );
           }
-          if (!dryRun && replaced.length + setAside > 0)
+          if (stillAside) warnOnce(stillAsideText(site, stillAside));
+          if (!dryRun && (stillAside || replaced.length + setAside > 0))
             printText(`Back up now: until then, \`latest\` of ${site} is not the last backup of these servers.\n`);
         },
-        json: ({ setAside, ...moved }, exitCode) =>
-          printSummary("site move", exitCode, { dry_run: dryRun, site, ...moved, set_aside: setAside }),
+        json: ({ setAside, stillAside, ...moved }, exitCode) =>
+          printSummary("site move", exitCode, {
+            dry_run: dryRun,
+            site,
+            ...moved,
+            set_aside: setAside,
+            still_aside: stillAside,
+          }),
       },
     }),
   );
 }
+
+const stillAsideText = (site: string, id: string): string =>
+  `an earlier move has set aside backups of these servers, and they stay so. No undo reads them, and no backup of ${site} is compared with them. ${suggest(hintWith`To see what the last one has: ${suggested`relight show ${id}`}`)}`;
 
 async function move(context: CommandContext, name: string, flags: Flags) {
   const { command, signal, use } = context;

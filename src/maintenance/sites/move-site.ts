@@ -5,7 +5,7 @@ import { LiveSite } from "../../backup/site/live-site.ts";
 import { SiteMatcher } from "../../backup/site/match-site.ts";
 import { leavingOthers } from "../../backup/site/stays.ts";
 import { restoresFrom, takeServers } from "../../backup/site/take-servers.ts";
-import { RelightError } from "../../errors.ts";
+import { ignoring, RelightError } from "../../errors.ts";
 import { type SeenServer, serversText } from "../../jetstream/seen-server.ts";
 import { currentServers, isStillThere, type KnownSite, type Stay } from "../../repository/known-site.ts";
 import { listLog } from "../../repository/log/log-names.ts";
@@ -35,6 +35,8 @@ export interface MovedSite {
   readonly replaced: readonly string[];
   /** How many snapshots other servers have made as this site since they displaced these. They are set aside. */
   readonly setAside: number;
+  /** The id of the newest snapshot of these servers that an earlier move has set aside. This move does not undo that. */
+  readonly stillAside: string | undefined;
 }
 
 interface MovePlan {
@@ -65,6 +67,7 @@ export async function moveSite(context: Context, repository: Repository, request
     servers: serversText(plan.servers),
     replaced: holders.filter((_, at) => has[at]).map((one) => one.name),
     setAside: (await repository.ofSite(site).snapshots()).filter(({ time }) => time.toISOString() >= asideFrom).length,
+    stillAside: await newestSetAside(repository.ofSite(site), plan.servers),
   };
   if (dryRun) return moved;
   const doubt = await doubtOf(repository, plan);
@@ -108,6 +111,17 @@ async function planMove(
     asideFrom: isFailback ? undefined : asideFrom,
     isRefuted: matcher?.refuted.includes(site) === true,
   };
+}
+
+async function newestSetAside(repository: Repository, servers: readonly SeenServer[]): Promise<string | undefined> {
+  for (const name of (await repository.setAsideSnapshots()).toReversed()) {
+    const snapshot = await repository.withSetAside.readSnapshot(name).catch(ignoring("REPOSITORY_DAMAGED"));
+    const signs = [...(snapshot?.serverIds ?? []), ...(snapshot?.site ?? [])];
+    const isOwn = ({ id, name, cluster }: SeenServer): boolean =>
+      signs.some((one) => [id, name, cluster].includes(one));
+    if (servers.some(isOwn)) return name.id;
+  }
+  return undefined;
 }
 
 /** Whether restores have brought the holders all that the site's streams have got since then. That makes it their history. */
