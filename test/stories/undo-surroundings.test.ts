@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ConsumerInfo } from "../../src/jetstream/api-types.ts";
+import type { ConsumerInfo, StreamInfo } from "../../src/jetstream/api-types.ts";
 import { RawBucket } from "../support/bucket-clients.ts";
 import { Fetcher } from "../support/bystanders/fetcher.ts";
 import { eventually } from "../support/eventually.ts";
@@ -337,4 +337,31 @@ describe("room that other streams have reserved", () => {
       );
     });
   }
+});
+
+describe("an append that other streams store too", () => {
+  it("MG-50: is refused if its headers would stop a copy, or if the account has no room for the copies", async () => {
+    const accounts = [{ name: "A", users: [{ user: "a", password: "a" }], jetstream: { max_file: 1_000_000 } }];
+    await using stage = await UndoStage.start({ version: "2.15", accounts, noAuthUser: "a" });
+    await stage.create("S");
+    await createStream(stage.nc, { name: "M", mirror: { name: "S" }, max_msg_size: 10_050 });
+    await createStream(stage.nc, {
+      name: "NONE",
+      mirror: { name: "S", filter_subject: "S.none" },
+      max_msg_size: 10_050,
+    });
+    for (let n = 0; n < 36; n++) await stage.nc.request("S.old", "x".repeat(10_000));
+    await eventually(async () =>
+      assert.equal((await jsRequest<StreamInfo>(stage.nc, "STREAM.INFO.M")).state.messages, 36),
+    );
+    await stage.expect(0, "backup", "S");
+    await purgeStream(stage.nc, "S");
+    const refusal = async (): Promise<string> => (await stage.run("undo", "S", "--append", "--yes")).said;
+    assert.match(await refusal(), /too large for "M"/);
+    const { config } = await jsRequest<StreamInfo>(stage.nc, "STREAM.INFO.M");
+    await jsRequest(stage.nc, "STREAM.UPDATE.M", { ...config, max_msg_size: -1 });
+    assert.match(await refusal(), /"M" gets the messages too, and then the account may store/);
+    await purgeStream(stage.nc, "M");
+    await stage.expect(0, "undo", "S", "--append", "--yes");
+  });
 });

@@ -51,6 +51,12 @@ export function messageChecker(
   };
 }
 
+export const receiverRefusal = ({ sequence }: Message, { name }: StreamConfig): Refusal =>
+  refusal(
+    `with its new headers, message ${sequence} would be too large for "${name}", which gets it too`,
+    "Raise max_msg_size there by 500 bytes. Or a swap brings them back: pass --no-append.",
+  );
+
 /** An interest stream acknowledges such messages, and keeps none. */
 export const unwantedRefusal = (count: number): Refusal =>
   refusal(

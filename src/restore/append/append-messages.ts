@@ -68,11 +68,12 @@ export async function appendMessages(
     const bytes = Math.round((totalBytes * back) / Math.max(1, planned.sequences.count));
     context.onEvent?.({ kind: "sending", stream, bytes, totalBytes });
   };
+  const proof = new SubjectProof(session.api, seen);
   for (;;) {
     try {
-      const withoutRoom = await appendWhatIsLeft(context, job, planned, { seen, onBack });
+      const withoutRoom = await appendWhatIsLeft(context, job, planned, { seen, proof, onBack });
       if (withoutRoom > 0) throw noRoomLeft(stream, withoutRoom);
-      return { info: (await findLed(session, stream, context)) ?? seen, notes };
+      return { info: (await findLed(session, stream, context)) ?? seen, notes: [...notes, ...proof.notes] };
     } catch (error) {
       const isPassing = gotNoAnswer(error) || isRelightError(error, "CONNECTION_LOST", "STREAM_NOT_FOUND");
       const isOver = clock.monotonic() - movedAt > timings.election.withinMs || session.api.connection.isClosed();
@@ -101,7 +102,11 @@ async function appendWhatIsLeft(
   context: EventContext<StreamRestoreEvent>,
   { session, account, earlier, historyOf }: AppendJob,
   { older, sequences }: PlannedAppend,
-  { seen, onBack }: { readonly seen: StreamInfo; readonly onBack: (count: number) => void },
+  {
+    seen,
+    proof,
+    onBack,
+  }: { readonly seen: StreamInfo; readonly proof: SubjectProof; readonly onBack: (count: number) => void },
 ): Promise<number> {
   const clock = clockOf(context);
   const { config, created } = seen;
@@ -129,7 +134,6 @@ async function appendWhatIsLeft(
   };
   const sizeOf = (one: Message): number =>
     storedSize(config, one, appendedHeaders(one, appending()).length + one.payload.length);
-  const proof = new SubjectProof(session.api, info);
   let [last, reserve] = [{ messages: info.state.messages, back }, 0];
   /** The limits are read just before each write, because publishers go on. */
   const withRoom = async (messages: readonly Message[]): Promise<Admitted<Message>> => {

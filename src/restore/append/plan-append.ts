@@ -2,7 +2,7 @@ import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
 import { type Message, messagesOf } from "../../formats/message-batches.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
-import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { AccountInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { subjectsOf } from "../../jetstream/consumer-filters.ts";
 import { limitOf, overheadBytes, removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { type History, readOnly } from "../../source/merge/history.ts";
@@ -12,15 +12,16 @@ import type { RemovedAgain } from "../../source/merge/within-limits.ts";
 import { drain } from "../../source/read-edited.ts";
 import type { Context } from "../../system/context.ts";
 import { serverNow } from "../keys/prepare-keys.ts";
-import { limitRefusals } from "../plan/account-limits.ts";
+import { limitRefusals, withStream } from "../plan/account-limits.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
 import { type Fault, notesWithFaults } from "../plan/fault.ts";
 import { fullWarnings } from "../plan/full-stream.ts";
 import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
 import { fieldOf } from "../publish/acted-upon-headers.ts";
-import { appendWarnings, messageChecker, unwantedRefusal } from "./append-checks.ts";
+import { appendWarnings, messageChecker, receiverRefusal, unwantedRefusal } from "./append-checks.ts";
 import { appendedHeaders } from "./appended-message.ts";
 import { receiptBytes } from "./receipts.ts";
+import { Receivers } from "./receivers.ts";
 
 /** A planned append. Nothing has been changed yet. */
 export interface PlannedAppend {
@@ -45,6 +46,8 @@ export interface AppendCase {
   readonly target: RestoreTarget;
   /** The stream was deleted and created again. `merge` does not show that once a backup has seen the new one. */
   readonly wasCreatedAnew: boolean;
+  /** All streams of the account. */
+  readonly streams: readonly StreamInfo[];
   /** The streams that copy from it. */
   readonly copies: readonly string[];
   /** What will be wrong with them afterwards. */
@@ -86,10 +89,12 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
     gets: 0,
   }));
   const check = messageChecker(config, target.maxPayload);
+  const receivers = new Receivers(config, given.streams);
   let [bytes, hasRollups, unwanted] = [0, false, 0];
   let against: Refusal | undefined;
   await read(sequences, (message, size) => {
-    against ??= check(message, size);
+    const tooSmall = receivers.add(message, size);
+    against ??= check(message, size) ?? (tooSmall && receiverRefusal(message, tooSmall));
     bytes += storedSize(config, message, size) + receiptBytes(config.name);
     hasRollups ||= fieldOf(message.headers, "Nats-Rollup") !== undefined;
     const wanting = readers.filter(({ filters }) => filters.some((one) => one.covers(message.subject)));
@@ -119,7 +124,7 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
     removed: messages > 0 ? [{ limit: "max_bytes", messages, firstSequence, lastSequence }] : [],
     comingBack,
     consumers,
-    refusals: against ? [against] : roomRefusals(config, bytes, target),
+    refusals: against ? [against] : roomRefusals(config, bytes, target, receivers),
     faults: given.faults,
     warnings: [
       ...notesWithFaults({ faults: given.faults }),
@@ -152,15 +157,25 @@ async function overMaxBytes(
   return found;
 }
 
-/** The account needs room for the messages, and for one more stream. */
-function roomRefusals(config: StreamConfig, bytes: number, { account }: RestoreTarget): Refusal[] {
-  return limitRefusals(
-    { ...config, max_bytes: -1 },
-    { decodedBytes: bytes, consumers: [] },
-    account,
-    undefined,
-  ).flatMap((one) => {
+/** The account needs room for the messages in every stream that gets them, and for one more stream. */
+function roomRefusals(
+  config: StreamConfig,
+  bytes: number,
+  { account }: RestoreTarget,
+  { growth }: Receivers,
+): Refusal[] {
+  const refusalsOf = (of: StreamConfig, decodedBytes: number, within: AccountInfo): Refusal[] =>
+    limitRefusals({ ...of, max_bytes: -1 }, { decodedBytes, consumers: [] }, within, undefined);
+  const own = refusalsOf(config, bytes, account).flatMap((one) => {
     if (one.code === "account-streams") return { ...one, text: `an append needs a temporary stream, but ${one.text}` };
     return one.code === "account-storage" ? one : [];
   });
+  if (own.length > 0) return own;
+  let filled = withStream(account, config, bytes, undefined);
+  for (const other of growth.filter((one) => one.bytes > 0)) {
+    const full = refusalsOf(other.config, other.bytes, filled).find(({ code }) => code === "account-storage");
+    if (full) return [{ ...full, text: `"${other.config.name}" gets the messages too, and then ${full.text}` }];
+    filled = withStream(filled, other.config, other.bytes, undefined);
+  }
+  return [];
 }

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
-import { it } from "node:test";
-import { checkRemoved, type Room } from "./check-room.ts";
+import { describe, it } from "node:test";
+import type { AccountInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import { unlimitedAccount } from "../plan/account-limits.ts";
+import { checkAccount, checkRemoved, type Room } from "./check-room.ts";
 
 const roomOf = (config: object, first_seq: number, last_seq: number, bytes: number): Room =>
   ({
@@ -21,4 +23,19 @@ it("a copy that has dropped messages is named, also if it is no longer full", ()
 it("a copy whose messages expire far below its limits is not", () => {
   const config = { max_msgs: 1_000, max_bytes: 1e6, max_age: 3e9 };
   assert.deepEqual(checkRemoved(roomOf(config, 1, 90, 900), roomOf(config, 76, 170, 950)), {});
+});
+
+describe("the account's room after an undo", () => {
+  it("is wrong once a usual message no longer fits, and unknown if it cannot be read", () => {
+    const info = { config: { name: "S" }, state: { messages: 10, bytes: 1_000 } } as unknown as StreamInfo;
+    const using = (storage: number): AccountInfo => ({
+      ...unlimitedAccount,
+      storage,
+      limits: { ...unlimitedAccount.limits, max_storage: 2_000 },
+    });
+    assert.equal(checkAccount(using(0), using(1_950), info).faults?.length, 1);
+    assert.deepEqual(checkAccount(using(0), using(1_900), info), {});
+    assert.deepEqual(checkAccount(using(1_950), using(1_950), info), {});
+    assert.match(checkAccount(using(0), undefined, info).notes?.join() ?? "", /unknown/);
+  });
 });

@@ -1,9 +1,10 @@
 import { ignoring } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
-import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { AccountInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { limitOf, removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { countText } from "../../text/text.ts";
+import { freeBytes } from "../plan/account-limits.ts";
 import type { Findings } from "../plan/fault.ts";
 import { fullLimit } from "../plan/full-stream.ts";
 
@@ -46,6 +47,19 @@ export function checkRoom(before: Room, now: Room): Partial<Findings> {
   const filled = (now.fullSubjects ?? Number.NaN) - (before.fullSubjects ?? Number.NaN);
   if (Number.isNaN(filled)) return { notes: [`it is unknown whether all subjects of "${name}" take messages`] };
   return filled > 0 ? fault("max_msgs_per_subject", ` on ${countText(filled, "subject")}`) : {};
+}
+
+/** Whether the account still has room for a message of this stream's usual size. Pure. */
+export function checkAccount(
+  before: AccountInfo | undefined,
+  now: AccountInfo | undefined,
+  { config, state }: StreamInfo,
+): Partial<Findings> {
+  if (!before || !now) return { notes: ["it is unknown whether the account has room for new messages"] };
+  const usual = state.bytes / Math.max(1, state.messages);
+  if (!(freeBytes(now, config) < usual && freeBytes(before, config) >= usual)) return {};
+  const text = "the account is full, so its streams refuse new messages, and its copies stop";
+  return { faults: [{ text, hint: "Make room, or raise the account's limit: nats account info" }] };
 }
 
 /**

@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { unlimitedAccount } from "../plan/account-limits.ts";
+import { republishTargets } from "../plan/receiving-streams.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
-import { checkSurroundings, noteSurroundings, republishTargets } from "./surroundings.ts";
+import { checkSurroundings, noteSurroundings } from "./surroundings.ts";
 
 const streamWith = (name: string, subject: string): StreamInfo =>
   ({ config: { name, subjects: [subject] }, state: { consumer_count: 0 } }) as unknown as StreamInfo;
@@ -19,7 +21,7 @@ describe("the surroundings of a stream", () => {
   });
 
   it("are unknown, and neither fine nor wrong, if the streams cannot be listed", async () => {
-    const [api, info] = [{} as JetStreamApi, streamWith("S", "s")];
+    const [api, info] = [{ accountInfo: async () => unlimitedAccount } as JetStreamApi, streamWith("S", "s")];
     const after = { plan: { stream: "S" } as RestorePlan, info, patience: { leftMs: 0 } };
     const { faults, notes } = await checkSurroundings({}, api, await noteSurroundings(api, info, undefined), after);
     assert.deepEqual(faults, []);

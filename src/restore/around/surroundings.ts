@@ -1,43 +1,27 @@
 import { ignoring } from "../../errors.ts";
-import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
-import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { AccountInfo, ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Context } from "../../system/context.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
 import { type Findings, joinFindings } from "../plan/fault.ts";
+import { receivingStreams } from "../plan/receiving-streams.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { originNames } from "../plan/schedule.ts";
 import { isListening, isReader } from "../plan/workers-in-use.ts";
 import { type CopyPatience, checkCopies } from "./check-copies.ts";
-import { checkRemoved, checkRoom, type Room, readRoom } from "./check-room.ts";
+import { checkAccount, checkRemoved, checkRoom, type Room, readRoom } from "./check-room.ts";
 
 /** What depends on a live stream, before a restore changes it. */
 export interface Surroundings {
   readonly own: Room;
+  /** Undefined if it cannot be read. */
+  readonly account: AccountInfo | undefined;
   /** Undefined if they cannot be listed. */
   readonly consumers: readonly ConsumerInfo[] | undefined;
   /** Undefined if the streams cannot be listed. */
   readonly copies: readonly StreamInfo[] | undefined;
   /** Of its copies, of the streams that store what it republishes, and of those that get its messages through them. */
   readonly rooms: readonly Room[];
-}
-
-/** The streams among `streams` that store what this one republishes. Pure. */
-export function republishTargets({ republish }: StreamConfig, streams: readonly StreamInfo[]): readonly StreamInfo[] {
-  const { dest } = (republish ?? {}) as { readonly dest?: string };
-  // A split or a slice makes any number of tokens.
-  const pattern = dest?.replace(/\{\{\s*(?:split|slice).*$/i, ">").replace(/\{\{[^}]*\}\}|\$\d+/g, "*");
-  return streams.filter(({ config }) => pattern && config.subjects?.some((one) => subjectsOverlap(one, pattern)));
-}
-
-/** The streams that get a stream's messages, also through others. Pure. */
-function receivingStreams(config: StreamConfig, streams: readonly StreamInfo[]): readonly StreamInfo[] {
-  const copiesOf = ({ name }: StreamConfig) => streams.filter((one) => originNames(one.config).includes(name));
-  const reached = new Set([...copiesOf(config), ...republishTargets(config, streams)]);
-  // A loop over a set also visits what is added meanwhile.
-  for (const one of reached)
-    for (const next of [...copiesOf(one.config), ...republishTargets(one.config, streams)]) reached.add(next);
-  return [...reached].filter((one) => !one.config.sealed);
 }
 
 /** `streams`: those of the account that the restore leaves alone. It changes nothing, and never throws. */
@@ -50,6 +34,7 @@ export async function noteSurroundings(
   const listed = state.consumer_count > 0 ? await api.consumers(config.name).catch(ignoring()) : { consumers: [] };
   return {
     own: await readRoom(api, stream),
+    account: await api.accountInfo().catch(ignoring()),
     consumers: listed?.consumers.filter(isReader),
     copies: streams?.filter((one) => originNames(one.config).includes(config.name) && !one.config.sealed),
     rooms: await Array.fromAsync(receivingStreams(config, streams ?? []), (one) => readRoom(api, one)),
@@ -81,6 +66,7 @@ export async function checkSurroundings(
     checkRoom(before.own, await readRoom(api, info)),
     before.copies ? {} : { notes: ["it is unknown whether other streams copy from it: they cannot be listed"] },
     await checkCopies(context, api, info, copies, patience),
+    checkAccount(before.account, await api.accountInfo().catch(ignoring()), info),
     ...(await Promise.all(before.rooms.map(roomOf))),
   ]);
 }

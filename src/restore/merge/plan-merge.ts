@@ -1,8 +1,8 @@
 import { bucketKind } from "../../archive/read/bucket-content.ts";
-import { isRelightError, RelightError } from "../../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import { type ConsumerFacts, consumerFacts } from "../../formats/directory/archive-facts.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage, withoutAside } from "../../jetstream/aside.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { leftoverText, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
@@ -215,7 +215,9 @@ async function planOnce(
     isSettled: steps.isSettled,
     backupCreated: steps.firstCreated,
   };
-  return await chooseWay(options, swap, { options, target, relatives, isBegun });
+  const streams = async (): Promise<readonly StreamInfo[]> =>
+    (await session.api.streams().catch(ignoring()))?.streams ?? [];
+  return await chooseWay(options, swap, { options, target, relatives, streams, isBegun });
 }
 
 /** Only messages before the first one that moves come from other streams, so their sequences are the merged ones. */

@@ -37,6 +37,15 @@ export function allowsReplicas({ tiers }: AccountInfo, replicas: number): boolea
 export const limitsFor = (account: AccountInfo, { num_replicas = 1 }: StreamConfig): AccountLimits =>
   (account.tiers?.[`R${num_replicas}`] as Usage | undefined)?.limits ?? account.limits;
 
+/** How many more bytes of messages the account lets a stream store. Pure. */
+export function freeBytes(account: AccountInfo, { storage, num_replicas = 1 }: StreamConfig): number {
+  const tier = account.tiers?.[`R${num_replicas}`] as Usage | undefined;
+  const usage: Usage = tier ?? account;
+  const [limit, used] =
+    storage === "memory" ? [usage.limits.max_memory, usage.memory] : [usage.limits.max_storage, usage.storage];
+  return limit < 0 ? Number.POSITIVE_INFINITY : (limit * (tier ? num_replicas : 1) - used) / num_replicas;
+}
+
 /** How many copies of the replaced stream free space for the new one: none in another storage or another tier. */
 function copiesFreed(config: StreamConfig, tiers: boolean, replaced: Occupant | undefined): number {
   if (!replaced || (replaced.config.storage === "memory") !== (config.storage === "memory")) return 0;

@@ -1,0 +1,67 @@
+import type { Message } from "../../formats/message-batches.ts";
+import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { transformsOf } from "../../jetstream/copies/source-positions.ts";
+import { limitOf, overheadBytes } from "../../jetstream/limit-of.ts";
+import { receivingStreams, republishTargets } from "../plan/receiving-streams.ts";
+
+/** About what the server's own headers add on the way to a source or a target of `republish`, beside the subject. */
+const addedBytes = 200;
+
+interface Receiver {
+  readonly info: StreamInfo;
+  /** The subjects that reach it. One that gets the messages through another stream may get any. */
+  readonly filters: readonly SubjectPattern[];
+  readonly getsPayloads: boolean;
+  bytes: number;
+}
+
+/** The other streams of the account that store an appended message too, and what the append brings them. */
+export class Receivers {
+  readonly #all: readonly Receiver[];
+
+  constructor(config: StreamConfig, streams: readonly StreamInfo[]) {
+    const { src, headers_only } = (config.republish ?? {}) as {
+      readonly src?: string;
+      readonly headers_only?: boolean;
+    };
+    const targets = republishTargets(config, streams);
+    this.#all = receivingStreams(config, streams).map((info) => {
+      const links = [info.config.mirror ?? info.config.sources ?? []].flat().filter(({ name }) => name === config.name);
+      const isTarget = targets.includes(info);
+      const filters = [...links.flatMap(transformsOf).map((one) => one.src), ...(isTarget ? [src || ">"] : [])];
+      return {
+        info,
+        filters: (filters.length > 0 ? filters : [">"]).map((text) => new SubjectPattern(text)),
+        getsPayloads: links.length > 0 || !isTarget || !headers_only,
+        bytes: 0,
+      };
+    });
+  }
+
+  /**
+   * Counts a message. `bytes`: of its payload and its new headers. Returns a stream whose `max_msg_size` allows it only
+   * without those. A copy would stop there for good.
+   */
+  add({ subject, headers, payload }: Message, bytes: number): StreamConfig | undefined {
+    let tooSmall: StreamConfig | undefined;
+    for (const receiver of this.#all) {
+      if (!receiver.filters.some((one) => one.covers(subject))) continue;
+      const { config } = receiver.info;
+      const unsent = receiver.getsPayloads ? 0 : payload.length;
+      const size = bytes - unsent + (config.mirror ? 0 : addedBytes + subject.length);
+      receiver.bytes += overheadBytes(config, true) + subject.length + size;
+      const most = limitOf(config.max_msg_size);
+      if (size > most && headers.length + payload.length - unsent <= most) tooSmall ??= config;
+    }
+    return tooSmall;
+  }
+
+  /** By how much each will grow, about. */
+  get growth(): readonly { readonly config: StreamConfig; readonly bytes: number }[] {
+    return this.#all.map(({ info: { config, state }, bytes }) => ({
+      config,
+      bytes: Math.max(0, Math.min(bytes, limitOf(config.max_bytes) - state.bytes)),
+    }));
+  }
+}

@@ -1,0 +1,21 @@
+import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { originNames } from "./schedule.ts";
+
+/** The streams among `streams` that store what this one republishes. Pure. */
+export function republishTargets({ republish }: StreamConfig, streams: readonly StreamInfo[]): readonly StreamInfo[] {
+  const { dest } = (republish ?? {}) as { readonly dest?: string };
+  // A split or a slice makes any number of tokens.
+  const pattern = dest?.replace(/\{\{\s*(?:split|slice).*$/i, ">").replace(/\{\{[^}]*\}\}|\$\d+/g, "*");
+  return streams.filter(({ config }) => pattern && config.subjects?.some((one) => subjectsOverlap(one, pattern)));
+}
+
+/** The streams that get a stream's messages, also through others. Pure. */
+export function receivingStreams(config: StreamConfig, streams: readonly StreamInfo[]): readonly StreamInfo[] {
+  const copiesOf = ({ name }: StreamConfig) => streams.filter((one) => originNames(one.config).includes(name));
+  const reached = new Set([...copiesOf(config), ...republishTargets(config, streams)]);
+  // A loop over a set also visits what is added meanwhile.
+  for (const one of reached)
+    for (const next of [...copiesOf(one.config), ...republishTargets(one.config, streams)]) reached.add(next);
+  return [...reached].filter((one) => !one.config.sealed);
+}
