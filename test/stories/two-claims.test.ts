@@ -151,6 +151,23 @@ describe("a backup only adds", () => {
     assert.equal(await shared.backUp(east, named), "east claims prod");
   });
 
+  it("ST-24: purged servers at the address of their twin are not taken for that one", async () => {
+    await using shared = await SharedRepository.start();
+    const [prod, staging] = [await shared.place("n1"), await shared.place("n1")];
+    let behind = staging;
+    await using service = await switchedAddress(() => behind.url);
+    await write(prod.url, real);
+    await write(staging.url, ["TEST"]);
+    await shared.backUp(prod, named);
+    await shared.backUp(service, "--site staging");
+    await prod.api("STREAM.PURGE.ORDERS");
+    await prod.restart();
+    await write(prod.url, ["new"]);
+    behind = prod;
+    assert.match(await shared.ends(2, service, "backup"), /may be any of the sites/);
+    assert.equal(await shared.backUp(service, named), "prod: messages-lost");
+  });
+
   it("ST-22: a move back names the backups of those servers that stay set aside", async () => {
     await using shared = await SharedRepository.start();
     const { east, west } = await failOver(shared);

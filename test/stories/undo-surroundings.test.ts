@@ -359,6 +359,8 @@ describe("an append that other streams store too", () => {
     const refusal = async (): Promise<string> => (await stage.run("undo", "S", "--append", "--yes")).said;
     assert.match(await refusal(), /too large for "M"/);
     const { config } = await jsRequest<StreamInfo>(stage.nc, "STREAM.INFO.M");
+    await jsRequest(stage.nc, "STREAM.UPDATE.M", { ...config, max_msg_size: -1, discard: "new", max_msgs: 71 });
+    assert.match(await refusal(), /"M" gets them too, has no room for them all/);
     await jsRequest(stage.nc, "STREAM.UPDATE.M", { ...config, max_msg_size: -1 });
     assert.match(await refusal(), /"M" gets the messages too, and then the account may store/);
     await purgeStream(stage.nc, "M");

@@ -57,10 +57,15 @@ export class SiteMatcher {
     const judged = await Array.fromAsync(open, (site) => this.judge(site));
     const fitting = judged.filter(({ kind }) => kind === "site" || kind === "claim");
     // A site that was seeded from another one shares only old messages with that one's servers.
-    const heaviest = heaviestOf(
+    const likeliest = heaviestOf(
       heaviestOf(fitting, (match) => weightOf(match, servers)),
       ({ kinship }) => kinship?.sharedUntil ?? 0,
     );
+    // Addresses are used again, so one does not decide against a site whose last messages the servers have had.
+    const rivals = likeliest.some((one) => hadLastMessages(one) || one.kinship?.isSameCluster || one.displacedAt)
+      ? []
+      : fitting.filter((one) => one.kind === "site" && hadLastMessages(one) && hasSameNames(one.site, servers));
+    const heaviest = [...likeliest, ...rivals];
     const top = heaviestOf(heaviest, likenessOf);
     const chosen = heaviest.find(
       (one) => one.site.number === preferred && (top.includes(one) || (one.kinship && isRelated(one.kinship))),
@@ -88,6 +93,11 @@ export class SiteMatcher {
   }
 }
 
+const hadLastMessages = ({ kinship }: Match): boolean => kinship?.kind === "continues" || kinship?.kind === "lost";
+
+const hasSameNames = (site: KnownSite, live: readonly SeenServer[]): boolean =>
+  compareNames(serversOf(site), live) === "same";
+
 /** Orders the sites that fit: by a process, then by names, then by an address, and last by messages. Pure. */
 function weightOf({ site, kind, kinship, displacedAt }: Match, live: readonly SeenServer[]): number {
   if (kinship && isContrary(kinship) && !displacedAt && !shareProcess(serversOf(site), live)) return 0;
@@ -96,7 +106,7 @@ function weightOf({ site, kind, kinship, displacedAt }: Match, live: readonly Se
   const hasMessages = kinship !== undefined && isRelated(kinship);
   const signs = [
     shareProcess(known, live) || kinship?.isSameCluster === true,
-    compareNames(known, live) === "same",
+    hasSameNames(site, live),
     isAtAddress,
     kind === "site" && (isAtAddress || hasMessages),
     hasMessages,

@@ -57,6 +57,12 @@ export const receiverRefusal = ({ sequence }: Message, { name }: StreamConfig): 
     "Raise max_msg_size there by 500 bytes. Or a swap brings them back: pass --no-append.",
   );
 
+export const fullReceiverRefusal = ({ name }: StreamConfig): Refusal =>
+  refusal(
+    `"${name}" gets them too, has no room for them all, and refuses new messages when it is full`,
+    "Raise its limits. Or a swap brings them back: pass --no-append.",
+  );
+
 /** An interest stream acknowledges such messages, and keeps none. */
 export const unwantedRefusal = (count: number): Refusal =>
   refusal(

@@ -18,7 +18,13 @@ import { type Fault, notesWithFaults } from "../plan/fault.ts";
 import { fullWarnings } from "../plan/full-stream.ts";
 import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
 import { fieldOf } from "../publish/acted-upon-headers.ts";
-import { appendWarnings, messageChecker, receiverRefusal, unwantedRefusal } from "./append-checks.ts";
+import {
+  appendWarnings,
+  fullReceiverRefusal,
+  messageChecker,
+  receiverRefusal,
+  unwantedRefusal,
+} from "./append-checks.ts";
 import { appendedHeaders } from "./appended-message.ts";
 import { receiptBytes } from "./receipts.ts";
 import { Receivers } from "./receivers.ts";
@@ -101,6 +107,7 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
     for (const reader of wanting) reader.gets++;
     if (wanting.length === 0) unwanted++;
   });
+  if (receivers.refusing) against ??= fullReceiverRefusal(receivers.refusing);
   if (config.retention === "interest" && unwanted > 0) against ??= unwantedRefusal(unwanted);
 
   const outcomes = new Map(given.outcomes.map((one) => [one.name, one]));

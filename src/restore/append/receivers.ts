@@ -2,7 +2,7 @@ import type { Message } from "../../formats/message-batches.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { transformsOf } from "../../jetstream/copies/source-positions.ts";
-import { limitOf, overheadBytes } from "../../jetstream/limit-of.ts";
+import { limitOf, overheadBytes, removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { receivingStreams, republishTargets } from "../plan/receiving-streams.ts";
 
 /** About what the server's own headers add on the way to a source or a target of `republish`, beside the subject. */
@@ -13,6 +13,7 @@ interface Receiver {
   /** The subjects that reach it. One that gets the messages through another stream may get any. */
   readonly filters: readonly SubjectPattern[];
   readonly getsPayloads: boolean;
+  messages: number;
   bytes: number;
 }
 
@@ -34,6 +35,7 @@ export class Receivers {
         info,
         filters: (filters.length > 0 ? filters : [">"]).map((text) => new SubjectPattern(text)),
         getsPayloads: links.length > 0 || !isTarget || !headers_only,
+        messages: 0,
         bytes: 0,
       };
     });
@@ -50,11 +52,22 @@ export class Receivers {
       const { config } = receiver.info;
       const unsent = receiver.getsPayloads ? 0 : payload.length;
       const size = bytes - unsent + (config.mirror ? 0 : addedBytes + subject.length);
+      receiver.messages++;
       receiver.bytes += overheadBytes(config, true) + subject.length + size;
       const most = limitOf(config.max_msg_size);
       if (size > most && headers.length + payload.length - unsent <= most) tooSmall ??= config;
     }
     return tooSmall;
+  }
+
+  /** A stream that would refuse some of them, and then the live messages. A queue's workers may make room in time. */
+  get refusing(): StreamConfig | undefined {
+    const lacksRoom = ({ info: { config, state }, messages, bytes }: Receiver): boolean =>
+      config.discard === "new" &&
+      !removesAcknowledged(config) &&
+      messages > 0 &&
+      (state.messages + messages > limitOf(config.max_msgs) || state.bytes + bytes > limitOf(config.max_bytes));
+    return this.#all.find(lacksRoom)?.info.config;
   }
 
   /** By how much each will grow, about. */

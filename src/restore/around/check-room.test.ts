@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { AccountInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { unlimitedAccount } from "../plan/account-limits.ts";
-import { checkAccount, checkRemoved, type Room } from "./check-room.ts";
+import { checkAccount, checkRemoved, checkRoom, type Room } from "./check-room.ts";
 
 const roomOf = (config: object, first_seq: number, last_seq: number, bytes: number): Room =>
   ({
@@ -38,4 +38,10 @@ describe("the account's room after an undo", () => {
     assert.deepEqual(checkAccount(using(1_950), using(1_950), info), {});
     assert.match(checkAccount(using(0), undefined, info).notes?.join() ?? "", /unknown/);
   });
+});
+
+it("a stream with one large message that has grown to its limit was not full before", () => {
+  const config = { discard: "new", max_bytes: 4_000 };
+  assert.equal(checkRoom(roomOf(config, 1, 6, 3_566), roomOf(config, 1, 7, 3_881)).faults?.length, 1);
+  assert.deepEqual(checkRoom(roomOf(config, 1, 7, 3_881), roomOf(config, 1, 7, 3_881)), {});
 });

@@ -40,7 +40,9 @@ export function checkRoom(before: Room, now: Room): Partial<Findings> {
     const hint = `Let its consumers or its max_age make room, or raise ${limit}: ${shellCommand`nats stream edit ${name}`}`;
     return { faults: [{ text: `"${name}" has reached ${limit}, and refuses new messages${what}`, hint }] };
   };
-  const limit = !fullLimit(before.info.config, before.info.state) && fullLimit(config, state);
+  // A stream that has grown was not full, whatever its messages' usual size suggests.
+  const wasFull = fullLimit(before.info.config, before.info.state) && state.bytes <= before.info.state.bytes;
+  const limit = !wasFull && fullLimit(config, state);
   if (limit) return fault(limit, "");
   // With one message for each subject, to refuse a second one is what the stream is for.
   if (!config.discard_new_per_subject || config.max_msgs_per_subject === 1) return {};
@@ -57,7 +59,7 @@ export function checkAccount(
 ): Partial<Findings> {
   if (!before || !now) return { notes: ["it is unknown whether the account has room for new messages"] };
   const usual = state.bytes / Math.max(1, state.messages);
-  if (!(freeBytes(now, config) < usual && freeBytes(before, config) >= usual)) return {};
+  if (!(freeBytes(now, config) < Math.min(usual, freeBytes(before, config)))) return {};
   const text = "the account is full, so its streams refuse new messages, and its copies stop";
   return { faults: [{ text, hint: "Make room, or raise the account's limit: nats account info" }] };
 }
