@@ -60,6 +60,8 @@ export async function appendMessages(
   const { session } = job;
   const clock = clockOf(context);
   const stream = seen.config.name;
+  if (seen.config.retention === "interest" && (await lacksConsumer(session, planned, stream)))
+    throw planOutdated(stream);
   const notes = await createConsumers(session, planned, seen);
   let [back, movedAt] = [0, clock.monotonic()];
   const onBack = (count: number): void => {
@@ -171,6 +173,13 @@ async function appendWhatIsLeft(
   await receipts.write(context, back < sequences.count ? { ...stored, after } : stored);
   onBack(back);
   return sequences.count - back;
+}
+
+/** Whether a consumer has gone since the plan. An interest stream would drop the messages that only that one wanted. */
+async function lacksConsumer({ api }: Session, planned: PlannedAppend, stream: string): Promise<boolean> {
+  const { consumers, missing } = await api.consumers(stream);
+  const names = new Set([...missing, ...[...consumers, ...planned.comingBack].map(({ name }) => name)]);
+  return planned.consumers.some(({ name, gets }) => gets > 0 && !names.has(name));
 }
 
 /** Whether somebody has changed what a publish to the stream does, since the plan was made. Pure. */

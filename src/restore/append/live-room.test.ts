@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
+import { jsRequest } from "../../../test/support/js-request.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
-import { purgeStream } from "../../../test/support/stream-setup.ts";
+import { createConsumer, purgeStream } from "../../../test/support/stream-setup.ts";
 import { UndoScene } from "../../../test/support/undo-scene.ts";
 import { admit } from "./live-room.ts";
 
@@ -14,6 +15,40 @@ describe("an append to a stream that changes while the plan is shown", () => {
   });
   after(() => story[Symbol.asyncDispose]());
   const sceneOf = (name: string): UndoScene => new UndoScene(name, story.server.session, story.repository);
+
+  it("MG-50: an interest stream gets nothing once a consumer that the plan has named is gone", async () => {
+    const scene = await sceneOf("WANTED").create({ retention: "interest" });
+    await createConsumer(scene.nc, "WANTED", { durable_name: "work" });
+    await scene.publish(5);
+    await scene.backUp();
+    await purgeStream(scene.nc, "WANTED");
+    const agree = async (): Promise<boolean> => Boolean(await jsRequest(scene.nc, "CONSUMER.DELETE.WANTED.work"));
+    const result = await scene.undo({ append: true, agree });
+    assert.equal("error" in result && result.error.code, "PLAN_OUTDATED");
+  });
+
+  for (const [limit, most] of Object.entries({ max_msgs: 20, max_bytes: 900 })) {
+    it(`MG-50: a swap pushes no live message beyond ${limit} either`, async () => {
+      const name = `swap_${limit}`;
+      const scene = await sceneOf(name).create({ [limit]: most });
+      const publish = async (subject: string, count: number): Promise<readonly string[]> => {
+        const texts = Array.from({ length: count }, (_, n) => `${subject}${n}`);
+        for (const text of texts) await scene.nc.request(`${name}.${subject}`, text);
+        return texts;
+      };
+      const live = [...(await publish("a", 8))];
+      await publish("b", 8);
+      await scene.backUp();
+      await jsRequest(scene.nc, `STREAM.PURGE.${name}`, { filter: `${name}.b` });
+      const agree = async (): Promise<boolean> => live.push(...(await publish("c", 8))) > 0;
+      assert.equal((await scene.undo({ agree })).status, "restored");
+      const { b: back = [], stayed } = Object.groupBy(await scene.texts(), (text) =>
+        text[0] === "b" ? "b" : "stayed",
+      );
+      assert.deepEqual(stayed, live);
+      assert.ok(back.length > 0 && back.length < 8);
+    });
+  }
 
   for (const [limit, most] of Object.entries({ max_msgs: 100, max_msgs_per_subject: 50, max_bytes: 22_000 })) {
     it(`MG-50: pushes no live message beyond ${limit}, and saves those first`, async () => {

@@ -1,5 +1,7 @@
-import { verifyMerge } from "../../source/merge/merge-histories.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
+import { followsLiveMessages, verifyMerge } from "../../source/merge/merge-histories.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
+import { hasLimits } from "../append/live-room.ts";
 import { type ExecutedRestore, replicaNotes, restartNotes } from "../execute-restore.ts";
 import { refusal } from "../plan/prepare-restore.ts";
 import { replicaWait } from "../plan/replicas-behind.ts";
@@ -95,7 +97,18 @@ export async function mergeStream(
 }
 
 /** The last sequence that the plan has room for. Only a blocked stream gets no more messages. Pure. */
-function roomOf({ live, isSettled, renumbering }: PlannedMerge, hasCopies: boolean): number | undefined {
+function roomOf(planned: PlannedMerge, hasCopies: boolean): number | undefined {
+  const { live, isSettled, renumbering } = planned;
   if (!isSettled) return live?.lastSequence;
-  return hasCopies ? renumbering?.last : undefined;
+  const withinLimits = live ? live.lastSequence + messagesThatFit(planned) : Number.POSITIVE_INFINITY;
+  const last = Math.min(withinLimits, (hasCopies ? renumbering?.last : undefined) ?? withinLimits);
+  return Number.isFinite(last) ? last : undefined;
+}
+
+/** How many new messages the limits allow before they change what comes back. No live message may depend on a guess. */
+function messagesThatFit({ config, merge, merged }: PlannedMerge): number {
+  if (hasLimits(config) && followsLiveMessages(merge, merged)) return 0;
+  const { messages, bytes } = merged.description.facts;
+  const usual = Math.max(1, (bytes ?? 0) / Math.max(1, messages));
+  return Math.max(0, Math.min(limitOf(config.max_msgs) - messages, (limitOf(config.max_bytes) - (bytes ?? 0)) / usual));
 }

@@ -11,7 +11,7 @@ import { timings } from "../../jetstream/timings.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { type History, openHistory } from "../../source/merge/history.ts";
-import { applyMerge, type Merge } from "../../source/merge/merge-histories.ts";
+import { applyMerge, followsLiveMessages, type Merge } from "../../source/merge/merge-histories.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { retry } from "../../system/until.ts";
@@ -178,7 +178,11 @@ async function planOnce(
   const warnings = [
     ...mergeWarnings({ merge, live, config, unfinished: killed, version: target.version }),
     ...(work === "swap" ? await workerWarnings(session.api, stream, live?.reported ?? []) : []),
-    ...fullWarnings(plan.config, { messages: facts.messages, bytes: sizeOf(facts) }),
+    ...fullWarnings(
+      plan.config,
+      { messages: facts.messages, bytes: sizeOf(facts) },
+      followsLiveMessages(merge, merged),
+    ),
     ...(work === "swap" && live ? controllerWarnings(session.api) : []),
     ...steps.warnings,
     ...plan.warnings,

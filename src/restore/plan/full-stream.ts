@@ -12,15 +12,15 @@ export function fullLimit(config: StreamConfig, { messages, bytes }: Size): "max
   return bytes + bytes / Math.max(1, messages) > limitOf(config.max_bytes) ? "max_bytes" : undefined;
 }
 
-/** For a plan that fills a stream to a limit. `isAppend`: the old messages are its newest ones then. Pure. */
-export function fullWarnings(config: StreamConfig, size: Size, isAppend = false): readonly string[] {
+/** For a plan that fills a stream to a limit. `areBehindLive`: the old messages come after live ones. Pure. */
+export function fullWarnings(config: StreamConfig, size: Size, areBehindLive = false): readonly string[] {
   const limit = fullLimit(config, size);
   const full = `the stream will be at its ${limit}`;
   if (limit && config.discard === "new")
     return [`${full}, and refuse new messages until there is room; raise that first`];
   if (config.discard === "new" && config.discard_new_per_subject)
     return ["a subject that the old messages fill to max_msgs_per_subject will refuse new messages"];
-  if (!isAppend) return [];
+  if (!areBehindLive) return [];
   const effect = "each new message will remove a live one before any old one; raise that first";
   if (limit) return [`${full}, so ${effect}`];
   const mayFillSubject = size.messages >= limitOf(config.max_msgs_per_subject);

@@ -147,6 +147,10 @@ export function applyMerge(merge: Merge, newer: History): Merged {
   return { source, description, sequences, lastSequence, consumers, outcomes, past, comingBack: merge.comingBack };
 }
 
+/** Whether a message comes back behind one that stays, as after the purge of a subject. Limits remove that one first. Pure. */
+export const followsLiveMessages = ({ returning }: Merge, { sequences }: Merged): boolean =>
+  returning.count > 0 && sequences.upTo(returning.last).count > returning.count;
+
 /** All messages of several histories of one stream, oldest first, each once. Throws what {@link align} throws. */
 export async function mergeHistories(
   [first, ...later]: readonly [History, ...History[]],
