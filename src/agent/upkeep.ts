@@ -8,6 +8,7 @@ import { listReports } from "../repository/reports/reports.ts";
 import type { Repository } from "../repository/repository.ts";
 import { type ForgetPolicy, forgetSnapshots } from "../repository/retention/forget.ts";
 import { defaultGraceMs, pruneRepository } from "../repository/retention/prune.ts";
+import { readSites } from "../repository/sites/site-list.ts";
 import { deleteSpare } from "../repository/store/deletions.ts";
 import { findingsText } from "../repository/verify/findings.ts";
 import { verifyAndReport } from "../repository/verify/verify-repository.ts";
@@ -63,6 +64,9 @@ export async function thinOut(
   policy: ForgetPolicy,
   signal: AbortSignal,
 ): Promise<AgentReports["retention"]> {
+  // The policy was written for the servers in the agent's file, and these may be others.
+  const site = (await readSites(repository)).find(({ number }) => number === repository.site?.number);
+  if (site?.question) return { forgotten: 0, kept: (await repository.snapshots()).length, freedBytes: 0 };
   const decisions = await forgetSnapshots(repository, policy);
   signal.throwIfAborted();
   const { deleted, lockFailure, lockWarning } = await pruneRepository(repository, { graceMs: defaultGraceMs });

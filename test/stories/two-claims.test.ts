@@ -2,9 +2,12 @@ import assert from "node:assert/strict";
 import { cp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { thinOut } from "../../src/agent/upkeep.ts";
 import { RelightError } from "../../src/errors.ts";
 import { moveSite } from "../../src/maintenance/sites/move-site.ts";
 import { Repository } from "../../src/repository/repository.ts";
+import { siteNamed } from "../../src/repository/sites/pick-sites.ts";
+import { readSites } from "../../src/repository/sites/site-list.ts";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
 import { guardedStore } from "../../src/repository/store/guarded-store.ts";
 import { eventually } from "../support/eventually.ts";
@@ -416,6 +419,44 @@ describe("a backup only adds", () => {
     await write(west.url, ["west 2"]);
     await shared.backUp(west, named);
     assert.match(await shared.ends(0, undefined, "site move prod --to east"), /Set aside.*: 2 snapshots/);
+  });
+
+  it("ST-22: so does a failback that has merged an earlier backup of theirs", async () => {
+    await using shared = await SharedRepository.start();
+    const { east, west } = await failOver(shared);
+    const earlier = (await idsOf(shared)).at(-1);
+    await write(west.url, ["last"]);
+    await shared.backUp(west, named);
+    assert.equal(await shared.backUp(east, named), "east claims prod");
+    await shared.ends(0, east, `restore ${earlier} --if-exists merge --site prod --to-site east --yes`);
+    assert.match(await shared.ends(0, undefined, "site move prod --to east"), /Set aside.*: 2 snapshots/);
+  });
+
+  it("ST-17: a copy back from before an answer does not ask again", async () => {
+    await using shared = await SharedRepository.start();
+    await using offsite = await SharedRepository.start();
+    const { east, west } = await failOver(shared);
+    await shared.backUp(east, named);
+    await shared.run(undefined, `copy --to ${offsite.address}`);
+    await shared.ends(0, undefined, "site keep prod");
+    await offsite.run(undefined, `copy --to ${shared.address}`);
+    assert.equal(await shared.backUp(west, named), "prod");
+  });
+
+  it("ST-15: an agent's retention deletes nothing of a site that is in question", async () => {
+    await using shared = await SharedRepository.start();
+    const { east } = await failOver(shared);
+    for (const text of ["one", "two"]) {
+      await write(east.url, [text]);
+      await shared.backUp(east, named);
+    }
+    const whole = await shared.open();
+    const own = whole.ofSite(siteNamed(await readSites(whole), "east"));
+    const forgotten = async (): Promise<number> =>
+      (await thinOut(own, { last: 1 }, new AbortController().signal)).forgotten;
+    assert.equal(await forgotten(), 0);
+    await shared.ends(0, undefined, "site keep prod");
+    assert.equal(await forgotten(), 1);
   });
 
   it("ST-17: a snapshot that is fetched back from a copy takes no name along", async () => {

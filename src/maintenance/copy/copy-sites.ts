@@ -139,7 +139,13 @@ function updatedCopy(copy: KnownSite, original: KnownSite): KnownSite {
   const setAside = spans.size > 0 ? [...spans.values()] : undefined;
   // The target may be backed up to as well, and then knows better where the site is.
   const isAhead = copy.version > 0 && (copy.stays.at(-1)?.since ?? "") > (stays.at(-1)?.since ?? "");
-  if (isAhead || foreignStays(copy, original).length > 0) return { ...copy, id, setAside };
+  // A person has answered there what is still open here.
+  const isAnswered =
+    question &&
+    !copy.question &&
+    copy.stays.at(-1)?.since === stays.at(-1)?.since &&
+    (copy.ended || (copy.isConfirmed && !isConfirmed));
+  if (isAhead || isAnswered || foreignStays(copy, original).length > 0) return { ...copy, id, setAside };
   // A copy deletes nothing, so the backups of a removed site stay listed in it.
   const end = ended && "moved-in";
   return {

@@ -127,14 +127,18 @@ async function newestSetAside(repository: Repository, servers: readonly SeenServ
 /** Whether restores have brought the holders all that the site's streams have got since then. That makes it their history. */
 async function wasBroughtBack(repository: Repository, site: KnownSite, holders: readonly KnownSite[], since: string) {
   const restores = (await Array.fromAsync(holders, (one) => restoresFrom(repository, site, one))).flat();
-  const restoredAt = new Map(restores.filter(({ copyOf }) => copyOf === undefined).map((one) => [keyOf(one), one.at]));
-  if (restoredAt.size === 0) return false;
-  const entriesAt = async (until?: Date) => mergeEntries(await lastRuns(repository.ofSite(site), { until }));
-  const known = new Map<string, ReturnType<typeof entriesAt>>();
-  for (const [key, { vanishedAt, lastSequence }] of await entriesAt()) {
-    const time = restoredAt.get(key) ?? since;
-    if (!known.has(time)) known.set(time, entriesAt(new Date(Date.parse(time) - 1)));
-    if (!vanishedAt && (await known.get(time))?.get(key)?.lastSequence !== lastSequence) return false;
+  const own = repository.ofSite(site);
+  const restored = Map.groupBy(
+    restores.filter(({ copyOf }) => copyOf === undefined),
+    keyOf,
+  );
+  if (restored.size === 0) return false;
+  const before = mergeEntries(await lastRuns(own, { until: new Date(Date.parse(since) - 1) }));
+  for (const [key, { vanishedAt, lastSequence, record }] of mergeEntries(await lastRuns(own))) {
+    if (vanishedAt || before.get(key)?.lastSequence === lastSequence) continue;
+    const changedAt = (await own.readRecord(record).catch(ignoring("REPOSITORY_DAMAGED", "OBJECT_MISSING")))?.takenAt;
+    const backups = restored.get(key)?.flatMap((one) => one.backups);
+    if (!changedAt || !backups?.some((takenAt) => takenAt >= changedAt)) return false;
   }
   return true;
 }
