@@ -432,6 +432,39 @@ describe("a backup only adds", () => {
     assert.match(await shared.ends(0, undefined, "site move prod --to east"), /Set aside.*: 2 snapshots/);
   });
 
+  it("ST-17: an old host cannot copy over a replacement that began empty at its address", async () => {
+    await using local = await SharedRepository.start();
+    await using offsite = await SharedRepository.start();
+    const [east, west] = [await local.place("east"), await local.place("west")];
+    let behind = east;
+    await using service = await switchedAddress(() => behind.url);
+    await write(east.url, real);
+    await local.backUp(service, named);
+    await local.ends(0, undefined, `copy --to ${offsite.address}`);
+    behind = west;
+    await write(west.url, later);
+    await offsite.backUp(service, named);
+    await east.restart();
+    behind = east;
+    await local.backUp(service, named);
+    assert.match(await local.ends(1, undefined, `copy --to ${offsite.address}`), /has moved to server west/);
+  });
+
+  it("ST-17: a move in the source sets nothing aside that other servers have stored in the target", async () => {
+    await using shared = await SharedRepository.start();
+    await using offsite = await SharedRepository.start();
+    const { east } = await failOver(shared);
+    await shared.ends(0, undefined, `copy --to ${offsite.address}`);
+    const spare = await shared.place("spare");
+    await offsite.ends(0, spare, "restore latest");
+    await offsite.ends(0, spare, "site move prod --yes");
+    await offsite.backUp(spare, named);
+    await shared.backUp(east, named);
+    await shared.ends(0, undefined, "site move prod --to east");
+    assert.match((await shared.run(undefined, `copy --to ${offsite.address}`)).stderr, /has moved to server spare/);
+    assert.doesNotMatch(await offsite.ends(0, undefined, "snapshots"), /set aside/);
+  });
+
   it("ST-17: a copy back from before an answer does not ask again", async () => {
     await using shared = await SharedRepository.start();
     await using offsite = await SharedRepository.start();

@@ -60,7 +60,7 @@ async function noteSites(
   const { site, originals } = original;
   const open = stored.filter(({ ended }) => ended !== "removed");
   const found = open.find(({ id }) => id === site.id) ?? (await earlierCopy(original, target, open));
-  if (found && (await hasMovedAway(target, found, site))) throw movedAway(found, site, target);
+  if (found && (await hasMovedAway(target, found, original))) throw movedAway(found, site, target);
   // Snapshots that are fetched back from a copy must not bring old names and decisions along.
   if (
     found?.id === site.id &&
@@ -70,7 +70,9 @@ async function noteSites(
   const own = found ?? (await newSite(target, stored, site.name));
   const updated = [...open.filter((one) => one !== found), own].map((copy) => {
     const from = copy === own ? site : originals.find(({ id }) => id === copy.id);
-    return { copy, from, next: from ? updatedCopy(copy, from) : copy };
+    // What is set aside here says nothing of the backups that other servers have made there.
+    const isUpdated = from && (copy === own || foreignStays(copy, from).length === 0);
+    return { copy, from, next: isUpdated ? updatedCopy(copy, from) : copy };
   });
   // A site that only the target has keeps its name. One that was removed from the source gives it up.
   const rankOf = ({ from }: (typeof updated)[number]): number => (from ? (from.ended === "removed" ? 2 : 1) : 0);
@@ -96,21 +98,29 @@ async function hasNewer(one: Repository, other: Repository): Promise<boolean> {
 }
 
 /**
- * The stays of a site in the target since other servers took it over there, by a move or after a restore. Empty if the
- * source has seen those servers, or remembers nothing of that time. Pure.
+ * The stays of a site in the target since other servers took it over there: by a move, after a restore, or under other
+ * names. Empty if the source has seen those servers, or remembers nothing of that time. Pure.
  */
 function foreignStays({ stays, movedAt }: KnownSite, original: KnownSite): readonly Stay[] {
   const remembered = original.stays[0]?.since ?? "";
-  const at = stays.findLastIndex(({ since, isRestored }) => since > remembered && (isRestored || since === movedAt));
+  const known = serversOf(original);
+  const isTakeover = ({ since, isRestored, servers }: Stay): boolean =>
+    isRestored || since === movedAt || compareNames(servers, known) === "different";
+  // A move clears the stays, and keeps their servers as those that it has left.
+  const at = stays.findLastIndex((stay) => (stay.since > remembered || original.left?.length) && isTakeover(stay));
   const later = at < 0 ? [] : stays.slice(at);
-  return shareProcess(serversOf({ stays: later }), serversOf(original)) ? [] : later;
+  const seen = (later[0]?.since ?? "") > remembered ? known : [...known, ...(original.left ?? [])];
+  return shareProcess(serversOf({ stays: later }), seen) ? [] : later;
 }
 
-/** A restore alone may be a rehearsal. Throws the store's errors. */
-async function hasMovedAway(target: Repository, copy: KnownSite, original: KnownSite): Promise<boolean> {
-  const stays = foreignStays(copy, original);
-  if (stays.length === 0) return false;
-  if (stays[0]?.since === copy.movedAt && copy.left?.length) return true;
+/** A restore alone may be a rehearsal, and new names alone leave the earlier backups valid. Throws the store's errors. */
+async function hasMovedAway(target: Repository, copy: KnownSite, { source, site }: Original): Promise<boolean> {
+  const stays = foreignStays(copy, site);
+  const [first] = stays;
+  if (first === undefined) return false;
+  if (first.since === copy.movedAt && copy.left?.length) return true;
+  const newest = (await source.snapshots()).at(-1)?.time.toISOString() ?? "";
+  if (!first.isRestored && first.since !== copy.movedAt && newest < first.since) return false;
   const ids = new Set(serversOf({ stays }).map(({ id }) => id));
   const runs = await lastRuns(target.ofSite(copy), {});
   return runs.some(({ serverIds = [] }) => serverIds.some((id) => ids.has(id)));
