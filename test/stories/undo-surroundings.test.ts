@@ -151,6 +151,14 @@ describe("the surroundings of an undo", () => {
     assert.match(said, /warning: the stream will be at its max_msgs.*WRONG: "FULL" has reached max_msgs/s);
   });
 
+  it("MG-47: so does a stream that republishes into a swapped one meanwhile", async () => {
+    await stage.create("SENDER", { republish: { src: "SENDER.>", dest: "FED.>" } });
+    await purged(stage, "FED");
+    stage.nc.subscribe("$JS.API.STREAM.DELETE.FED", { callback: () => stage.nc.publish("SENDER.new", "new") });
+    const said = await stage.expect(3, "undo", "FED", "--yes");
+    assert.match(said, /warning: what "SENDER" republishes.*WRONG: "FED" lacks .* sequences 1 to 1/s);
+  });
+
   it("MG-47: so does a consumer that is gone afterwards", async () => {
     await purged(stage, "GONE");
     await createConsumer(stage.nc, "GONE", { durable_name: "work" });
@@ -258,7 +266,11 @@ it("MG-47: on 2.10, a mirror that lacks the revisions of a bucket is named, and 
   await bucket.put("later", "v");
   await createStream(stage.nc, { name: "LATE", mirror: { name: "KV_conf", opt_start_seq: 41 } });
   await eventually(async () => assert.equal((await stage.info("LATE")).state.last_seq, 41));
-  assert.match(await stage.expect(3, "undo", "conf", "--yes"), /"LATE" has stopped at message 42, which has/);
+  await createStream(stage.nc, { name: "WHOLE", mirror: { name: "KV_conf" } });
+  await createStream(stage.nc, { name: "FAR", mirror: { name: "WHOLE" }, max_msgs: 1 });
+  await eventually(async () => assert.equal((await stage.info("FAR")).state.last_seq, 41));
+  const said = await stage.expect(3, "undo", "conf", "--yes");
+  for (const name of ["LATE", "FAR"]) assert.ok(said.includes(`"${name}" has stopped at message 42, which has`), said);
 
   await purged(stage, "S");
   const transforms = [{ src: "S.new", dest: "copy" }];

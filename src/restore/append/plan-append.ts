@@ -52,8 +52,6 @@ export interface AppendCase {
   readonly target: RestoreTarget;
   /** The stream was deleted and created again. `merge` does not show that once a backup has seen the new one. */
   readonly wasCreatedAnew: boolean;
-  /** All streams of the account. */
-  readonly streams: readonly StreamInfo[];
   /** The streams that copy from it. */
   readonly copies: readonly string[];
   /** What will be wrong with them afterwards. */
@@ -95,7 +93,7 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
     gets: 0,
   }));
   const check = messageChecker(config, target.maxPayload);
-  const receivers = new Receivers(config, given.streams);
+  const receivers = new Receivers(config, target.streams);
   let [bytes, hasRollups, unwanted] = [0, false, 0];
   let against: Refusal | undefined;
   await read(sequences, (message, size) => {

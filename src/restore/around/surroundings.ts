@@ -4,7 +4,7 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Context } from "../../system/context.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
 import { type Findings, joinFindings } from "../plan/fault.ts";
-import { receivingStreams } from "../plan/receiving-streams.ts";
+import { receivingStreams, republishingInto } from "../plan/receiving-streams.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { originNames } from "../plan/schedule.ts";
 import { isListening, isReader } from "../plan/workers-in-use.ts";
@@ -20,6 +20,8 @@ export interface Surroundings {
   readonly consumers: readonly ConsumerInfo[] | undefined;
   /** Undefined if the streams cannot be listed. */
   readonly copies: readonly StreamInfo[] | undefined;
+  /** The streams whose `republish` it stores. */
+  readonly senders: readonly StreamInfo[];
   /** Of its copies, of the streams that store what it republishes, and of those that get its messages through them. */
   readonly rooms: readonly Room[];
 }
@@ -37,6 +39,7 @@ export async function noteSurroundings(
     account: await api.accountInfo().catch(ignoring()),
     consumers: listed?.consumers.filter(isReader),
     copies: streams?.filter((one) => originNames(one.config).includes(config.name) && !one.config.sealed),
+    senders: republishingInto(stream, streams ?? []),
     rooms: await Array.fromAsync(receivingStreams(config, streams ?? []), (one) => readRoom(api, one)),
   };
 }
@@ -58,11 +61,15 @@ export async function checkSurroundings(
     const now = await readRoom(api, found);
     const areKeys = plan.keys !== undefined;
     const hasPublished = areKeys || plan.merge?.way === "append";
-    return joinFindings([checkRoom(other, now), hasPublished ? checkRemoved(other, now, areKeys) : {}]);
+    if (!hasPublished) return checkRoom(other, now);
+    const further = before.rooms.map((one) => one.info).filter(({ config }) => originNames(config).includes(name));
+    const ofCopies = await checkCopies(context, api, found, further, { ...patience });
+    return joinFindings([checkRoom(other, now), checkRemoved(other, now, areKeys), ofCopies]);
   };
   const { copies = [] } = before;
   return joinFindings([
     await checkConsumers(api, before, plan),
+    ...(wasDeleted(plan) ? await Promise.all(before.senders.map((one) => checkSender(api, one, plan))) : []),
     checkRoom(before.own, await readRoom(api, info)),
     before.copies ? {} : { notes: ["it is unknown whether other streams copy from it: they cannot be listed"] },
     await checkCopies(context, api, info, copies, patience),
@@ -71,16 +78,32 @@ export async function checkSurroundings(
   ]);
 }
 
+const wasDeleted = ({ action, merge }: RestorePlan): boolean => action === "replace" || merge?.way === "swap";
+
+/** The sender's publishers got no error while the stream was away, so none of them sends again. */
+async function checkSender(
+  api: JetStreamApi,
+  { config, state }: StreamInfo,
+  plan: RestorePlan,
+): Promise<Partial<Findings>> {
+  const last = (await api.findStream(config.name).catch(ignoring()))?.state.last_seq;
+  if (last === undefined)
+    return { notes: [`it is unknown whether "${config.name}" has republished anything meanwhile`] };
+  if (last <= state.last_seq) return {};
+  const text = `"${plan.stream}" lacks what "${config.name}" has republished while it was blocked`;
+  const hint = `Look for those in "${config.name}", among the sequences ${state.last_seq + 1} to ${last}.`;
+  return { faults: [{ text, hint }] };
+}
+
 async function checkConsumers(api: JetStreamApi, before: Surroundings, plan: RestorePlan): Promise<Partial<Findings>> {
   if (before.consumers?.length === 0) return {};
   const now = await api.consumers(plan.stream).catch(ignoring());
   if (!before.consumers || !now)
     return { notes: ["it is unknown whether its consumers are all there: they cannot be listed"] };
   const there = new Set([...now.consumers.map(({ name }) => name), ...now.missing]);
-  const wasDeleted = plan.action === "replace" || plan.merge?.way === "swap";
   // A consumer that nobody uses may expire at any time.
   const hadToStay = (one: ConsumerInfo): boolean =>
-    (one.config.durable_name !== undefined && !one.config.inactive_threshold) || (wasDeleted && isListening(one));
+    (one.config.durable_name !== undefined && !one.config.inactive_threshold) || (wasDeleted(plan) && isListening(one));
   const gone = before.consumers.filter((one) => !there.has(one.name) && hadToStay(one));
   const {
     planned = [],

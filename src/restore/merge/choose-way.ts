@@ -1,7 +1,6 @@
 import { hintOf, isRelightError, RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
-import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { warningsOfMessages } from "../../source/merge/merge-histories.ts";
 import type { Context } from "../../system/context.ts";
@@ -29,8 +28,6 @@ interface Choice {
   readonly options: RestoreOptions;
   readonly target: RestoreTarget;
   readonly relatives: Relatives;
-  /** Lists the streams of the account, as far as the user may. */
-  readonly streams: () => Promise<readonly StreamInfo[]>;
   /** An append to the stream was killed. */
   readonly isBegun: boolean;
 }
@@ -56,9 +53,10 @@ export async function chooseWay(context: Context, swap: PlannedMerge, choice: Ch
   const faults = copiesAhead(relatives.copies, live.info, { wasCreatedAnew, sourcesBeginAgain });
   // The plan's entries come last. They also count the repeats of a consumer whose exact state is unknown.
   const outcomes = [...swap.merged.outcomes, ...(plan.merge?.consumers ?? [])];
-  const given = { merge, live, target, wasCreatedAnew, copies, faults, outcomes };
   const append =
-    isWanted && !impossible ? await planAppend(context, { ...given, streams: await choice.streams() }) : undefined;
+    isWanted && !impossible
+      ? await planAppend(context, { merge, live, target, wasCreatedAnew, copies, faults, outcomes })
+      : undefined;
   const refusals = append?.refusals ?? (impossible ? [impossible] : []);
   if (append && refusals.length === 0) return withPlan(swap, appendPlan(plan, append, swap, options), append);
   if (options.append) return withPlan(swap, { ...plan, action: "refuse", warnings: [], refusals });

@@ -1,8 +1,8 @@
 import { bucketKind } from "../../archive/read/bucket-content.ts";
-import { ignoring, isRelightError, RelightError } from "../../errors.ts";
+import { isRelightError, RelightError } from "../../errors.ts";
 import { type ConsumerFacts, consumerFacts } from "../../formats/directory/archive-facts.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { asideStage, withoutAside } from "../../jetstream/aside.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { leftoverText, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
@@ -21,6 +21,7 @@ import { controllerWarnings } from "../plan/controller-warnings.ts";
 import type { Elsewhere } from "../plan/elsewhere.ts";
 import { fullWarnings } from "../plan/full-stream.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
+import { republishedWarnings } from "../plan/receiving-streams.ts";
 import type { MergePlan, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { asTight, sizeOf } from "../plan/share-quota.ts";
 import { workerWarnings } from "../plan/workers-in-use.ts";
@@ -184,6 +185,7 @@ async function planOnce(
       followsLiveMessages(merge, merged),
     ),
     ...(work === "swap" && live ? controllerWarnings(session.api) : []),
+    ...(work === "swap" && live ? republishedWarnings(live.info, target.streams) : []),
     ...steps.warnings,
     ...plan.warnings,
   ];
@@ -219,9 +221,7 @@ async function planOnce(
     isSettled: steps.isSettled,
     backupCreated: steps.firstCreated,
   };
-  const streams = async (): Promise<readonly StreamInfo[]> =>
-    (await session.api.streams().catch(ignoring()))?.streams ?? [];
-  return await chooseWay(options, swap, { options, target, relatives, streams, isBegun });
+  return await chooseWay(options, swap, { options, target, relatives, isBegun });
 }
 
 /** Only messages before the first one that moves come from other streams, so their sequences are the merged ones. */

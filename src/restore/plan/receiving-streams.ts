@@ -19,3 +19,14 @@ export function receivingStreams(config: StreamConfig, streams: readonly StreamI
     for (const next of [...copiesOf(one.config), ...republishTargets(one.config, streams)]) reached.add(next);
   return [...reached].filter((one) => !one.config.sealed);
 }
+
+/** The other streams whose `republish` this one stores. Pure. */
+export const republishingInto = (stream: StreamInfo, streams: readonly StreamInfo[]): readonly StreamInfo[] =>
+  streams.filter(({ config }) => config.name !== stream.config.name && republishTargets(config, [stream]).length > 0);
+
+/** For a swap. The server republishes without waiting for an acknowledgement, and never again. Pure. */
+export const republishedWarnings = (stream: StreamInfo, streams: readonly StreamInfo[]): readonly string[] =>
+  republishingInto(stream, streams).map(
+    ({ config }) =>
+      `what "${config.name}" republishes during the swap is not stored here; stop its publishers, or append`,
+  );
