@@ -171,6 +171,19 @@ describe("a backup only adds", () => {
     assert.equal(await shared.backUp(service, named), "prod: messages-lost");
   });
 
+  it("ST-23: a rehearsal that is restarted under another name and address does not take the site", async () => {
+    await using shared = await SharedRepository.start();
+    const [prod, rehearsal] = [await shared.place("a"), await shared.place("b")];
+    await write(prod.url, real);
+    await shared.backUp(prod, named);
+    await shared.ends(0, rehearsal, "restore latest");
+    await write(rehearsal.url, ["TEST"]);
+    await shared.backUp(prod, named);
+    await rehearsal.restart({ name: "c" });
+    await using elsewhere = await switchedAddress(() => rehearsal.url);
+    assert.match(await shared.backUp(elsewhere), /claims prod$/);
+  });
+
   it("ST-22: a move back names the backups of those servers that stay set aside", async () => {
     await using shared = await SharedRepository.start();
     const { east, west } = await failOver(shared);

@@ -53,9 +53,26 @@ export async function placeServers(search: Search): Promise<Placement> {
   if (name !== undefined) return await withNewName(search, name, match);
   if (!match) return {};
   if (match.kind === "claim") return { claim: match };
-  return search.purpose === "restore" || !(await isVacant(search, match.site))
-    ? { own: match }
-    : await firstBackup(search, match);
+  if (search.purpose === "restore") return { own: match };
+  if (await isVacant(search, match.site)) return await firstBackup(search, match);
+  const copy = await restartedCopy(search, match);
+  return copy ? await succeeding(search, match, copy) : { own: match };
+}
+
+/**
+ * Servers that a restore has filled lose their name and address in a restart, and then only look like the site that the
+ * restore was from. Returns the site that such a restore has made, unless the servers have a later message.
+ */
+async function restartedCopy(search: Search, { site, kinship }: Match): Promise<Match | undefined> {
+  const { repository, sites, servers } = search;
+  const known = serversOf(site);
+  if (!kinship || kinship.isSameCluster || shareAddress(known, servers) || compareNames(known, servers) === "same")
+    return undefined;
+  for (const other of sites.filter((one) => !one.ended && one.restoredFrom?.includes(site.number))) {
+    const filledAt = Date.parse((await restoresFrom(repository, site, other)).at(-1)?.at ?? "");
+    if ((kinship.sharedUntil ?? 0) <= filledAt && (await isVacant(search, other))) return { site: other, kind: "site" };
+  }
+  return undefined;
 }
 
 /** A restore or an agent's start has made it, and nothing is stored in it yet. */
