@@ -153,10 +153,19 @@ describe("the surroundings of an undo", () => {
 
   it("MG-47: so does a stream that republishes into a swapped one meanwhile", async () => {
     await stage.create("SENDER", { republish: { src: "SENDER.>", dest: "FED.>" } });
+    await stage.create("QUIET", { republish: { src: "QUIET.rare", dest: "FED.rare" } });
     await purged(stage, "FED");
+    stage.nc.subscribe("$JS.API.STREAM.DELETE.FED", { callback: () => stage.nc.publish("QUIET.busy", "new") });
     stage.nc.subscribe("$JS.API.STREAM.DELETE.FED", { callback: () => stage.nc.publish("SENDER.new", "new") });
     const said = await stage.expect(3, "undo", "FED", "--yes");
     assert.match(said, /warning: what "SENDER" republishes.*WRONG: "FED" lacks .* sequences 1 to 1/s);
+    assert.doesNotMatch(said, /lacks what "QUIET"/);
+  });
+
+  it("MG-47: so does a queue that an append has filled", async () => {
+    await purged(stage, "JOBS", { retention: "workqueue", max_msgs: 25 });
+    await stage.publish("JOBS.new", "new", 5);
+    assert.match(await stage.expect(3, "undo", "JOBS", "--append", "--yes"), /WRONG: "JOBS" has reached max_msgs, so/);
   });
 
   it("MG-47: so does a consumer that is gone afterwards", async () => {

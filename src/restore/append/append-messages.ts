@@ -95,7 +95,7 @@ const hasOwnHint = (error: unknown): boolean =>
 const noRoomLeft = (stream: string, count: number): RelightError =>
   new RelightError(
     "NO_ROOM_LEFT",
-    `"${stream}" has got new messages since the plan, so its limits have no room for ${countText(count, "old one")}`,
+    `"${stream}" has got new messages since the plan, so its limits have no room for ${countText(count, "old one")}; it is full now, so new messages are refused or remove live ones`,
     { context: { stream } },
   );
 

@@ -51,6 +51,15 @@ export function checkRoom(before: Room, now: Room): Partial<Findings> {
   return filled > 0 ? fault("max_msgs_per_subject", ` on ${countText(filled, "subject")}`) : {};
 }
 
+/** For a stream that has got old messages behind its live ones. A queue then drops jobs that nobody has done. Pure. */
+export function checkAppended({ config, state }: StreamInfo): Partial<Findings> {
+  const limit = config.discard !== "new" && fullLimit(config, state);
+  if (!limit) return {};
+  const text = `"${config.name}" has reached ${limit}, so each new message removes a live one before any old one`;
+  const hint = `Raise ${limit}: ${shellCommand`nats stream edit ${config.name}`}`;
+  return removesAcknowledged(config) ? { faults: [{ text, hint }] } : { notes: [text] };
+}
+
 /** Whether the account still has room for a message of this stream's usual size. Pure. */
 export function checkAccount(
   before: AccountInfo | undefined,

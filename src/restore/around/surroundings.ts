@@ -1,6 +1,8 @@
 import { ignoring } from "../../errors.ts";
 import type { AccountInfo, ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
+import { findMessage } from "../../jetstream/capture/find-message.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Context } from "../../system/context.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
 import { type Findings, joinFindings } from "../plan/fault.ts";
@@ -9,7 +11,7 @@ import type { RestorePlan } from "../plan/restore-plan.ts";
 import { originNames } from "../plan/schedule.ts";
 import { isListening, isReader } from "../plan/workers-in-use.ts";
 import { type CopyPatience, checkCopies } from "./check-copies.ts";
-import { checkAccount, checkRemoved, checkRoom, type Room, readRoom } from "./check-room.ts";
+import { checkAccount, checkAppended, checkRemoved, checkRoom, type Room, readRoom } from "./check-room.ts";
 
 /** What depends on a live stream, before a restore changes it. */
 export interface Surroundings {
@@ -70,6 +72,7 @@ export async function checkSurroundings(
   return joinFindings([
     await checkConsumers(api, before, plan),
     ...(wasDeleted(plan) ? await Promise.all(before.senders.map((one) => checkSender(api, one, plan))) : []),
+    plan.merge?.way === "append" ? checkAppended(info) : {},
     checkRoom(before.own, await readRoom(api, info)),
     before.copies ? {} : { notes: ["it is unknown whether other streams copy from it: they cannot be listed"] },
     await checkCopies(context, api, info, copies, patience),
@@ -81,15 +84,16 @@ export async function checkSurroundings(
 const wasDeleted = ({ action, merge }: RestorePlan): boolean => action === "replace" || merge?.way === "swap";
 
 /** The sender's publishers got no error while the stream was away, so none of them sends again. */
-async function checkSender(
-  api: JetStreamApi,
-  { config, state }: StreamInfo,
-  plan: RestorePlan,
-): Promise<Partial<Findings>> {
+async function checkSender(api: JetStreamApi, sender: StreamInfo, plan: RestorePlan): Promise<Partial<Findings>> {
+  const { config, state } = sender;
   const last = (await api.findStream(config.name).catch(ignoring()))?.state.last_seq;
   if (last === undefined)
     return { notes: [`it is unknown whether "${config.name}" has republished anything meanwhile`] };
   if (last <= state.last_seq) return {};
+  const { src = ">" } = (config.republish ?? {}) as { readonly src?: string };
+  const next = { seq: state.last_seq + 1, next_by_subj: src || ">" };
+  // Only a stream that keeps its messages shows that none of them was republished.
+  if (!removesAcknowledged(config) && (await findMessage(api, sender, next).catch(() => true)) === undefined) return {};
   const text = `"${plan.stream}" lacks what "${config.name}" has republished while it was blocked`;
   const hint = `Look for those in "${config.name}", among the sequences ${state.last_seq + 1} to ${last}.`;
   return { faults: [{ text, hint }] };
