@@ -184,6 +184,16 @@ describe("a backup only adds", () => {
     assert.match(await shared.backUp(elsewhere), /claims prod$/);
   });
 
+  it("ST-24: retention keeps the last backup of a claimant, so its loss shows after the answer", async () => {
+    await using shared = await SharedRepository.start();
+    const { east } = await failOver(shared);
+    await east.api("STREAM.PURGE.ORDERS");
+    await shared.backUp(east, named);
+    assert.match(await shared.ends(0, undefined, "forget --keep-last 1"), /kept +open claim/);
+    await shared.ends(0, undefined, "site move prod --to east");
+    assert.equal(await shared.backUp(east, named), "prod: messages-lost");
+  });
+
   it("ST-22: a move back names the backups of those servers that stay set aside", async () => {
     await using shared = await SharedRepository.start();
     const { east, west } = await failOver(shared);

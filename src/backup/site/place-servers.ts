@@ -104,7 +104,7 @@ async function asNamed(search: Search, named: KnownSite): Promise<Placement> {
   }
   const vacant = other && !other.site.isNamed && !(await hasBackups(search.repository, other.site)) ? other : undefined;
   if (other && !vacant && isSurely(other, named, servers)) {
-    throw mismatch(named, servers, `it is site ${other.site.name}`);
+    throw mismatch(named, servers, `it is site ${other.site.name}`, other.site);
   }
   const isRestored = vacant?.site.restoredFrom?.includes(named.number);
   const match = await matcher.judge(named, { isNamed: true, isRestored });
@@ -113,7 +113,7 @@ async function asNamed(search: Search, named: KnownSite): Promise<Placement> {
   const isElsewhere =
     other && !vacant && !shareAddress(serversOf(named), servers) && shareAddress(serversOf(other.site), servers);
   if (isElsewhere && !(match.kinship && isRelated(match.kinship)))
-    throw mismatch(named, servers, `it is site ${other.site.name}`);
+    throw mismatch(named, servers, `it is site ${other.site.name}`, other.site);
   const placement = await succeeding(search, match, vacant);
   if (placement.claim && search.purpose === "restore")
     throw mismatch(named, servers, "other servers claim to be that site");
@@ -163,10 +163,10 @@ async function withNewName(search: Search, name: string, match: Match | undefine
   return { name, claim: match };
 }
 
-const mismatch = (site: KnownSite, live: readonly SeenServer[], why: string): RelightError =>
+const mismatch = (site: KnownSite, live: readonly SeenServer[], why: string, found?: KnownSite): RelightError =>
   new RelightError("SITE_MISMATCH", `${serversText(live)} is not site ${site.name}: ${why}`, {
     context: { site: site.name },
-    hint: hintWith`Check the address, and the name of the site. If ${site.name} has really moved there, say so: ${suggested`relight site move ${site.name}`}`,
+    hint: hintWith`${found ? `Check the address, or say --site ${found.name}. Only "site rename" changes a name` : "Check the address, and the name of the site"}. If ${site.name} has really moved there, say so: ${suggested`relight site move ${site.name}`}`,
   });
 
 const otherName = (site: KnownSite, live: readonly SeenServer[], name: string): RelightError =>

@@ -2,7 +2,9 @@ import { systemClock } from "../../system/clock.ts";
 import { currentDate } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { defaultMomentsMs, type LogExpiry, planExpiry } from "../log/expire-log.ts";
+import type { Repository } from "../repository.ts";
 import { removeTruncatedObjects } from "../runs/truncated-objects.ts";
+import { readSites } from "../sites/site-list.ts";
 import type { Catalogue, SnapshotName } from "../snapshots/catalogue.ts";
 import { retryIfForgotten } from "../snapshots/find-snapshot.ts";
 import { readLastBackups } from "../snapshots/last-backups.ts";
@@ -109,7 +111,7 @@ function newestPerPeriod(
  * deletes anything.
  */
 export async function forgetSnapshots(
-  catalogue: Catalogue,
+  catalogue: Catalogue | Repository,
   policy: ForgetPolicy,
   { dryRun = false }: { readonly dryRun?: boolean | undefined } = {},
 ): Promise<readonly ForgetDecision[]> {
@@ -153,7 +155,21 @@ interface Decided extends Pick<LogExpiry, "expired"> {
   readonly decisions: readonly ForgetDecision[];
 }
 
-async function decide(catalogue: Catalogue, policy: ForgetPolicy): Promise<Decided> {
+/** The last snapshots of servers that claim the site back. If they get it, their next backup is compared with those. */
+async function beforeClaims(
+  repository: Catalogue | Repository,
+  names: readonly SnapshotName[],
+): Promise<readonly SnapshotName[]> {
+  if (!("site" in repository)) return [];
+  const questions = (await readSites(repository)).flatMap(({ question }) => question ?? []);
+  return questions.flatMap(({ site: claimed, displacedAt }) =>
+    claimed === repository.site?.id && displacedAt
+      ? newestCover(names.filter(({ time }) => time.toISOString() < displacedAt)).items
+      : [],
+  );
+}
+
+async function decide(catalogue: Catalogue | Repository, policy: ForgetPolicy): Promise<Decided> {
   const names = await catalogue.snapshots();
   const held = await heldSnapshots(catalogue);
   const damaged = new Set<string>();
@@ -172,6 +188,7 @@ async function decide(catalogue: Catalogue, policy: ForgetPolicy): Promise<Decid
   // Without it, a shard that has no streams would count as one that never ran.
   for (const { id, shard } of policy.only ? [] : newestCover(judged).items)
     if (shard) needed.set(id, "last of a shard");
+  for (const { id } of policy.only ? [] : await beforeClaims(catalogue, judged)) needed.set(id, "open claim");
   for (const { id } of kept) needed.set(id, "last backup of a stream");
   // A safety snapshot does not take the place of the backup before it.
   const holders = kept.some(({ entry }) => entry.isSafety) ? (await readLastBackups(catalogue)).holders : [];
