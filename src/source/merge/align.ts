@@ -85,7 +85,11 @@ async function sharedByTime(older: History, newer: History): Promise<Shared> {
   let next: Stamp | undefined = since && since.sequence <= last.sequence ? since : last;
   let shared: Shared = { ...upTo(last.sequence), younger: younger?.sequence ?? newer.lastSequence + 1 };
   // Each round follows one run of messages that lie the same distance apart. A merge after a rollback ends a run.
+  const starts = new Set<number>();
   for (let isFirst = true; next; isFirst = false) {
+    // Where times do not ascend, as after a merge of two sites, a search by time can lead back.
+    if (starts.has(next.sequence)) throw outOfOrder(newer.source.stream);
+    starts.add(next.sequence);
     const pair = (await fits(older, next, shared)) ? undefined : await pairFrom(older, newer, next);
     if (pair) {
       const ahead = pair.newer + shared.newer.last - pair.older - shared.older.last;

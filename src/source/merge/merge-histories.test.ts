@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
+import { ignoring } from "../../errors.ts";
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { factsOfSequences } from "../../formats/directory/archive-facts.ts";
 import { redelivered } from "../../formats/filestore/consumer-state.ts";
@@ -10,6 +11,7 @@ import { MessageBatches, messagesOf } from "../../formats/message-batches.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { BackupSource } from "../backup-source.ts";
 import { drain } from "../read-edited.ts";
+import { align } from "./align.ts";
 import type { History } from "./history.ts";
 import { findMerge, mergeHistories } from "./merge-histories.ts";
 
@@ -196,4 +198,22 @@ describe("merged histories", () => {
     const left = historyOf({ created: 2, messages: [{ sequence: 10, id: 30 }], last: 10, floor: 0 });
     assert.equal((await findMerge(backup, { ...anew, source: left.source })).returning.count, 8);
   });
+});
+
+it("the comparison of two histories ends also if their times do not ascend", async () => {
+  const times = fc.shuffledSubarray([1, 2, 3, 4, 5, 6, 7, 8], { minLength: 3 });
+  const ends = fc.asyncProperty(times, times, async (...both) => {
+    let reads = 0;
+    const [older, newer] = both.map((ids): History => {
+      const messages = ids.map((id, at) => ({ sequence: at + 1, id }));
+      const history = historyOf({ created: 1, messages, last: ids.length, floor: 0 });
+      const read: BackupSource["read"] = (take, options) => {
+        assert.ok(++reads < 1_000, "it reads without end");
+        return history.source.read(take, options);
+      };
+      return { ...history, source: { ...history.source, read } };
+    }) as [History, History];
+    await align(older, newer).catch(ignoring("RESTORE_REFUSED"));
+  });
+  await fc.assert(ends, { seed: 1, numRuns: 300, endOnFailure: true });
 });
