@@ -194,6 +194,20 @@ describe("a backup only adds", () => {
     assert.equal(await shared.backUp(east, named), "prod: messages-lost");
   });
 
+  it("ST-25: servers that a site has left do not become another one by a stream from there", async () => {
+    await using shared = await SharedRepository.start();
+    const [old, staging, spare] = [await shared.place(), await shared.place(), await shared.place("spare")];
+    await write(old.url, real);
+    await write(staging.url, ["TEST"]);
+    await write(staging.url, ["TEST"], "EVENTS");
+    await shared.backUp(old, named);
+    await shared.backUp(staging, "--site staging");
+    await shared.ends(0, old, "restore latest EVENTS --site staging --to-site prod");
+    await shared.ends(0, spare, "site move prod --yes");
+    await old.restart();
+    assert.doesNotMatch(await shared.backUp(old), /^staging/);
+  });
+
   it("ST-22: a move back names the backups of those servers that stay set aside", async () => {
     await using shared = await SharedRepository.start();
     const { east, west } = await failOver(shared);

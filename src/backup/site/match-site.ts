@@ -55,7 +55,13 @@ export class SiteMatcher {
     const [latest] = there.sort((a, b) => sinceOf(b).localeCompare(sinceOf(a)));
     if (latest) return [{ site: latest, kind: "site" }];
     const judged = await Array.fromAsync(open, (site) => this.judge(site));
-    const fitting = judged.filter(({ kind }) => kind === "site" || kind === "claim");
+    // An old host may have got single streams of another site, and does not become that site by those.
+    const isOldHost = judged.some(({ kind }) => kind === "left");
+    const isFar = ({ site }: Match): boolean => !hasSameNames(site, servers) && !shareAddress(serversOf(site), servers);
+    const fitting = judged.filter(
+      (one) =>
+        (one.kind === "site" && !(isOldHost && isFar(one) && one.kinship?.kind === "lost")) || one.kind === "claim",
+    );
     // A site that was seeded from another one shares only old messages with that one's servers.
     const likeliest = heaviestOf(
       heaviestOf(fitting, (match) => weightOf(match, servers)),
