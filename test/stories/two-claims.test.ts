@@ -16,26 +16,8 @@ import { releasedSample } from "../support/released-samples.ts";
 import { startRelight } from "../support/relight-process.ts";
 import { numbered, type Place, read, SharedRepository, write } from "../support/sites.ts";
 import { switchedAddress } from "../support/switched-address.ts";
+import { failOver, idsOf, later, named, real } from "../support/two-sites/fail-over.ts";
 import { contentOf } from "../support/two-sites/stored-snapshots.ts";
-
-const real = numbered("real", 20);
-const later = numbered("real", 25, 21);
-const named = "--site prod";
-
-const idsOf = async (shared: SharedRepository): Promise<readonly string[]> =>
-  (await shared.json<"snapshots">(undefined, "snapshots")).snapshots.map(({ id }) => id);
-
-/** Production has failed over from east to west, where it has got `later` and a second backup. */
-async function failOver(shared: SharedRepository, names = ["east", "west"]): Promise<Record<"east" | "west", Place>> {
-  const [east, west] = [await shared.place(names[0]), await shared.place(names[1])];
-  await write(east.url, real);
-  await shared.backUp(east, named);
-  await east.restart();
-  await shared.ends(0, west, `restore latest ${named}`);
-  await write(west.url, later);
-  assert.equal(await shared.backUp(west, named), "prod");
-  return { east, west };
-}
 
 /** A rehearsal has been backed up as production, which has gone on running and has then claimed its name. */
 async function rehearse(shared: SharedRepository): Promise<Record<"prod" | "rehearsal", Place>> {
@@ -371,47 +353,6 @@ describe("a backup only adds", () => {
     await shared.ends(0, undefined, "verify --read-data");
   });
 
-  it("ST-17: an old host cannot copy over a site that has moved on in the target", async () => {
-    await using local = await SharedRepository.start();
-    await using offsite = await SharedRepository.start();
-    const [east, west] = [await local.place("east"), await local.place("west")];
-    await write(east.url, real);
-    await local.backUp(east, named);
-    await local.ends(0, undefined, `copy --to ${offsite.address}`);
-    await offsite.ends(0, west, "restore latest");
-    await offsite.ends(0, west, "site move prod");
-    await write(west.url, ["west"]);
-    await offsite.backUp(west, named);
-    await east.restart({ newAddress: true });
-    await write(east.url, ["east"]);
-    await local.backUp(east, named);
-    assert.match(await local.ends(1, undefined, `copy --to ${offsite.address}`), /has moved to server west/);
-    assert.deepEqual(await offsite.stored("prod"), [...real, "west"]);
-
-    await using fresh = await SharedRepository.start();
-    await fresh.backUp(west, named);
-    assert.match(await fresh.ends(0, undefined, `copy --to ${offsite.address}`), /Restore them with --site prod-\d/);
-  });
-
-  it("ST-17: nor if its replacement has its address, and no move was needed", async () => {
-    await using local = await SharedRepository.start();
-    await using offsite = await SharedRepository.start();
-    const [east, west] = [await local.place("n1"), await local.place("n1")];
-    let behind = east;
-    await using service = await switchedAddress(() => behind.url);
-    await write(east.url, real);
-    await local.backUp(service, named);
-    await local.ends(0, undefined, `copy --to ${offsite.address}`);
-    behind = west;
-    await offsite.ends(0, service, "restore latest");
-    await write(west.url, ["west"]);
-    await offsite.backUp(service, named);
-    behind = east;
-    await local.backUp(service, named);
-    await local.ends(1, undefined, `copy --to ${offsite.address}`);
-    assert.deepEqual(await offsite.stored("prod"), [...real, "west"]);
-  });
-
   it("ST-25: the new servers of a site may take the address of those that it has left", async () => {
     await using shared = await SharedRepository.start();
     const [east, west] = [await shared.place("n1"), await shared.place("n1")];
@@ -469,50 +410,6 @@ describe("a backup only adds", () => {
     assert.match(await shared.ends(0, undefined, "site move prod --to east"), /Set aside.*: 2 snapshots/);
   });
 
-  it("ST-17: an old host cannot copy over a replacement that began empty at its address", async () => {
-    await using local = await SharedRepository.start();
-    await using offsite = await SharedRepository.start();
-    const [east, west] = [await local.place("east"), await local.place("west")];
-    let behind = east;
-    await using service = await switchedAddress(() => behind.url);
-    await write(east.url, real);
-    await local.backUp(service, named);
-    await local.ends(0, undefined, `copy --to ${offsite.address}`);
-    behind = west;
-    await write(west.url, later);
-    await offsite.backUp(service, named);
-    await east.restart();
-    behind = east;
-    await local.backUp(service, named);
-    assert.match(await local.ends(1, undefined, `copy --to ${offsite.address}`), /has moved to server west/);
-  });
-
-  it("ST-17: a move in the source sets nothing aside that other servers have stored in the target", async () => {
-    await using shared = await SharedRepository.start();
-    await using offsite = await SharedRepository.start();
-    const { east } = await failOver(shared);
-    await shared.ends(0, undefined, `copy --to ${offsite.address}`);
-    const spare = await shared.place("spare");
-    await offsite.ends(0, spare, "restore latest");
-    await offsite.ends(0, spare, "site move prod --yes");
-    await offsite.backUp(spare, named);
-    await shared.backUp(east, named);
-    await shared.ends(0, undefined, "site move prod --to east");
-    assert.match((await shared.run(undefined, `copy --to ${offsite.address}`)).stderr, /has moved to server spare/);
-    assert.doesNotMatch(await offsite.ends(0, undefined, "snapshots"), /set aside/);
-  });
-
-  it("ST-17: a copy back from before an answer does not ask again", async () => {
-    await using shared = await SharedRepository.start();
-    await using offsite = await SharedRepository.start();
-    const { east, west } = await failOver(shared);
-    await shared.backUp(east, named);
-    await shared.run(undefined, `copy --to ${offsite.address}`);
-    await shared.ends(0, undefined, "site keep prod");
-    await offsite.run(undefined, `copy --to ${shared.address}`);
-    assert.equal(await shared.backUp(west, named), "prod");
-  });
-
   it("ST-15: an agent's retention deletes nothing of a site that is in question", async () => {
     await using shared = await SharedRepository.start();
     const { east } = await failOver(shared);
@@ -527,19 +424,6 @@ describe("a backup only adds", () => {
     assert.equal(await forgotten(), 0);
     await shared.ends(0, undefined, "site keep prod");
     assert.equal(await forgotten(), 1);
-  });
-
-  it("ST-17: a snapshot that is fetched back from a copy takes no name along", async () => {
-    await using shared = await SharedRepository.start();
-    await using offsite = await SharedRepository.start();
-    const place = await shared.place("n1");
-    await write(place.url, real);
-    await shared.backUp(place, "--site main");
-    await shared.ends(0, undefined, `copy --to ${offsite.address}`);
-    await shared.ends(0, undefined, "site rename main prod");
-    const [snapshot] = (await offsite.json<"snapshots">(undefined, "snapshots")).snapshots;
-    await offsite.ends(0, undefined, `copy ${snapshot?.id} --to ${shared.address}`);
-    assert.equal(await shared.backUp(place, named), "prod");
   });
 
   it("ST-23: a clone with other server names and a name of its own does not take an unnamed site", async () => {
@@ -562,28 +446,5 @@ describe("a backup only adds", () => {
     await east.restart({ emptyDisk: true, newAddress: true });
     assert.doesNotMatch(await shared.ends(0, east, "site move prod --yes"), /Set aside/);
     assert.deepEqual(await shared.stored("prod"), [...real, "west"]);
-  });
-
-  it("ST-17: a copy goes by the ids of sites, also if their names are swapped or used again", async () => {
-    await using shared = await SharedRepository.start();
-    const [one, other] = [await shared.place("n1"), await shared.place("n1")];
-    const copy = join(shared.directory, "copy");
-    await Repository.init(new DiskStore(copy), undefined);
-    await write(one.url, real);
-    await write(other.url, ["TEST"]);
-    await shared.backUp(one, named);
-    await shared.backUp(other, "--site staging");
-    const copied = async (site: string): Promise<unknown> => {
-      await shared.ends(0, undefined, `copy --to ${copy} --site ${site}`);
-      return (await contentOf(copy, "latest", site)).ORDERS;
-    };
-    assert.deepEqual([await copied("prod"), await copied("staging")], [real, ["TEST"]]);
-    for (const names of ["prod old", "staging prod", "old staging"])
-      await shared.ends(0, undefined, `site rename ${names}`);
-    assert.deepEqual([await copied("prod"), await copied("staging")], [["TEST"], real]);
-    await shared.ends(0, undefined, "site remove prod --yes");
-    await write(other.url, ["TEST 2"]);
-    await shared.backUp(other, named);
-    assert.deepEqual(await copied("prod"), ["TEST", "TEST 2"]);
   });
 });

@@ -7,7 +7,7 @@ import {
   shareProcess,
 } from "../../jetstream/seen-server.ts";
 import { isStillThere, type KnownSite, type Question, type Stay, serversOf } from "../../repository/known-site.ts";
-import { isContrary, isRelated, type Kinship } from "./site-kinship.ts";
+import { hadLastMessages, isContrary, isRelated, type Kinship } from "./site-kinship.ts";
 
 type Servers = readonly SeenServer[];
 
@@ -139,13 +139,12 @@ async function earlierStay(
   if (kinship.isSameCluster || sharePeer(last, live)) return -1;
   if (compareNames(last, live) === "different" && !kinship.isInPlace) {
     const byName = lastWith((servers) => compareNames(servers, live) === "same");
-    // Two hosts that take turns on one disk need no restore. They have each other's messages, or have taken turns before.
+    // Two hosts may take turns on one disk. That is no comeback.
     const hasLater = (kinship.sharedUntil ?? 0) > Date.parse(stays[byName + 1]?.since ?? "");
     const wasRestored = stays.slice(byName + 1).some(({ isRestored }) => isRestored);
     const tookTurns = stays.slice(0, byName).some(({ servers }) => compareNames(servers, last) === "same");
     const lacksNothing = kinship.kind === "continues" && shareAddress(last, live);
-    const isAlike = kinship.kind === "continues" || kinship.kind === "lost";
-    const isOneDisk = isAlike && (hasLater || (!wasRestored && (tookTurns || lacksNothing)));
+    const isOneDisk = hadLastMessages(kinship) && (hasLater || (!wasRestored && (tookTurns || lacksNothing)));
     if (byName >= 0 && !isOneDisk) return byName;
   }
   const byAddress = shareAddress(last, live) ? -1 : lastWith((servers) => shareAddress(servers, live));

@@ -6,7 +6,7 @@ import { hasBackups } from "../../repository/sites/site-list.ts";
 import type { Context } from "../../system/context.ts";
 import { judgeSite, type Testimony, type Verdict } from "./judge-site.ts";
 import type { LiveSite } from "./live-site.ts";
-import { isContrary, isRelated, type Kinship, siteKinship } from "./site-kinship.ts";
+import { hadLastMessages, isContrary, isRelated, type Kinship, siteKinship } from "./site-kinship.ts";
 
 /** A site, and what the servers are to it. */
 export interface Match extends Verdict {
@@ -55,7 +55,7 @@ export class SiteMatcher {
     const [latest] = there.sort((a, b) => sinceOf(b).localeCompare(sinceOf(a)));
     if (latest) return [{ site: latest, kind: "site" }];
     const judged = await Array.fromAsync(open, (site) => this.judge(site));
-    // An old host may have got single streams of another site, and does not become that site by those.
+    // An old host may hold a few streams of another site. That does not make the host that site.
     const isOldHost = judged.some(({ kind }) => kind === "left");
     const isFar = ({ site }: Match): boolean => !hasSameNames(site, servers) && !shareAddress(serversOf(site), servers);
     const fitting = judged.filter(
@@ -67,10 +67,12 @@ export class SiteMatcher {
       heaviestOf(fitting, (match) => weightOf(match, servers)),
       ({ kinship }) => kinship?.sharedUntil ?? 0,
     );
-    // Addresses are used again, so one does not decide against a site whose last messages the servers have had.
-    const rivals = likeliest.some((one) => hadLastMessages(one) || one.kinship?.isSameCluster || one.displacedAt)
+    // Addresses are used again. So a site whose last messages the servers have had stays a candidate.
+    const rivals = likeliest.some(
+      (one) => hadLastMessages(one.kinship) || one.kinship?.isSameCluster || one.displacedAt,
+    )
       ? []
-      : fitting.filter((one) => one.kind === "site" && hadLastMessages(one) && hasSameNames(one.site, servers));
+      : fitting.filter((one) => one.kind === "site" && hadLastMessages(one.kinship) && hasSameNames(one.site, servers));
     const heaviest = [...likeliest, ...rivals];
     const top = heaviestOf(heaviest, likenessOf);
     const chosen = heaviest.find(
@@ -99,9 +101,7 @@ export class SiteMatcher {
   }
 }
 
-const hadLastMessages = ({ kinship }: Match): boolean => kinship?.kind === "continues" || kinship?.kind === "lost";
-
-const hasSameNames = (site: KnownSite, live: readonly SeenServer[]): boolean =>
+export const hasSameNames = (site: KnownSite, live: readonly SeenServer[]): boolean =>
   compareNames(serversOf(site), live) === "same";
 
 /** Orders the sites that fit: by a process, then by names, then by an address, and last by messages. Pure. */

@@ -9,7 +9,7 @@ import { isInService, unclearSite } from "../../repository/sites/pick-sites.ts";
 import { hasBackups } from "../../repository/sites/site-list.ts";
 import { claimOf } from "../../repository/sites/site-questions.ts";
 import { nameList } from "../../text/text.ts";
-import { isKnown, type Match, type SiteMatcher } from "./match-site.ts";
+import { hasSameNames, isKnown, type Match, type SiteMatcher } from "./match-site.ts";
 import { isRelated } from "./site-kinship.ts";
 import { restoresFrom } from "./take-servers.ts";
 
@@ -65,8 +65,7 @@ export async function placeServers(search: Search): Promise<Placement> {
  */
 async function restartedCopy(search: Search, { site, kinship }: Match): Promise<Match | undefined> {
   const { repository, sites, servers } = search;
-  const known = serversOf(site);
-  if (!kinship || kinship.isSameCluster || shareAddress(known, servers) || compareNames(known, servers) === "same")
+  if (!kinship || kinship.isSameCluster || shareAddress(serversOf(site), servers) || hasSameNames(site, servers))
     return undefined;
   for (const other of sites.filter((one) => !one.ended && one.restoredFrom?.includes(site.number))) {
     const filledAt = Date.parse((await restoresFrom(repository, site, other)).at(-1)?.at ?? "");

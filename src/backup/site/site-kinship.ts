@@ -27,6 +27,10 @@ export interface Kinship {
 /** Whether the streams and the backups have messages in common, and none that contradicts. Pure. */
 export const isRelated = ({ kind }: Kinship): boolean => kind === "continues" || kind === "lost" || kind === "behind";
 
+/** Whether the streams have had the last messages of the backups. Pure. */
+export const hadLastMessages = (kinship: Kinship | undefined): boolean =>
+  kinship?.kind === "continues" || kinship?.kind === "lost";
+
 /** Whether the streams had other messages while the site was backed up. Pure. */
 export const isContrary = ({ kind }: Kinship): boolean => kind === "fork" || kind === "foreign";
 

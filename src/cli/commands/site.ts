@@ -158,7 +158,7 @@ function registerMove(parent: Command): void {
 }
 
 const stillAsideText = (site: string, id: string): string =>
-  `an earlier move has set aside backups of these servers, and they stay so. No undo reads them, and no backup of ${site} is compared with them. ${suggest(hintWith`To see what the last one has: ${suggested`relight show ${id}`}`)}`;
+  `an earlier move has set aside backups of these servers. This move does not undo that. No undo reads them, and no backup of ${site} is compared with them. ${suggest(hintWith`To see what the last one has: ${suggested`relight show ${id}`}`)}`;
 
 async function move(context: CommandContext, name: string, flags: Flags) {
   const { command, signal, use } = context;

@@ -113,12 +113,13 @@ function foreignStays({ stays, movedAt }: KnownSite, original: KnownSite): reado
   return shareProcess(serversOf({ stays: later }), seen) ? [] : later;
 }
 
-/** A restore alone may be a rehearsal, and new names alone leave the earlier backups valid. Throws the store's errors. */
+/** Whether other servers are the site in the target. A restore alone may be a rehearsal. Throws the store's errors. */
 async function hasMovedAway(target: Repository, copy: KnownSite, { source, site }: Original): Promise<boolean> {
   const stays = foreignStays(copy, site);
   const [first] = stays;
   if (first === undefined) return false;
   if (first.since === copy.movedAt && copy.left?.length) return true;
+  // Backups from before the servers got new names still belong to the site.
   const newest = (await source.snapshots()).at(-1)?.time.toISOString() ?? "";
   if (!first.isRestored && first.since !== copy.movedAt && newest < first.since) return false;
   const ids = new Set(serversOf({ stays }).map(({ id }) => id));

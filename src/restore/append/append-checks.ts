@@ -4,6 +4,7 @@ import { isText } from "../../formats/subjects/subject-text.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
 import { limitOf, overwritesMessages } from "../../jetstream/limit-of.ts";
+import { republishOf } from "../../jetstream/republish-of.ts";
 import { formatBytes, shortNameList } from "../../text/text.ts";
 import type { Fault } from "../plan/fault.ts";
 import { copyName, type LiveCopy } from "../plan/live-copies.ts";
@@ -80,7 +81,7 @@ interface SetOff {
 
 /** What else a publish sets off. Pure. */
 export function appendWarnings({ config, copies, hasRollups }: SetOff): string[] {
-  const { dest } = (config.republish ?? {}) as { readonly dest?: string };
+  const { dest } = republishOf(config);
   const names = shortNameList(copies.map((name) => `"${name}"`));
   return [
     ...(dest ? [`the stream republishes each of them to ${dest} again`] : []),

@@ -3,6 +3,7 @@ import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { transformsOf } from "../../jetstream/copies/source-positions.ts";
 import { limitOf, overheadBytes, removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { republishOf } from "../../jetstream/republish-of.ts";
 import { receivingStreams, republishTargets } from "../plan/receiving-streams.ts";
 
 /** About what the server's own headers add on the way to a source or a target of `republish`, beside the subject. */
@@ -22,10 +23,7 @@ export class Receivers {
   readonly #all: readonly Receiver[];
 
   constructor(config: StreamConfig, streams: readonly StreamInfo[]) {
-    const { src, headers_only } = (config.republish ?? {}) as {
-      readonly src?: string;
-      readonly headers_only?: boolean;
-    };
+    const { src, headers_only } = republishOf(config);
     const targets = republishTargets(config, streams);
     this.#all = receivingStreams(config, streams).map((info) => {
       const links = [info.config.mirror ?? info.config.sources ?? []].flat().filter(({ name }) => name === config.name);

@@ -3,6 +3,7 @@ import type { AccountInfo, ConsumerInfo, StreamInfo } from "../../jetstream/api-
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { republishOf } from "../../jetstream/republish-of.ts";
 import type { Context } from "../../system/context.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
 import { type Findings, joinFindings } from "../plan/fault.ts";
@@ -90,7 +91,7 @@ async function checkSender(api: JetStreamApi, sender: StreamInfo, plan: RestoreP
   if (last === undefined)
     return { notes: [`it is unknown whether "${config.name}" has republished anything meanwhile`] };
   if (last <= state.last_seq) return {};
-  const { src = ">" } = (config.republish ?? {}) as { readonly src?: string };
+  const { src = ">" } = republishOf(config);
   const next = { seq: state.last_seq + 1, next_by_subj: src || ">" };
   // Only a stream that keeps its messages shows that none of them was republished.
   if (!removesAcknowledged(config) && (await findMessage(api, sender, next).catch(() => true)) === undefined) return {};

@@ -2,6 +2,7 @@ import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { setAside, withoutAside } from "../../jetstream/aside.ts";
+import { republishOf } from "../../jetstream/republish-of.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
@@ -10,7 +11,7 @@ import type { Refusal } from "../plan/restore-plan.ts";
 
 /** Why the server would not let a swap block the stream. Pure. */
 export function blockRefusals(config: StreamConfig, version: ServerVersion): Refusal[] {
-  const { src } = (config.republish ?? {}) as { readonly src?: string };
+  const { src } = republishOf(config);
   const { subjects = [] } = setAside(withoutAside(config), "blocked");
   const isAllowed = !src || subjects.length === 0 || subjects.some((subject) => subjectsOverlap(subject, src));
   if (isAllowed || !versionRules(version).checksRepublishSource) return [];

@@ -1,10 +1,11 @@
 import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { republishOf } from "../../jetstream/republish-of.ts";
 import { originNames } from "./schedule.ts";
 
 /** The streams among `streams` that store what this one republishes. Pure. */
-export function republishTargets({ republish }: StreamConfig, streams: readonly StreamInfo[]): readonly StreamInfo[] {
-  const { dest } = (republish ?? {}) as { readonly dest?: string };
+export function republishTargets(origin: StreamConfig, streams: readonly StreamInfo[]): readonly StreamInfo[] {
+  const { dest } = republishOf(origin);
   // A split or a slice makes any number of tokens.
   const pattern = dest?.replace(/\{\{\s*(?:split|slice).*$/i, ">").replace(/\{\{[^}]*\}\}|\$\d+/g, "*");
   return streams.filter(({ config }) => pattern && config.subjects?.some((one) => subjectsOverlap(one, pattern)));
