@@ -99,6 +99,15 @@ describe("a backup only adds", () => {
     assert.equal(await shared.backUp(west, named), "prod");
   });
 
+  it("ST-24: a claim names the other claims that its answer would end", async () => {
+    await using shared = await SharedRepository.start();
+    const twin = await shared.place("n1");
+    await write(twin.url, ["TWIN"]);
+    await rehearse(shared);
+    const printed = await shared.ends(16, twin, `backup ${named}`);
+    assert.match(printed, /Besides those, the servers of n1 claim to be prod.*read those first: relight site ls/s);
+  });
+
   it("ST-25: a twin that was dismissed does not get the site when it is built again", async () => {
     await using shared = await SharedRepository.start();
     const [prod, twin] = [await shared.place("n1"), await shared.place("n1")];

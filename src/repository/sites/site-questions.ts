@@ -2,7 +2,7 @@ import { RelightError } from "../../errors.ts";
 import { type Hint, hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { serversText } from "../../jetstream/seen-server.ts";
-import { timeText } from "../../text/text.ts";
+import { nameList, timeText } from "../../text/text.ts";
 import { currentServers, type KnownSite, type Question } from "../known-site.ts";
 
 /** A question with the sites that it is about. */
@@ -11,6 +11,8 @@ export interface OpenQuestion extends Question {
   readonly asker: KnownSite;
   /** The site that they claim to be, or may have replaced. */
   readonly other: KnownSite | undefined;
+  /** The names of further sites that claim to be `other`. One answer ends all those claims. */
+  readonly rivals: readonly string[];
 }
 
 /** The questions that wait for a person. With `about`, its own and the claims to it. Pure. */
@@ -22,7 +24,9 @@ export function openQuestions(sites: readonly KnownSite[], about?: Pick<KnownSit
     const isClaim = question.kind === "claim";
     if (isClaim && other === undefined) return [];
     const isMeant = about === undefined || asker.id === about.id || (isClaim && other?.id === about.id);
-    return isMeant ? [{ ...question, asker, other }] : [];
+    const claimsToo = ({ id, ended, question: theirs }: KnownSite): boolean =>
+      isClaim && id !== asker.id && !ended && theirs?.kind === "claim" && theirs.site === question.site;
+    return isMeant ? [{ ...question, asker, other, rivals: sites.filter(claimsToo).map(({ name }) => name) }] : [];
   });
 }
 
@@ -40,7 +44,7 @@ export const doubtAbout = (sites: readonly KnownSite[], site: KnownSite): OpenQu
   );
 
 /** A sentence without its full stop. Pure. */
-export function questionText({ kind, asker, other, displacedAt, name }: OpenQuestion): string {
+export function questionText({ kind, asker, other, displacedAt, name, rivals }: OpenQuestion): string {
   const servers = serversText(currentServers(asker));
   if (kind === "name") return `an agent's file says "site: ${name}", but ${servers} is site ${asker.name}`;
   if (kind === "new" || other === undefined) {
@@ -56,12 +60,19 @@ export function questionText({ kind, asker, other, displacedAt, name }: OpenQues
     : [`has been ${other.name} so far`, "has come since"];
   return (
     `there are two claims to site ${other.name}. The first, ${holder}, ${first}. ` +
-    `The second, ${servers}, ${second}. Its backups are kept apart, as site ${asker.name}`
+    `The second, ${servers}, ${second}. Its backups are kept apart, as site ${asker.name}` +
+    (rivals.length > 0 ? `. Besides those, the servers of ${nameList(rivals)} claim to be ${other.name}` : "")
   );
 }
 
 /** The commands that answer it. Pure. */
-export function questionHint({ kind, asker, other, displacedAt, name = "" }: OpenQuestion): Hint {
+export function questionHint(question: OpenQuestion): Hint {
+  const answers = answersTo(question);
+  if (question.rivals.length === 0) return answers;
+  return hintWith`${answers}. Either answer ends the other claims too, so read those first: ${suggested`relight site ls`}`;
+}
+
+function answersTo({ kind, asker, other, displacedAt, name = "" }: OpenQuestion): Hint {
   const keep = suggested`relight site keep ${kind === "claim" ? other?.name : asker.name}`;
   if (kind === "name") {
     return hintWith`Write "site: ${asker.name}" into that file, or correct its address, and restart the agent. If ${name} no longer needs that agent, stop it and run: ${keep}`;

@@ -155,13 +155,20 @@ export class Operator {
   /** Answers each open question truthfully, with one of the commands that it prints. */
   async answer(): Promise<void> {
     for (let round = 0; ; round++) {
-      const { sites, site_questions: [question] = [] } = await this.#shared.json<"site ls">(undefined, "site ls");
+      const { sites, site_questions: questions = [] } = await this.#shared.json<"site ls">(undefined, "site ls");
+      const realOf = (asker: string): Site | undefined => {
+        const address = sites.find(({ name }) => name === asker)?.servers[0]?.addresses.at(-1) ?? "nowhere";
+        return this.sites.find(({ host }) => host.place.url.endsWith(address));
+      };
+      const [first] = questions;
+      const isTrue = (one: (typeof questions)[number]): boolean =>
+        one.other_site === first?.other_site && realOf(one.site)?.name === one.other_site;
+      const question = (/read those first/.test(first?.hint ?? "") && questions.find(isTrue)) || first;
       if (question === undefined) return;
       assert.ok(round < 8, `the answers do not end the question: ${question.text}`);
       this.#log.push(`  ${question.text}`);
-      const address = sites.find(({ name }) => name === question.site)?.servers[0]?.addresses.at(-1) ?? "nowhere";
       const claimed = this.sites.find(({ name }) => name === question.other_site);
-      const real = this.sites.find(({ host }) => host.place.url.endsWith(address));
+      const real = realOf(question.site);
       const [keep = "", move = ""] = commandsIn(question.hint).map(wordsOf);
       const hasMoved = claimed !== undefined && real === claimed;
       assert.equal((await this.run(undefined, hasMoved ? `${move} --yes` : keep)).code, 0);
