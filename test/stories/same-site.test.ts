@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { backupToRepository } from "../../src/backup/repository/backup-to-repository.ts";
 import { LocalCluster } from "../../src/drill/servers/local-cluster.ts";
+import type { LocalServer } from "../../src/drill/servers/local-server.ts";
 import { moveSite } from "../../src/maintenance/sites/move-site.ts";
 import { readOnlyStore } from "../../src/repository/store/guarded-store.ts";
 import { eventually } from "../support/eventually.ts";
@@ -288,6 +289,18 @@ describe("a site stays the same", () => {
     assert.equal(await shared.backUp(staging), "staging");
     assert.equal(await shared.backUp(prod), "prod");
     assert.deepEqual(await shared.sitesOfSnapshots(), ["prod", "staging", "staging", "staging", "prod"]);
+  });
+
+  it("ST-10: through a server that its cluster does not announce, when no stream is left", async () => {
+    await using shared = await SharedRepository.start();
+    await using cluster = await LocalCluster.start({ version: "2.10", node: () => ({ args: ["--no_advertise"] }) });
+    const [first, second] = cluster.servers as [LocalServer, LocalServer];
+    await write(first.url, real, "ORDERS", 3);
+    await shared.backUp(first);
+    await withConnection(first.url, (nc) => jsRequest(nc, "STREAM.DELETE.ORDERS"));
+    await eventually(async () => assert.deepEqual(await read(second.url), []));
+    await shared.ends(0, second, "undo ORDERS --yes");
+    assert.deepEqual(await read(second.url), real);
   });
 
   it("ST-10: through each server of a cluster and a replaced one, beside a cluster with the same names", async () => {

@@ -1,5 +1,8 @@
 import { ignoring } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { runningServers } from "../../jetstream/running-servers.ts";
+import { type SeenServer, seenServer } from "../../jetstream/seen-server.ts";
+import { currentServers } from "../../repository/known-site.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
 import { keyOf, lastRuns, mergeEntries } from "../../repository/snapshots/latest-entries.ts";
@@ -14,7 +17,7 @@ import { type Relation, relationOf } from "./stream-kinship.ts";
 export interface Kinship {
   /** `no-backups`: the site has no stream to compare with. */
   readonly kind: Exclude<Relation, "earlier"> | "no-backups";
-  /** Whether the streams have the Raft groups of the backup, which no restore keeps. Undefined if none is known. */
+  /** Whether the streams have the Raft groups of the backup, which no restore keeps, or a known server runs beside them. Undefined if none is known. */
   readonly isSameCluster?: boolean | undefined;
   /** They have those Raft groups, but the site has left the cluster since that backup. */
   readonly isLeftCluster?: boolean | undefined;
@@ -99,8 +102,27 @@ export async function siteKinship(
   );
   const isSame = areSame.length > 0 ? areSame.includes(true) : undefined;
   const isOfLeftServers = repository.site?.left?.some(({ id }) => serverIds.includes(id));
-  const cluster = isOfLeftServers ? { isLeftCluster: isSame } : { isSameCluster: isSame };
+  const byGroups = isOfLeftServers ? { isLeftCluster: isSame } : { isSameCluster: isSame };
+  const cluster = isSame === undefined && !until ? await byProcesses(context, repository, accounts[0]) : byGroups;
   return { kind: sumUp(relations, { hasStrangers, lacksSome }), ...cluster, isInPlace, sharedUntil };
+}
+
+/** With no stream left to compare, the processes that run beside the connected one can still show a known cluster. */
+async function byProcesses(
+  context: Context,
+  { site }: Repository,
+  account: LiveAccount | undefined,
+): Promise<Pick<Kinship, "isSameCluster" | "isLeftCluster">> {
+  const api = account?.session.api;
+  const own = api && seenServer(api.connection);
+  if (!site || !api || !own?.cluster || own.peers) return {};
+  // Leaf nodes and clusters behind gateways answer too, and may be sites of their own.
+  const idsIn = (servers: readonly SeenServer[]): readonly string[] =>
+    servers.filter(({ cluster }) => cluster === own.cluster).map(({ id }) => id);
+  const [current, left] = [idsIn(currentServers(site)), idsIn(site.left ?? [])];
+  const running = current.length + left.length > 0 ? await runningServers(context, api) : [];
+  if (running.some((id) => current.includes(id))) return { isSameCluster: true };
+  return running.some((id) => left.includes(id)) ? { isLeftCluster: true } : {};
 }
 
 /** An empty stream tells little. A copy of a site differs from it in the streams that somebody writes to. */

@@ -9,7 +9,10 @@ import { LocalServer, type LocalServerOptions } from "./local-server.ts";
 
 /** The options that can differ between nodes. */
 export interface NodeOptions
-  extends Pick<LocalServerOptions, "version" | "tags" | "jetstream" | "config" | "storeDirectory" | "maxFileStore"> {}
+  extends Pick<
+    LocalServerOptions,
+    "version" | "tags" | "args" | "jetstream" | "config" | "storeDirectory" | "maxFileStore"
+  > {}
 
 export interface LocalClusterOptions
   extends Omit<LocalServerOptions, "name" | "port" | "cluster" | "monitor" | "storeDirectory" | "systemAccount"> {
