@@ -1,4 +1,4 @@
-import { ignoring } from "../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../errors.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
 import type { Session } from "../jetstream/session.ts";
 import { StreamLock } from "../jetstream/stream-lock.ts";
@@ -124,7 +124,9 @@ export class RestoreJob implements AsyncDisposable {
   async #runTask({ plan, run }: StreamTask, bystanders: Bystanders): Promise<void> {
     try {
       const before = await this.#surroundingsOf(plan, bystanders);
-      const result = await run();
+      const result = await run().catch(async (error: unknown) => {
+        throw before && isRelightError(error, "NO_ROOM_LEFT") ? await this.#withFaults(error, plan, before) : error;
+      });
       if (result) this.settle(before && result.status === "restored" ? await this.#checked(result, before) : result);
     } catch (error) {
       this.fail(plan.stream, error, plan);
@@ -141,6 +143,16 @@ export class RestoreJob implements AsyncDisposable {
       streams?.find(({ config }) => config.name === stream) ?? (await api.findStream(stream).catch(ignoring()));
     const others = streams?.filter(({ config }) => !bystanders.changed.has(config.name));
     return live && (await noteSurroundings(api, live, others));
+  }
+
+  /** An append that has stopped halfway has still published messages. */
+  async #withFaults(error: RelightError, plan: RestorePlan, before: Surroundings): Promise<RelightError> {
+    const { api } = this.session;
+    const info = await api.findStream(plan.stream).catch(ignoring());
+    if (!info) return error;
+    const { faults } = await checkSurroundings(this.context, api, before, { plan, info, patience: this.#copyPatience });
+    const message = [error.message, ...faults.map(({ text }) => text)].join("; ");
+    return new RelightError(error.code, message, { context: error.context });
   }
 
   async #checked(result: Restored, before: Surroundings): Promise<Restored> {

@@ -42,7 +42,9 @@ describe("the surroundings of an undo", () => {
       own.nc.subscribe("slow", { callback: () => {} });
       own.nc.publish("$JS.API.CONSUMER.MSG.NEXT.S.slow", JSON.stringify({ batch: 1, expires: 9e9 }), { reply: "slow" });
       await eventually(async () => assert.equal((await jsRequest(own.nc, "CONSUMER.INFO.S.work")).num_waiting, 1));
-      assert.match(await own.expect(0, "undo", "S", "--yes"), /a worker is back at consumer "work"/);
+      const printed = await own.expect(0, "undo", "S", "--yes");
+      assert.match(printed, /a worker is back at consumer "work"/);
+      assert.doesNotMatch(printed, /the server deletes/);
       await eventually(() => assert.deepEqual([[...worker.got], worker.unasked], [old, 0]));
       const { config } = await jsRequest<ConsumerInfo>(own.nc, "CONSUMER.INFO.S.work");
       assert.deepEqual([config.description, config.inactive_threshold], [undefined, 5e9]);

@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
+import { eventually } from "../../../test/support/eventually.ts";
 import { jsRequest } from "../../../test/support/js-request.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer, purgeStream } from "../../../test/support/stream-setup.ts";
 import { UndoScene } from "../../../test/support/undo-scene.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { admit } from "./live-room.ts";
 
 describe("an append to a stream that changes while the plan is shown", () => {
@@ -70,6 +72,23 @@ describe("an append to a stream that changes while the plan is shown", () => {
       assert.equal(saved.messages.length, live.length);
     });
   }
+
+  it("MG-50: names a copy that it has filled before it stopped", async () => {
+    const scene = await sceneOf("HALF").create({ max_msgs: 100 });
+    await scene.publish(80);
+    await scene.backUp();
+    await purgeStream(scene.nc, scene.name);
+    await jsRequest(scene.nc, "STREAM.CREATE.SMALL", { name: "SMALL", sources: [{ name: "HALF" }], max_msgs: 70 });
+    const agree = async (): Promise<boolean> => {
+      await scene.publish(60);
+      await eventually(async () =>
+        assert.equal((await jsRequest<StreamInfo>(scene.nc, "STREAM.INFO.SMALL")).state.messages, 60),
+      );
+      return true;
+    };
+    const result = await scene.undo({ append: true, agree });
+    assert.match("error" in result ? result.error.message : "", /no room for.*"SMALL" has reached max_msgs/);
+  });
 
   it("MG-50: stops after the first message if the account maps its subject", async () => {
     const scene = await sceneOf("MAPPED").create();

@@ -97,6 +97,7 @@ export function checkRemoved(before: Room, now: Room, areKeys = false): Partial<
   const text = removesAcknowledged(config)
     ? `"${name}" may have reached ${limit}, and then has removed messages to make room`
     : `"${name}" has reached ${limit}, and has removed messages to make room`;
-  const hint = `If it needs them, raise ${limit}, and take them from its backup: ${shellCommand`relight restore latest ${name} --if-exists merge`}`;
+  const time = String(before.info.ts ?? was.last_ts);
+  const hint = `If it needs them, raise ${limit}. Those that a backup has then come back with: ${shellCommand`relight undo ${name} --to ${time}`}`;
   return { faults: [{ text, hint }] };
 }

@@ -24,7 +24,7 @@ import { prepareRestore } from "../plan/prepare-restore.ts";
 import { republishedWarnings } from "../plan/receiving-streams.ts";
 import type { MergePlan, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { asTight, sizeOf } from "../plan/share-quota.ts";
-import { workerWarnings } from "../plan/workers-in-use.ts";
+import { consumersInUse, workerWarnings } from "../plan/workers-in-use.ts";
 import { isDeaf } from "../swap/block-publishers.ts";
 import { findLed, reportedConsumers } from "../swap/find-led.ts";
 import { chooseWay } from "./choose-way.ts";
@@ -160,10 +160,15 @@ async function planOnce(
   const merged = applyMerge(merge, newer);
 
   const description = { ...merged.description, config: own };
-  const prepared = prepareRestore(merged.source, description, live ? target : asTight(target, config), {
-    ...options,
-    cut: undefined,
-  });
+  const inUse = consumersInUse(live?.reported ?? [], clockOf(options).now()).map(({ name }) => name);
+  const room = live ? target : asTight(target, config);
+  const prepared = prepareRestore(
+    merged.source,
+    description,
+    room,
+    { ...options, cut: undefined },
+    { copies: [], inUse },
+  );
   // Its messages name sequences of its origin that change. A stream with sources that has lived on is only a copy.
   const follows = newer !== live && (Boolean(own.mirror) || found.alignment.relation !== "continued");
   const isUnusable = live && asideStage(live.info.config) && (await isDeaf(session, live.info));

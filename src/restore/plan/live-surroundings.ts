@@ -18,6 +18,8 @@ export interface LiveSurroundings {
   readonly hasOrdered?: boolean | undefined;
   /** Warnings about the programs that use `existing`. */
   readonly workers?: readonly string[] | undefined;
+  /** The names of the consumers that have workers. A swap keeps those from expiring. */
+  readonly inUse?: readonly string[] | undefined;
 }
 
 /** Adds what becomes of the live messages and of the copies. `content`: what the backup gives the stream. Pure. */

@@ -4,6 +4,7 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
 import { spanText } from "../../time/duration.ts";
 import { consumerNames } from "./consumer-names.ts";
+import type { RestoreSource } from "./restore-plan.ts";
 
 /**
  * How long a server keeps an ephemeral consumer without a subscriber. Source: nats-server server/consumer.go
@@ -30,7 +31,7 @@ export function idleLimit({ config }: ConsumerFacts): number | undefined {
 export function planLifetimes(
   { consumers, lastTime }: Pick<ArchiveFacts, "consumers" | "lastTime">,
   stream: string,
-  { lift, now }: { readonly lift: boolean; readonly now: number },
+  { lift, now, inUse = [] }: Pick<RestoreSource, "inUse"> & { readonly lift: boolean; readonly now: number },
 ): LifetimesPlan {
   const change: ConsumerChange[] = [];
   const changes: string[] = [];
@@ -44,7 +45,7 @@ export function planLifetimes(
         `consumer "${name}" is restored without its inactive_threshold; to set it again once its program runs: ` +
           shellCommand`nats consumer edit ${stream} ${name} --inactive-threshold ${limit / 1e9}s`,
       );
-    } else if (limit !== undefined) {
+    } else if (limit !== undefined && !inUse.includes(name)) {
       warnings.push(
         `the server deletes consumer "${name}" and its position unless its program uses it within ${spanText(limit / 1e6)} of the restore ` +
           "(inactive_threshold); --lift-inactive-threshold keeps it",
@@ -57,7 +58,7 @@ export function planLifetimes(
       warnings.push(`consumer "${name}" was paused until ${new Date(until).toISOString()}, and delivers again at once`);
     }
   }
-  const ephemeral = consumers.filter(({ config }) => !config.durable_name);
+  const ephemeral = consumers.filter(({ name, config }) => !config.durable_name && !inUse.includes(name));
   for (const [limit, alike] of Map.groupBy(ephemeral, (consumer) => idleLimit(consumer) ?? ephemeralNs)) {
     warnings.push(
       `the server deletes ephemeral ${consumerNames(alike)} unless a client subscribes within ${spanText(limit / 1e6)} of the restore`,

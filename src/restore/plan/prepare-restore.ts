@@ -122,6 +122,7 @@ export function withContent(basis: RestoreBasis, content: Content): PreparedRest
       isStreamed: backup.archive === undefined || edit !== undefined,
       unarchived: edit ? [] : backup.archive?.unarchived,
       serverVersion: backup.serverVersion,
+      inUse: live.inUse,
       now: clockOf(options).now(),
     },
     target,

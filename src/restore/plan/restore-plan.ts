@@ -85,6 +85,8 @@ export interface RestoreSource {
   readonly unpublishable?: Refusal | undefined;
   /** The version of the server that made the backup, if the manifest says it. */
   readonly serverVersion?: string | undefined;
+  /** The names of live consumers that a swap holds, and so keeps from expiring. */
+  readonly inUse?: readonly string[] | undefined;
 }
 
 /** A reason not to restore, and what the user can do about it. */
