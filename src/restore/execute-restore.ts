@@ -40,6 +40,8 @@ export interface ExecutedRestore {
   readonly safetySnapshot?: string | undefined;
   /** A merge: how long publishers were refused. */
   readonly refusedSeconds?: number | undefined;
+  /** From when until when that was, in ms since 1970. */
+  readonly blocked?: { readonly from: number; readonly until: number } | undefined;
   /** A merge into a live bucket: what was written. */
   readonly keys?: KeysOutcome | undefined;
 }

@@ -164,6 +164,26 @@ describe("the surroundings of an undo", () => {
     assert.doesNotMatch(said, /lacks what "QUIET"/);
   });
 
+  it("MG-47: but not one that republishes only during the hold", async () => {
+    await stage.create("EARLY", { republish: { src: "EARLY.>", dest: "HELD.>" } });
+    await purged(stage, "HELD");
+    await createConsumer(stage.nc, "HELD", { durable_name: "work" });
+    stage.nc.subscribe("held", { callback: () => {} });
+    stage.nc.publish("$JS.API.CONSUMER.MSG.NEXT.HELD.work", JSON.stringify({ batch: 9, expires: 8e9 }), {
+      reply: "held",
+    });
+    stage.nc.subscribe("$JS.API.CONSUMER.CREATE.HELD.work", {
+      max: 2,
+      callback: () => stage.nc.publish("EARLY.new", "new"),
+    });
+    assert.doesNotMatch(await stage.expect(0, "undo", "HELD", "--yes"), /WRONG/);
+  });
+
+  it("MG-47: a queue in which an append has filled a subject makes the exit code 3", async () => {
+    await purged(stage, "EACH", { retention: "workqueue", max_msgs_per_subject: 20 });
+    assert.match(await stage.expect(3, "undo", "EACH", "--append", "--yes"), /WRONG: .*max_msgs_per_subject/s);
+  });
+
   it("MG-47: so does a queue that an append has filled", async () => {
     await purged(stage, "JOBS", { retention: "workqueue", max_msgs: 25 });
     await stage.publish("JOBS.new", "new", 5);

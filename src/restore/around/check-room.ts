@@ -52,8 +52,11 @@ export function checkRoom(before: Room, now: Room): Partial<Findings> {
 }
 
 /** For a stream that has got old messages behind its live ones. A queue then drops jobs that nobody has done. Pure. */
-export function checkAppended({ config, state }: StreamInfo): Partial<Findings> {
-  const limit = config.discard !== "new" && fullLimit(config, state);
+export function checkAppended(before: Room, { info: { config, state }, fullSubjects = 0 }: Room): Partial<Findings> {
+  // With one message for each subject, a new one replaces the old one anyway.
+  const hasFilledSubject =
+    fullSubjects > (before.fullSubjects ?? 0) && config.max_msgs_per_subject !== 1 && !config.discard_new_per_subject;
+  const limit = (config.discard !== "new" && fullLimit(config, state)) || (hasFilledSubject && "max_msgs_per_subject");
   if (!limit) return {};
   const text = `"${config.name}" has reached ${limit}, so each new message removes a live one before any old one`;
   const hint = `Raise ${limit}: ${shellCommand`nats stream edit ${config.name}`}`;

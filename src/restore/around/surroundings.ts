@@ -1,10 +1,8 @@
 import { ignoring } from "../../errors.ts";
 import type { AccountInfo, ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
-import { findMessage } from "../../jetstream/capture/find-message.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { removesAcknowledged } from "../../jetstream/limit-of.ts";
-import { republishOf } from "../../jetstream/republish-of.ts";
 import type { Context } from "../../system/context.ts";
+import type { ExecutedRestore } from "../execute-restore.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
 import { type Findings, joinFindings } from "../plan/fault.ts";
 import { receivingStreams, republishingInto } from "../plan/receiving-streams.ts";
@@ -13,6 +11,7 @@ import { originNames } from "../plan/schedule.ts";
 import { isListening, isReader } from "../plan/workers-in-use.ts";
 import { type CopyPatience, checkCopies } from "./check-copies.ts";
 import { checkAccount, checkAppended, checkRemoved, checkRoom, type Room, readRoom } from "./check-room.ts";
+import { checkSender } from "./check-sender.ts";
 
 /** What depends on a live stream, before a restore changes it. */
 export interface Surroundings {
@@ -55,7 +54,12 @@ export async function checkSurroundings(
   context: Context,
   api: JetStreamApi,
   before: Surroundings,
-  { plan, info, patience }: { readonly plan: RestorePlan; readonly info: StreamInfo; readonly patience: CopyPatience },
+  {
+    plan,
+    info,
+    blocked,
+    patience,
+  }: Pick<ExecutedRestore, "plan" | "info" | "blocked"> & { readonly patience: CopyPatience },
 ): Promise<Findings> {
   const roomOf = async (other: Room): Promise<Partial<Findings>> => {
     const { name } = other.info.config;
@@ -70,11 +74,14 @@ export async function checkSurroundings(
     return joinFindings([checkRoom(other, now), checkRemoved(other, now, areKeys), ofCopies]);
   };
   const { copies = [] } = before;
+  const own = await readRoom(api, info);
   return joinFindings([
     await checkConsumers(api, before, plan),
-    ...(wasDeleted(plan) ? await Promise.all(before.senders.map((one) => checkSender(api, one, plan))) : []),
-    plan.merge?.way === "append" ? checkAppended(info) : {},
-    checkRoom(before.own, await readRoom(api, info)),
+    ...(wasDeleted(plan)
+      ? await Promise.all(before.senders.map((one) => checkSender(context, api, one, { plan, blocked })))
+      : []),
+    plan.merge?.way === "append" ? checkAppended(before.own, own) : {},
+    checkRoom(before.own, own),
     before.copies ? {} : { notes: ["it is unknown whether other streams copy from it: they cannot be listed"] },
     await checkCopies(context, api, info, copies, patience),
     checkAccount(before.account, await api.accountInfo().catch(ignoring()), info),
@@ -83,22 +90,6 @@ export async function checkSurroundings(
 }
 
 const wasDeleted = ({ action, merge }: RestorePlan): boolean => action === "replace" || merge?.way === "swap";
-
-/** The sender's publishers got no error while the stream was away, so none of them sends again. */
-async function checkSender(api: JetStreamApi, sender: StreamInfo, plan: RestorePlan): Promise<Partial<Findings>> {
-  const { config, state } = sender;
-  const last = (await api.findStream(config.name).catch(ignoring()))?.state.last_seq;
-  if (last === undefined)
-    return { notes: [`it is unknown whether "${config.name}" has republished anything meanwhile`] };
-  if (last <= state.last_seq) return {};
-  const { src = ">" } = republishOf(config);
-  const next = { seq: state.last_seq + 1, next_by_subj: src || ">" };
-  // Only a stream that keeps its messages shows that none of them was republished.
-  if (!removesAcknowledged(config) && (await findMessage(api, sender, next).catch(() => true)) === undefined) return {};
-  const text = `"${plan.stream}" lacks what "${config.name}" has republished while it was blocked`;
-  const hint = `Look for those in "${config.name}", among the sequences ${state.last_seq + 1} to ${last}.`;
-  return { faults: [{ text, hint }] };
-}
 
 async function checkConsumers(api: JetStreamApi, before: Surroundings, plan: RestorePlan): Promise<Partial<Findings>> {
   if (before.consumers?.length === 0) return {};

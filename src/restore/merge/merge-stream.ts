@@ -90,6 +90,7 @@ export async function mergeStream(
     info,
     seconds: (clock.now() - started) / 1000,
     refusedSeconds,
+    blocked: since === undefined ? undefined : { from: since, until: swapped.endedAt },
     plan: { ...content.copies.plan, expected: sent.plan.expected, merge },
     ...(place && placeFields(place)),
   };

@@ -1,0 +1,48 @@
+import { ignoring } from "../../errors.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { findMessage } from "../../jetstream/capture/find-message.ts";
+import { lastStoredBy } from "../../jetstream/capture/last-stored-by.ts";
+import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { republishOf } from "../../jetstream/republish-of.ts";
+import { type Context, clockOf } from "../../system/context.ts";
+import type { ExecutedRestore } from "../execute-restore.ts";
+import type { Findings } from "../plan/fault.ts";
+
+/** For the time that the block and its end take to reach every server. */
+const marginMs = 500;
+
+/**
+ * Whether a stream has republished into the restored one while that was away. Its publishers got no error, so none of
+ * them sends again. `before`: the sender before the restore. Never throws.
+ */
+export async function checkSender(
+  context: Context,
+  api: JetStreamApi,
+  before: StreamInfo,
+  { plan, blocked }: Pick<ExecutedRestore, "plan" | "blocked">,
+): Promise<Partial<Findings>> {
+  const { config } = before;
+  const askedAt = clockOf(context).now();
+  const info = await api.findStream(config.name).catch(ignoring());
+  if (!info) return { notes: [`it is unknown whether "${config.name}" has republished anything meanwhile`] };
+  // By the sender's clock. Servers before 2.10 tell no time.
+  const told = Date.parse(String(info.ts));
+  const from = (blocked?.from ?? Number.NaN) + told - clockOf(context).now() - marginMs;
+  const until = (blocked?.until ?? Number.NaN) + told - askedAt + marginMs;
+  if (Date.parse(info.state.last_ts) < from) return {};
+  let [after, last] = [before.state.last_seq, info.state.last_seq];
+  // Only a stream that keeps its messages shows when they came, and which of them were republished.
+  const keepsMessages = !removesAcknowledged(config) && info.state.first_seq <= after + 1;
+  if (keepsMessages && from < until) {
+    const storedBy = (ms: number): Promise<number> => lastStoredBy(api, info, ms);
+    [after, last] = await Promise.all([storedBy(from), storedBy(until)]).catch(() => [after, last] as const);
+  }
+  if (last <= after) return {};
+  const next = { seq: after + 1, next_by_subj: republishOf(config).src || ">" };
+  const first = keepsMessages ? await findMessage(api, info, next).catch(() => next) : next;
+  if (first === undefined || first.seq > last) return {};
+  const text = `"${plan.stream}" lacks what "${config.name}" has republished while it was blocked`;
+  const hint = `Look for those in "${config.name}", among the sequences ${after + 1} to ${last}. Some of them may have arrived.`;
+  return { faults: [{ text, hint }] };
+}
