@@ -21,11 +21,12 @@ export const withPosition = ({ name, delivered, ack_floor, num_ack_pending }: Co
   position: { delivered: delivered.stream_seq, ackFloor: ack_floor.stream_seq, unacknowledged: num_ack_pending },
 });
 
-/** `silent`: the names of consumers that exist and do not answer. Pure. */
+/** `silent`: the names of consumers that exist and do not answer. `firstSequence`: of the found stream. Pure. */
 export function compareConsumers(
   expected: readonly ComparedConsumer[],
   found: readonly ComparedConsumer[],
   silent: readonly string[],
+  firstSequence = 0,
 ): readonly Deviation[] {
   const deviations = silent.map((name) => about(name, "consumer-silent", "does not answer"));
   const others = new Map(found.map((one) => [one.name, one]));
@@ -33,11 +34,16 @@ export function compareConsumers(
     const is = others.get(name);
     others.delete(name);
     if (!is && !silent.includes(name)) deviations.push(about(name, "consumer-missing", "is missing"));
-    if (was && is?.position) deviations.push(...comparePositions(name, was, is.position));
+    if (was && is?.position && !skipsOnlyGone(was, is.position, firstSequence - 1))
+      deviations.push(...comparePositions(name, was, is.position));
   }
   for (const name of others.keys()) deviations.push(about(name, "consumer-added", "was not there before"));
   return deviations;
 }
+
+/** A server moves a consumer past messages that have expired. `gone`: the last sequence before the stream's first. */
+const skipsOnlyGone = (was: ConsumerPosition, is: ConsumerPosition, gone: number): boolean =>
+  was.ackFloor < gone && is.ackFloor === gone && is.delivered === Math.max(was.delivered, gone);
 
 function comparePositions(name: string, was: ConsumerPosition, is: ConsumerPosition): readonly Deviation[] {
   const { unacknowledged: waited = is.unacknowledged ?? 0 } = was;

@@ -63,6 +63,13 @@ describe("the comparison of a restored stream", () => {
     assert.deepEqual(codesOf({ info: infoWith({}, { num_replicas: 1 }) }, replicas), ["configuration"]);
   });
 
+  it("lets a consumer skip messages that are gone, and no others", () => {
+    const found = { consumers: [{ name: "c", position: { delivered: 8, ackFloor: 8, unacknowledged: 0 } }] };
+    const { consumers } = expected;
+    assert.deepEqual(codesOf({ ...found, info: infoWith({ first_seq: 9 }) }, { consumers }), []);
+    assert.deepEqual(codesOf({ ...found, info: infoWith({ first_seq: 8 }) }, { consumers }), ["consumer-ahead"]);
+  });
+
   it("tells where a consumer is, as far as both sides know", () => {
     const at = (changes: Partial<ConsumerPosition>): Partial<FoundStream> => ({
       consumers: [{ name: "c", position: { ...position, ...changes } }],

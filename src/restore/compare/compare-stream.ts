@@ -44,7 +44,9 @@ export function compareStream(expected: ExpectedStream, found: FoundStream): rea
     ...(counters ? compareCounters(counters, found.info.state) : []),
     ...(outline ? compareMessages(outline, found.outline) : []),
     ...(config ? compareConfig(config, found.info.config) : []),
-    ...(consumers ? compareConsumers(consumers, found.consumers ?? [], found.silentConsumers ?? []) : []),
+    ...(consumers
+      ? compareConsumers(consumers, found.consumers ?? [], found.silentConsumers ?? [], found.info.state.first_seq)
+      : []),
   ];
 }
 
