@@ -175,6 +175,26 @@ describe("a backup only adds", () => {
     assert.match(await shared.backUp(elsewhere), /claims prod$/);
   });
 
+  it("ST-23: nor does staging that was refreshed from it", async () => {
+    await using shared = await SharedRepository.start();
+    const [prod, staging] = [await shared.place(undefined), await shared.place(undefined)];
+    await write(prod.url, real);
+    await write(staging.url, ["TEST"]);
+    await shared.backUp(prod, named);
+    await shared.backUp(staging, "--site staging");
+    const refresh = `restore latest --if-exists replace --yes ${named} --to-site staging`;
+    for (const [flag, placed] of [
+      ["--site staging", /^staging$/],
+      ["", / claims prod$/],
+    ] as const) {
+      await shared.ends(0, staging, refresh);
+      await staging.restart({ newAddress: true });
+      await write(staging.url, ["TEST"]);
+      assert.match(await shared.backUp(staging, flag), placed);
+      assert.deepEqual(await shared.stored("prod"), real);
+    }
+  });
+
   it("ST-24: retention keeps the last backup of a claimant, so its loss shows after the answer", async () => {
     await using shared = await SharedRepository.start();
     const { east } = await failOver(shared);

@@ -53,26 +53,36 @@ export async function placeServers(search: Search): Promise<Placement> {
   if (name !== undefined) return await withNewName(search, name, match);
   if (!match) return {};
   if (match.kind === "claim") return { claim: match };
+  const copy = await restartedCopy(search, match);
+  if (copy && !(await isVacant(search, copy.site))) return { claim: match };
   if (search.purpose === "restore") return { own: match };
   if (await isVacant(search, match.site)) return await firstBackup(search, match);
-  const copy = await restartedCopy(search, match);
   return copy ? await succeeding(search, match, copy) : { own: match };
 }
 
 /**
  * Servers that a restore has filled lose their name and address in a restart, and then only look like the site that the
- * restore was from. Returns the site that such a restore has made, unless the servers have a later message.
+ * restore was from. Returns the site that such a restore went to, unless the servers have a later message, or that site a
+ * later backup.
  */
-async function restartedCopy(search: Search, { site, kinship }: Match): Promise<Match | undefined> {
-  const { repository, sites, servers } = search;
+async function restartedCopy(
+  { repository, sites, servers }: Search,
+  { site, kinship }: Match,
+): Promise<Match | undefined> {
   if (!kinship || kinship.isSameCluster || shareAddress(serversOf(site), servers) || hasSameNames(site, servers))
     return undefined;
-  for (const other of sites.filter((one) => !one.ended && one.restoredFrom?.includes(site.number))) {
-    const filledAt = Date.parse((await restoresFrom(repository, site, other)).at(-1)?.at ?? "");
-    if ((kinship.sharedUntil ?? 0) <= filledAt && (await isVacant(search, other))) return { site: other, kind: "site" };
+  const copies = sites.filter((one) => !one.ended && one.restoredFrom?.includes(site.number));
+  for (const other of copies) {
+    const filledAt = (await restoresFrom(repository, site, other)).at(-1)?.at;
+    const isExplained = filledAt && (kinship.sharedUntil ?? 0) <= Date.parse(filledAt);
+    if (isExplained && !(await hasBackupSince(repository.ofSite(other), filledAt)))
+      return { site: other, kind: "site" };
   }
   return undefined;
 }
+
+const hasBackupSince = async (repository: Repository, time: string): Promise<boolean> =>
+  [...(await newestEntries(repository)).values()].some(({ takenAt }) => takenAt > time);
 
 /** A restore or an agent's start has made it, and nothing is stored in it yet. */
 const isVacant = async ({ repository }: Search, site: KnownSite): Promise<boolean> =>
@@ -102,7 +112,8 @@ async function asNamed(search: Search, named: KnownSite): Promise<Placement> {
     return { own: other };
   }
   const vacant = other && !other.site.isNamed && !(await hasBackups(search.repository, other.site)) ? other : undefined;
-  if (other && !vacant && isSurely(other, named, servers)) {
+  const isRefreshed = other && (await restartedCopy({ ...search, sites: [named] }, other));
+  if (other && !vacant && !isRefreshed && isSurely(other, named, servers)) {
     throw mismatch(named, servers, `it is site ${other.site.name}`, other.site);
   }
   const isRestored = vacant?.site.restoredFrom?.includes(named.number);
@@ -132,8 +143,7 @@ async function succeeding({ repository }: Search, match: Match, vacant: Match | 
   if (match.kind === "claim") return { own: vacant, claim: match };
   if (vacant === undefined) return { own: match };
   const filledAt = (await restoresFrom(repository, match.site, vacant.site)).at(-1)?.at ?? vacant.site.stays[0]?.since;
-  const entries = await newestEntries(repository.ofSite(match.site));
-  const haveRunSideBySide = [...entries.values()].some(({ takenAt }) => filledAt && takenAt > filledAt);
+  const haveRunSideBySide = filledAt && (await hasBackupSince(repository.ofSite(match.site), filledAt));
   return haveRunSideBySide ? { own: vacant, claim: match } : { own: match, replaced: vacant.site };
 }
 
