@@ -34,6 +34,14 @@ describe("a hint", () => {
     );
   });
 
+  it("gets no flag twice", () => {
+    const key = { repository: ["--password-file", "pw"], connection: [] };
+    assert.equal(
+      withWhereabouts(withWhereabouts("Run: relight prune", key), key),
+      "Run: relight prune --password-file pw",
+    );
+  });
+
   it("is read back from the text that a repository holds", () => {
     const hint = hintWith`Undo it: ${suggested`relight undo ${"-a. b"} --to ${"x -- y"}`}. Or wait.`;
     assert.deepEqual(readHint(hintText(hint)), hint);

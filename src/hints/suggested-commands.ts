@@ -98,7 +98,9 @@ function completeCommand({ words, behind }: SuggestedCommand, whereabouts: Where
         ...(toSiteName && ["restore", "undo"].includes(first) ? ["--to-site", toSiteName] : []),
       );
     }
-    if (lacks("-r", "--repository")) typed.push(...repository);
+    // A hint that was completed before has these already.
+    const lacksSome = repository.some((word) => word.startsWith("-") && lacks(word));
+    if (lacksSome && lacks("-r", "--repository")) typed.push(...repository);
   }
   // A move to a site that has backups asks no server.
   if (first === "site" && !lacks("--to")) return { words: [...words, ...suggested`${{ typed }}`.words], behind };
