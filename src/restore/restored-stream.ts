@@ -19,6 +19,7 @@ export function restoredStream(
     returned: info.state.messages,
     after: restoredState(info),
     backups: source.whole?.stream === plan.stream && options.cut === undefined ? [source.whole.takenAt] : [],
+    isOfLatest: source instanceof RepositorySource && options.cut === undefined ? source.state.isLatest : undefined,
     safety: safetySnapshot,
     backupsOf: source.whole?.account,
   };

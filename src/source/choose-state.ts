@@ -61,7 +61,10 @@ async function statesOfSnapshot(repository: Repository, moment: Moment): Promise
   const { entries, areLast } = await readEntries(repository, moment);
   if (moment.snapshot !== "latest") return [...entries].map(([key, entry]) => [key, { entry }]);
   const states = [...(await latestStates(repository, entries, { areLast }))];
-  return states.map(([key, { entry, warnings }]) => [key, warnings.length > 0 ? { entry, warnings } : { entry }]);
+  return states.map(([key, { entry, warnings }]) => [
+    key,
+    { entry, isLatest: true, ...(warnings.length > 0 && { warnings }) },
+  ]);
 }
 
 /**

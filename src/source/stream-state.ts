@@ -17,6 +17,8 @@ export interface StreamState {
   readonly deletedUpTo?: number | undefined;
   /** A reported loss has followed this state, and is open. Its merge ends that loss, also if nothing comes back. */
   readonly isBeforeLoss?: boolean | undefined;
+  /** It was asked for as the newest one, and not as an earlier one. */
+  readonly isLatest?: true | undefined;
   /** Use this configuration instead of the backup's. */
   readonly config?: StreamConfig | undefined;
   /** What a later comparison with the server found in these backups. */

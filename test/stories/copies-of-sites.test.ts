@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { Repository } from "../../src/repository/repository.ts";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
-import { SharedRepository, write } from "../support/sites.ts";
+import { read, SharedRepository, write } from "../support/sites.ts";
 import { switchedAddress } from "../support/switched-address.ts";
 import { failOver, later, named, real } from "../support/two-sites/fail-over.ts";
 import { contentOf } from "../support/two-sites/stored-snapshots.ts";
@@ -31,7 +31,24 @@ describe("a copy of a site", () => {
     assert.match(await fresh.ends(0, undefined, `copy --to ${offsite.address}`), /Restore them with --site prod-\d/);
   });
 
-  it("ST-17: nor if its replacement has its address, and no move was needed", async () => {
+  it("ST-17: a backup that reaches the copy after a failover from there shows a loss", async () => {
+    await using local = await SharedRepository.start();
+    await using offsite = await SharedRepository.start();
+    const [east, west] = [await local.place("east"), await local.place("west")];
+    await write(east.url, real);
+    await local.backUp(east, named);
+    await local.ends(0, undefined, `copy --to ${offsite.address}`);
+    await write(east.url, later);
+    await local.backUp(east, named);
+    await offsite.ends(0, west, "restore latest");
+    await write(west.url, ["west"]);
+    await local.ends(0, undefined, `copy --to ${offsite.address}`);
+    await offsite.ends(16, west, `backup ${named}`);
+    await offsite.ends(0, west, "undo ORDERS --yes");
+    assert.deepEqual((await read(west.url)).toSorted(), [...real, ...later, "west"].sort());
+  });
+
+  it("ST-17: an old host cannot copy over a replacement that has its address, and needed no move", async () => {
     await using local = await SharedRepository.start();
     await using offsite = await SharedRepository.start();
     const [east, west] = [await local.place("n1"), await local.place("n1")];

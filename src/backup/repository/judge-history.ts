@@ -57,7 +57,8 @@ export async function judgeHistory(
   if (restores.kind === "lost") return plain.pinned ? plain : { ...plain, notes: [restores.loss] };
   const { last: restore, undone } = restores;
   const isOpen = (time: string): boolean => !undone.has(time);
-  if (onlyPublishes(restore) && isOpen(entry.takenAt)) {
+  const hasMissedIt = restore.isOfLatest && restore.backups.some((time) => time < record.takenAt);
+  if ((onlyPublishes(restore) || hasMissedIt) && isOpen(entry.takenAt)) {
     return { ...plain, beforeLosses: plain.beforeLosses.filter(isOpen) };
   }
   // A stream that had vanished was reported already. That lasts if the restore brought back only a part of it.

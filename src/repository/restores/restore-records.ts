@@ -32,6 +32,8 @@ export interface RestoredStream {
   readonly action: "create" | "replace" | "merge" | "keys" | "append";
   /** The `takenAt` of each backup of this stream that it brought back whole: that of its entry, or of its record. */
   readonly backups: readonly string[];
+  /** It was to bring the newest backup. A newer one that turns up, as in a copy that lagged, then shows a loss. */
+  readonly isOfLatest?: true | undefined;
   /** Set if its backups were those of another account, as with `--map-account`. */
   readonly fromAccount?: string | undefined;
   /** Set if its backups were those of another site: that site's id, and what `backups` would be there. */

@@ -85,5 +85,5 @@ export function siteStore(store: Store, { number, aside, setAside = [], restored
 
 const datedIntoSetAside = (name: string): RelightError =>
   new RelightError("STORE_FAILED", `${name} is dated in a time whose snapshots are set aside`, {
-    hint: "Check the clock of the repository's store.",
+    hint: "If it is from servers that the site has left, copy it into another repository. Otherwise check the store's clock.",
   });

@@ -110,6 +110,7 @@ async function awaitGreen(world: World): Promise<void> {
   const count = (type: string): number => world.agent.lines.filter((line) => line.type === type).length;
   for (const end = Date.now() + alarmMs / 2; count("alarm-ended") < count("alarm") && Date.now() < end; )
     await sleep(200);
+  if (count("alarm-ended") < count("alarm")) await world.paste("relight status");
   assert.ok(count("alarm-ended") >= count("alarm"), `an alarm stays open: ${world.alarms.at(-1)?.text}`);
   await eventually(() => world.expect(0, "relight status"), 2_000);
 }
