@@ -106,3 +106,23 @@ it("before any agent, the status goes by the file's target, and knows that the d
   await sleep(5_100);
   assert.match((await run(["status"], { RELIGHT_CONFIG: file })).stdout, /more than the allowed 5 s/);
 });
+
+it("a loss whose messages have expired since ends with its undo, unless max_age was lowered", async () => {
+  await using stage = await UndoStage.start({ version: "2.15" });
+  const brief = { max_age: 6e9, duplicate_window: 1e9 };
+  for (const [name, config] of Object.entries({ BRIEF: brief, LOWERED: {} })) {
+    await stage.create(name, config);
+    await stage.publish(`${name}.old`, "old", 5);
+  }
+  await stage.expect(0, "backup");
+  // A stream that is created again is a loss however slow this machine is.
+  for (const name of ["BRIEF", "LOWERED"]) {
+    await jsRequest(stage.nc, `STREAM.DELETE.${name}`);
+    await stage.create(name, brief);
+  }
+  await stage.expect(16, "backup");
+  await sleep(6_000);
+  await stage.run("restore", "latest", "--lost", "--if-exists", "merge", "--yes");
+  const { said } = await stage.run("snapshots");
+  assert.deepEqual(said.match(/(?<=LOSS +\S+\/)\w+/g), ["LOWERED"], said);
+});

@@ -28,7 +28,7 @@ import { appendToStream } from "./append-to-stream.ts";
 import { withAppendOffer } from "./choose-way.ts";
 import { withReadOnlyHint } from "./merge-safety.ts";
 import { mergeStream } from "./merge-stream.ts";
-import { endsLoss, type MergeEnd, mergedStream } from "./merged-stream.ts";
+import { endsLoss, lacksOnlyExpired, type MergeEnd, mergedStream } from "./merged-stream.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 import { RelatedMerges } from "./related-merges.ts";
 import { shareAmongMerges } from "./share-among-merges.ts";
@@ -168,8 +168,8 @@ export class StreamMerges implements Work {
   async #endWithoutWork(one: PlannedMerge): Promise<void> {
     const { options } = this.#job;
     const { journal } = this.#shared;
-    const { merge, stream } = one.prepared.plan;
-    const isWhole = endsLoss(options, one.backups) && merge?.removedAgain.length === 0;
+    const { stream } = one.prepared.plan;
+    const isWhole = endsLoss(options, one.backups) && (await lacksOnlyExpired(one));
     if (one.unfinished) this.#restored.set(stream, one.merged.lastSequence);
     await this.#related.end(stream, async () => {
       const isRecorded = one.unfinished?.isFinishedElsewhere;

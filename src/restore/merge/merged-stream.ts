@@ -19,6 +19,15 @@ export interface MergeEnd {
 export const endsLoss = (options: RunOptions, backups: readonly BackupSource[]): boolean =>
   options.endsLoss ?? backups.some((one) => one instanceof RepositorySource && one.state.isBeforeLoss);
 
+/** Whether all that a merge leaves out would be gone without the accident too. Throws what its backups throw. */
+export async function lacksOnlyExpired({ prepared: { plan }, backups }: PlannedMerge): Promise<boolean> {
+  const limits = plan.merge?.removedAgain.map(({ limit }) => limit);
+  if (!limits?.every((limit) => limit === "ttl" || limit === "max_age")) return false;
+  const described = limits.includes("max_age") ? await Array.fromAsync(backups, (one) => one.describe()) : [];
+  // A lowered max_age may be the accident.
+  return described.every(({ config }) => config.max_age && config.max_age <= (plan.config.max_age ?? 0));
+}
+
 /** What a merge did, for the repository. */
 export function mergedStream(
   { backups, merge, prepared, renumbering, append }: PlannedMerge,
