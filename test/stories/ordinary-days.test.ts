@@ -2,6 +2,9 @@ import assert from "node:assert/strict";
 import { mkdir, writeFile } from "node:fs/promises";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { changeLedgerFile, readLedgerFile } from "../../src/cluster/ledger/ledger-file.ts";
+import { takeOverUndos } from "../../src/cluster/ledger/take-over-changes.ts";
+import type { StreamInfo } from "../../src/jetstream/api-types.ts";
 import { releaseStream } from "../../src/maintenance/release/release-stream.ts";
 import { Repository } from "../../src/repository/repository.ts";
 import { Run } from "../../src/repository/runs/run.ts";
@@ -10,6 +13,7 @@ import { RawBucket } from "../support/bucket-clients.ts";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { startRelight } from "../support/relight-process.ts";
+import { remembered } from "../support/sketch-situation.ts";
 import { createConsumer, purgeStream } from "../support/stream-setup.ts";
 import { UndoStage } from "../support/undo-stage.ts";
 
@@ -125,4 +129,22 @@ it("a loss whose messages have expired since ends with its undo, unless max_age 
   await stage.run("restore", "latest", "--lost", "--if-exists", "merge", "--yes");
   const { said } = await stage.run("snapshots");
   assert.deepEqual(said.match(/(?<=LOSS +\S+\/)\w+/g), ["LOWERED"], said);
+});
+
+it("a cluster's ledger learns of an undo that has given messages new sequences", async () => {
+  await using stage = await UndoStage.start({ version: "2.15" });
+  await stage.create("S");
+  await stage.publish("S.old", "old", 20);
+  await stage.expect(0, "backup");
+  await jsRequest(stage.nc, "STREAM.DELETE.S");
+  await stage.create("S");
+  await stage.publish("S.new", "new", 3);
+  const path = stage.path("ledger.json");
+  const streams = [remembered("S", ["n1"], { account: "$G", lastSeq: 3 })];
+  await changeLedgerFile(path, (ledger) => ({ ...ledger, streams }));
+  await stage.expect(0, "undo", "S", "--yes");
+  await takeOverUndos(await Repository.open(new DiskStore(stage.path("repository")), {}), path);
+  const [{ counters } = assert.fail()] = (await readLedgerFile(path))?.streams ?? [];
+  const { state } = await jsRequest<StreamInfo>(stage.nc, "STREAM.INFO.S");
+  assert.deepEqual([counters?.lastSeq, counters?.firstTime], [23, state.first_ts]);
 });

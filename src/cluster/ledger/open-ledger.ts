@@ -1,14 +1,13 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { listReports, readReport, writeReport } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
-import { type Release, readReleases } from "../../repository/snapshots/releases.ts";
 import { deleteSpare } from "../../repository/store/deletions.ts";
-import type { Ledger, LedgerStream } from "../state/ledger.ts";
+import type { Ledger } from "../state/ledger.ts";
 import { pendingStreams } from "../state/pending-work.ts";
 import { findLedgerPath } from "./find-ledger-path.ts";
 import { changeLedgerFile, readLedgerFile } from "./ledger-file.ts";
 import { RecoveryReports, takeOverRecovery } from "./recovery-reports.ts";
+import { takeOverReleases, takeOverUndos } from "./take-over-changes.ts";
 
 /** The ledger to use: a file path, false for none, or the cluster's default. */
 export type LedgerChoice = string | boolean | undefined;
@@ -37,6 +36,7 @@ export async function openLedger(
     await takeOverLedger(repository, cluster, path);
     await takeOverRecovery(path, new RecoveryReports(repository, cluster));
     await takeOverReleases(repository, path);
+    await takeOverUndos(repository, path);
   }
   return { path, before: path === null ? undefined : await readLedgerFile(path) };
 }
@@ -74,22 +74,4 @@ export async function takeOverLedger(repository: Repository, cluster: string, pa
   if (isBetter(await readLedgerFile(path))) {
     await changeLedgerFile(path, (known) => (isBetter(known) ? shared : known));
   }
-}
-
-/** A person who has released a deleted stream has said that it is gone on purpose. Throws like `takeOverLedger`. */
-async function takeOverReleases(repository: Repository, path: string): Promise<void> {
-  const releases = await readReleases(repository);
-  if (releases.length === 0) return;
-  const backups = await latestEntries(repository);
-  const releaseOf = ({ account, name: stream, created, goneOnRequestAt, owed }: LedgerStream): Release | undefined =>
-    goneOnRequestAt || owed || created === null || backups.has(keyOf({ account, stream }))
-      ? undefined
-      : releases.find(
-          (one) => keyOf(one) === keyOf({ account, stream }) && Date.parse(created) <= Date.parse(one.until),
-        );
-  if (!(await readLedgerFile(path))?.streams.some(releaseOf)) return;
-  await changeLedgerFile(path, (ledger) => ({
-    ...ledger,
-    streams: ledger.streams.map((one) => (releaseOf(one) ? { ...one, goneOnRequestAt: one.seenAt } : one)),
-  }));
 }
