@@ -108,6 +108,23 @@ describe("a backup only adds", () => {
     assert.match(printed, /Besides those, the servers of n1 claim to be prod.*read those first: relight site ls/s);
   });
 
+  it("ST-25: an old disk with messages from after a move is not that of the servers that were left", async () => {
+    await using shared = await SharedRepository.start();
+    const prod = await shared.place("n1");
+    await write(prod.url, real);
+    await shared.backUp(prod, named);
+    await prod.restart();
+    await shared.ends(0, prod, "site move prod --yes");
+    await write(prod.url, later);
+    await shared.backUp(prod, named);
+    const old = join(shared.directory, "old-disk");
+    await cp(prod.disk, old, { recursive: true });
+    await write(prod.url, ["last"]);
+    await shared.backUp(prod, named);
+    await prod.restart({ emptyDisk: true }, () => cp(old, prod.disk, { recursive: true }));
+    assert.equal(await shared.backUp(prod, named), "prod: went-back");
+  });
+
   it("ST-25: a twin that was dismissed does not get the site when it is built again", async () => {
     await using shared = await SharedRepository.start();
     const [prod, twin] = [await shared.place("n1"), await shared.place("n1")];
@@ -182,7 +199,7 @@ describe("a backup only adds", () => {
     await write(staging.url, ["TEST"]);
     await shared.backUp(prod, named);
     await shared.backUp(staging, "--site staging");
-    const refresh = `restore latest --if-exists replace --yes ${named} --to-site staging`;
+    const refresh = `restore latest --if-exists replace --yes ${named} --to-site staging --safety-dir ${shared.directory}`;
     for (const [flag, placed] of [
       ["--site staging", /^staging$/],
       ["", / claims prod$/],

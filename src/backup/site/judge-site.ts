@@ -89,7 +89,7 @@ function hasLeft({ left = [], stays }: KnownSite, live: Servers, kinship: Kinshi
 /** Servers that a site has left may be back, restarted and under another address or another name. Pure. */
 function mayBeLeft({ left = [], stays }: KnownSite, live: Servers, kinship: Kinship, isAtAddress: boolean): boolean {
   if (left.length === 0 || (compareNames(left, live) === "different" && !shareAddress(left, live))) return false;
-  if (isAtAddress) return kinship.kind === "behind" && shareAddress(left, live);
+  if (isAtAddress && !(kinship.kind === "behind" && shareAddress(left, live))) return false;
   return (kinship.sharedUntil ?? 0) <= Date.parse(stays[0]?.since ?? "");
 }
 
