@@ -48,6 +48,27 @@ describe("a copy of a site", () => {
     assert.deepEqual((await read(west.url)).toSorted(), [...real, ...later, "west"].sort());
   });
 
+  it("ST-17: a copy back does not hide the backups that a failover has missed", async () => {
+    await using local = await SharedRepository.start();
+    await using offsite = await SharedRepository.start();
+    const [east, west] = [await local.place("east"), await local.place("west")];
+    await write(east.url, real);
+    await local.backUp(east, named);
+    await local.ends(0, undefined, `copy --to ${offsite.address}`);
+    await write(east.url, later);
+    await local.backUp(east, named);
+    await offsite.ends(0, west, "restore latest");
+    await write(west.url, ["west"]);
+    await offsite.backUp(west, named);
+    assert.match(await offsite.ends(1, undefined, `copy --to ${local.address}`), /would hide them.*relight backup/s);
+    assert.match(await local.ends(16, west, `backup ${named}`), /two claims/);
+    await local.ends(0, west, "site move prod --yes");
+    await local.ends(16, west, `backup ${named}`);
+    await offsite.ends(0, undefined, `copy --to ${local.address}`);
+    await local.ends(0, west, "undo ORDERS --yes");
+    assert.deepEqual((await read(west.url)).toSorted(), [...real, ...later, "west"].sort());
+  });
+
   it("ST-17: an old host cannot copy over a replacement that has its address, and needed no move", async () => {
     await using local = await SharedRepository.start();
     await using offsite = await SharedRepository.start();

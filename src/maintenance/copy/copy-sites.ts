@@ -8,6 +8,7 @@ import { newSite, noteGuessedSites, readSites, withSites, writeSite } from "../.
 import { lastRuns } from "../../repository/snapshots/latest-entries.ts";
 import { isSnapshotId } from "../../repository/snapshots/times.ts";
 import { type CopyOptions, type CopyResult, copySnapshots } from "./copy-snapshots.ts";
+import { refuseToHideBackups } from "./missed-backups.ts";
 
 /**
  * Copies the snapshots of the source's site into the target's site with the same id, which it makes if need be. So a
@@ -61,6 +62,7 @@ async function noteSites(
   const open = stored.filter(({ ended }) => ended !== "removed");
   const found = open.find(({ id }) => id === site.id) ?? (await earlierCopy(original, target, open));
   if (found && (await hasMovedAway(target, found, original))) throw movedAway(found, site, target);
+  if (found) await refuseToHideBackups(original.source, target.ofSite(found));
   // Snapshots that are fetched back from a copy must not bring old names and decisions along.
   if (
     found?.id === site.id &&
