@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdir, writeFile } from "node:fs/promises";
+import { mkdir, readdir, rename, writeFile } from "node:fs/promises";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { changeLedgerFile, readLedgerFile } from "../../src/cluster/ledger/ledger-file.ts";
@@ -148,3 +148,22 @@ it("a cluster's ledger learns of an undo that has given messages new sequences",
   const { state } = await jsRequest<StreamInfo>(stage.nc, "STREAM.INFO.S");
   assert.deepEqual([counters?.lastSeq, counters?.firstTime], [23, state.first_ts]);
 });
+
+for (const accident of ["DELETE", "PURGE"]) {
+  it(`a pack that is missing for a while does not end the loss of a ${accident}`, async () => {
+    await using stage = await UndoStage.start({ version: "2.15" });
+    await stage.create("S");
+    await stage.publish("S.old", "old", 50);
+    await stage.expect(0, "backup");
+    const packs = await readdir(stage.path("repository/packs"));
+    await jsRequest(stage.nc, `STREAM.${accident}.S`);
+    await stage.create("OTHER");
+    await stage.expect(16, "backup");
+    for (const pack of packs) await rename(stage.path(`repository/packs/${pack}`), stage.path(pack));
+    for (const _run of [1, 2]) assert.match(await stage.expect(0, "backup"), /LOSS +\S+\/S /);
+    await stage.expect(1, "status");
+    for (const pack of packs) await rename(stage.path(pack), stage.path(`repository/packs/${pack}`));
+    await stage.expect(0, "backup");
+    assert.match(await stage.expect(0, "undo", "S", "--yes"), /50 messages/);
+  });
+}

@@ -124,7 +124,7 @@ export async function backupToRepository(
     damagedPacks(repository, reports, run.shard),
     readSuspects(repository, reports),
   ]);
-  const outOfReach = new Set([...damaged, ...run.archived]);
+  const outOfReach = new Set([...damaged, ...run.archived, ...run.missing]);
   const followed = await FollowedLosses.read(repository, run.known, run.shard);
   const progress = new ProgressNotes(run, options);
   const packUsage = new PackUsage(repository, run);

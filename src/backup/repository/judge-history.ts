@@ -1,6 +1,6 @@
 import type { Difference } from "../../repository/reports/differences.ts";
 import { onlyPublishes } from "../../repository/restores/restore-records.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { hasOpenLoss } from "../../repository/snapshots/snapshot.ts";
 import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
 import { timeText } from "../../text/text.ts";
 import type { LossKind } from "../loss/compare-states.ts";
@@ -73,9 +73,6 @@ export async function judgeHistory(
   const pinned = { isContinued: !hasOthers && keptSequences && lacksNone, reason, restoredAt: restore.at };
   return { notes: [], pinned, beforeLosses };
 }
-
-export const hasOpenLoss = ({ vanishedAt, beforeLosses }: StreamEntry): boolean =>
-  vanishedAt !== null || beforeLosses !== undefined;
 
 async function withoutRestores(
   context: Context,

@@ -5,7 +5,7 @@ import { newestTime } from "../../time/newest-time.ts";
 import type { Catalogue, PieceWriter } from "../snapshots/catalogue.ts";
 import { isUnreadable, keyOf, latestEntries } from "../snapshots/latest-entries.ts";
 import { isInShard, randomPart, realShard, type Shard } from "../snapshots/shard.ts";
-import { packsOf, type Snapshot, type StreamEntry, snapshotId } from "../snapshots/snapshot.ts";
+import { hasOpenLoss, packsOf, type Snapshot, type StreamEntry, snapshotId } from "../snapshots/snapshot.ts";
 import {
   decodeRecord,
   encodeRecord,
@@ -31,6 +31,7 @@ interface RunStart {
   readonly interrupted: { readonly parts: ReadonlyMap<string, StreamRecord>; readonly abandoned: readonly string[] };
   readonly packs: UsablePacks;
   readonly checkedFrom: string;
+  readonly missing: ReadonlySet<string>;
 }
 
 /**
@@ -69,12 +70,15 @@ export class Run implements AsyncDisposable {
   readonly isUsable = (pack: string): boolean => this.packs.has(pack);
   /** Packs of the last backups that lie in an archive tier. A thawed one counts, because it does not stay readable. */
   readonly archived: ReadonlySet<string>;
+  /** Packs that are gone, of streams with an open loss. They count as damaged, so that the loss is not forgotten. */
+  readonly missing: ReadonlySet<string>;
   #publishedBytes = 0;
 
   private constructor(
     repository: Catalogue,
-    { shard, time, working, known, interrupted, packs, checkedFrom }: RunStart,
+    { shard, time, working, known, interrupted, packs, checkedFrom, missing }: RunStart,
   ) {
+    this.missing = missing;
     this.shard = shard;
     this.#checkedFrom = checkedFrom;
     this.archived = new Set(
@@ -113,7 +117,10 @@ export class Run implements AsyncDisposable {
     const checkedFrom = randomBytes(4).toString("hex");
     const packs = await usablePacks(repository, left, { now: storeTime, from: checkedFrom, latest });
     const isUsable = (pack: string): boolean => packs.has(pack);
-    const usable = [...known].filter(([, { record, packs }]) => [record.pack, ...packs].every(isUsable));
+    const usable = [...known].filter(
+      ([, entry]) => hasOpenLoss(entry) || [entry.record.pack, ...entry.packs].every(isUsable),
+    );
+    const missing = [...packsOf({ streams: usable.map(([, entry]) => entry) })].filter((pack) => !isUsable(pack));
     const parts = [...interrupted.parts]
       .filter((part) => packsOfRecord(part).every(isUsable))
       .sort((a, b) => a.through - b.through)
@@ -125,12 +132,13 @@ export class Run implements AsyncDisposable {
       working,
       packs,
       checkedFrom,
+      missing: new Set(missing),
       known: new Map(usable),
       interrupted: { parts: new Map(parts), abandoned },
     });
   }
 
-  /** The latest entry of each stream. An entry is left out if a prune may delete its packs, so it is stored again. */
+  /** The latest entry of each stream. An entry is left out if a prune may delete its packs, so it is stored again, unless it has an open loss. */
   get known(): ReadonlyMap<string, StreamEntry> {
     return this.#known;
   }
@@ -234,7 +242,10 @@ export class Run implements AsyncDisposable {
 
   async #checkPacks(snapshot: Snapshot): Promise<void> {
     const usable = await this.findUsable(packsOf(snapshot));
-    const lost = [...packsOf(snapshot)].filter((pack) => !usable.has(pack));
+    const ofOthers = packsOf({ streams: snapshot.streams.filter((entry) => !hasOpenLoss(entry)) });
+    const lost = [...packsOf(snapshot)].filter(
+      (pack) => !usable.has(pack) && (!this.missing.has(pack) || ofOthers.has(pack)),
+    );
     if (lost.length === 0) return;
     throw new RelightError("PACKS_PRUNED", `${lost.length} packs were pruned while the backup ran`, {
       context: { packs: lost },

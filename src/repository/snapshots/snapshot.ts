@@ -208,3 +208,7 @@ export function timeOf(id: string): Date | undefined {
   if (year === undefined) return undefined;
   return new Date(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
 }
+
+/** Whether the stream is gone, or has a loss that no backup has seen undone. Pure. */
+export const hasOpenLoss = ({ vanishedAt, beforeLosses }: StreamEntry): boolean =>
+  vanishedAt !== null || beforeLosses !== undefined;
