@@ -59,6 +59,10 @@ describe("KY-08: the number of a bucket's keys", () => {
     assert.deepEqual(reports([1000, 850, 850, 700, 700, 600, 600, 490, 490, 400], { everyMs: dayMs }), []);
   });
 
+  it("is a loss in a bucket that was tried out with a few keys before", () => {
+    assert.deepEqual(reports([4, 3, 3, ...times(9, 503), 3]), ["12: 500 since 11"]);
+  });
+
   it("reports a weekly clean-up once, and then only what goes below its level", () => {
     const weeks = times(8, 400, 500, 600, 700, 800, 1000, 300);
     assert.deepEqual(reports([...weeks, 400, 0], { everyMs: dayMs }), ["6: 700 since 5", "57: 400 since 56"]);

@@ -107,13 +107,14 @@ function goesOn({ level: { keys: before, fall }, backup, isReleased }: LastLevel
 /** The usual level, once the bucket is no longer falling. */
 function usualAt({ level: { keys, usual, fall }, backup }: LastLevel, now: string): KeyLevel["usual"] {
   if (keys <= usual.keys * (1 + least.atOnce)) {
-    const isLow = (fall !== undefined && keys <= fall.keys * (1 - least.atOnce)) || undefined;
-    const since = isLow || keys < usual.keys * (1 - least.atOnce) ? backup.takenAt : usual.since;
-    return { keys: Math.min(keys, usual.keys), since, seenAt: backup.takenAt, isLow: isLow ?? usual.isLow };
+    const fellFrom = fall && keys <= fall.keys * (1 - least.atOnce) ? fall.keys : undefined;
+    const since = fellFrom || keys < usual.keys * (1 - least.atOnce) ? backup.takenAt : usual.since;
+    return { keys: Math.min(keys, usual.keys), since, seenAt: backup.takenAt, fellFrom: fellFrom ?? usual.fellFrom };
   }
   // More keys are a burst, until they have stayed for as long as the level before them, or for a day.
-  const { since, seenAt = since } = usual;
-  const burstMs = usual.isLow ? rememberedMs : Math.min(dayMs, msBetween(since, seenAt));
+  const { since, seenAt = since, fellFrom = 0 } = usual;
+  // A clean-up of a few keys says nothing about many.
+  const burstMs = keys <= 2 * fellFrom ? rememberedMs : Math.min(dayMs, msBetween(since, seenAt));
   return msBetween(seenAt, now) > burstMs ? { keys, since: seenAt, seenAt: backup.takenAt } : usual;
 }
 

@@ -96,8 +96,8 @@ export interface KeyLevel {
     /** The bucket was at that level from `since` until `seenAt`. */
     readonly since: string;
     readonly seenAt?: string | undefined;
-    /** It has fallen back to that level before, and nobody has undone that. */
-    readonly isLow?: true | undefined;
+    /** It has fallen back to that level from so many keys, and nobody has undone that. */
+    readonly fellFrom?: number | undefined;
   };
   readonly fall?: KeyFall | undefined;
 }
