@@ -42,6 +42,8 @@ export interface ExecutedRestore {
   readonly refusedSeconds?: number | undefined;
   /** From when until when that was, in ms since 1970. */
   readonly blocked?: { readonly from: number; readonly until: number } | undefined;
+  /** An append: the names of the copies and targets that got none of its messages. */
+  readonly untouched?: readonly string[] | undefined;
   /** A merge into a live bucket: what was written. */
   readonly keys?: KeysOutcome | undefined;
 }

@@ -157,7 +157,7 @@ export class RestoreJob implements AsyncDisposable {
 
   async #checked(result: Restored, before: Surroundings): Promise<Restored> {
     const { done } = result;
-    const after = { plan: result.plan, info: done.info, blocked: done.blocked, patience: this.#copyPatience };
+    const after = { ...done, plan: result.plan, patience: this.#copyPatience };
     const found = joinFindings([done.outcome, await checkSurroundings(this.context, this.session.api, before, after)]);
     return { ...result, done: { ...done, outcome: { ...done.outcome, ...found } } };
   }

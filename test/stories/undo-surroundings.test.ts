@@ -1,23 +1,16 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ConsumerInfo, StreamInfo } from "../../src/jetstream/api-types.ts";
+import type { ConsumerInfo } from "../../src/jetstream/api-types.ts";
 import { RawBucket } from "../support/bucket-clients.ts";
 import { Fetcher } from "../support/bystanders/fetcher.ts";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { publishAll } from "../support/publish.ts";
 import { answer, fetchMessages } from "../support/pull.ts";
+import { purged } from "../support/purged-stream.ts";
 import { createConsumer, createStream, purgeStream } from "../support/stream-setup.ts";
 import { UndoStage } from "../support/undo-stage.ts";
-
-async function purged(stage: UndoStage, name: string, config: object = {}): Promise<readonly string[]> {
-  await stage.create(name, config);
-  const old = await stage.publish(`${name}.old`, "old", 20);
-  await stage.expect(0, "backup", name);
-  await purgeStream(stage.nc, name);
-  return old;
-}
 
 describe("the surroundings of an undo", () => {
   let stage: UndoStage;
@@ -99,7 +92,7 @@ describe("the surroundings of an undo", () => {
 
   it("MG-47: so is one that was full before, one with a limit for each subject, and a copy of such a one", async () => {
     await stage.create("ROLLING", { subjects: ["rolling.>"], max_msgs: 20 });
-    await createStream(stage.nc, { name: "LAST", sources: [{ name: "ROLLING" }], max_msgs_per_subject: 1 });
+    await createStream(stage.nc, { name: "LAST", sources: [{ name: "ROLLING" }], max_msgs_per_subject: 2 });
     await purged(stage, "R2", { republish: { src: ">", dest: "rolling.>" } });
     const said = await stage.expect(3, "undo", "R2", "--append", "--yes");
     assert.match(said, /"ROLLING" has reached max_msgs, and has removed.*"LAST" has reached max_msgs_per_subject/s);
@@ -156,12 +149,14 @@ describe("the surroundings of an undo", () => {
   it("MG-47: so does a stream that republishes into a swapped one meanwhile", async () => {
     await stage.create("SENDER", { republish: { src: "SENDER.>", dest: "FED.>" } });
     await stage.create("QUIET", { republish: { src: "QUIET.rare", dest: "FED.rare" } });
-    await purged(stage, "FED");
+    await stage.create("FAN", { republish: { src: "FAN.>", dest: "fan.>" } });
+    await purged(stage, "FED", { subjects: ["FED.>", "fan.eu.>"] });
+    stage.nc.subscribe("$JS.API.STREAM.DELETE.FED", { callback: () => stage.nc.publish("FAN.us.new", "new") });
     stage.nc.subscribe("$JS.API.STREAM.DELETE.FED", { callback: () => stage.nc.publish("QUIET.busy", "new") });
     stage.nc.subscribe("$JS.API.STREAM.DELETE.FED", { callback: () => stage.nc.publish("SENDER.new", "new") });
     const said = await stage.expect(3, "undo", "FED", "--yes");
     assert.match(said, /warning: what "SENDER" republishes.*WRONG: "FED" lacks .* sequences 1 to 1/s);
-    assert.doesNotMatch(said, /lacks what "QUIET"/);
+    assert.doesNotMatch(said, /lacks what "(?:QUIET|FAN)"|unknown/);
   });
 
   it("MG-47: but not one that republishes only during the hold", async () => {
@@ -380,33 +375,4 @@ describe("room that other streams have reserved", () => {
       );
     });
   }
-});
-
-describe("an append that other streams store too", () => {
-  it("MG-50: is refused if its headers would stop a copy, or if the account has no room for the copies", async () => {
-    const accounts = [{ name: "A", users: [{ user: "a", password: "a" }], jetstream: { max_file: 1_000_000 } }];
-    await using stage = await UndoStage.start({ version: "2.15", accounts, noAuthUser: "a" });
-    await stage.create("S");
-    await createStream(stage.nc, { name: "M", mirror: { name: "S" }, max_msg_size: 10_050 });
-    await createStream(stage.nc, {
-      name: "NONE",
-      mirror: { name: "S", filter_subject: "S.none" },
-      max_msg_size: 10_050,
-    });
-    for (let n = 0; n < 36; n++) await stage.nc.request("S.old", "x".repeat(10_000));
-    await eventually(async () =>
-      assert.equal((await jsRequest<StreamInfo>(stage.nc, "STREAM.INFO.M")).state.messages, 36),
-    );
-    await stage.expect(0, "backup", "S");
-    await purgeStream(stage.nc, "S");
-    const refusal = async (): Promise<string> => (await stage.run("undo", "S", "--append", "--yes")).said;
-    assert.match(await refusal(), /too large for "M"/);
-    const { config } = await jsRequest<StreamInfo>(stage.nc, "STREAM.INFO.M");
-    await jsRequest(stage.nc, "STREAM.UPDATE.M", { ...config, max_msg_size: -1, discard: "new", max_msgs: 71 });
-    assert.match(await refusal(), /"M" gets them too, has no room for them all/);
-    await jsRequest(stage.nc, "STREAM.UPDATE.M", { ...config, max_msg_size: -1 });
-    assert.match(await refusal(), /"M" gets the messages too, and then the account may store/);
-    await purgeStream(stage.nc, "M");
-    await stage.expect(0, "undo", "S", "--append", "--yes");
-  });
 });

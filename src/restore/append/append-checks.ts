@@ -58,6 +58,12 @@ export const receiverRefusal = ({ sequence }: Message, { name }: StreamConfig): 
     "Raise max_msg_size there by 500 bytes. Or a swap brings them back: pass --no-append.",
   );
 
+export const lastValueRefusal = ({ name }: StreamConfig): Refusal =>
+  refusal(
+    `"${name}" gets them too, and keeps one message for each subject, so old ones would replace its live ones`,
+    "A swap brings them back: pass --no-append.",
+  );
+
 export const fullReceiverRefusal = ({ name }: StreamConfig): Refusal =>
   refusal(
     `"${name}" gets them too, has no room for them all, and refuses new messages when it is full`,

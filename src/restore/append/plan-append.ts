@@ -21,6 +21,7 @@ import { fieldOf } from "../publish/acted-upon-headers.ts";
 import {
   appendWarnings,
   fullReceiverRefusal,
+  lastValueRefusal,
   messageChecker,
   receiverRefusal,
   unwantedRefusal,
@@ -41,6 +42,8 @@ export interface PlannedAppend {
   /** Consumers that went with an earlier stream, and are owed all of this one. They need no position. */
   readonly comingBack: readonly ArchivedConsumer[];
   readonly consumers: readonly MergedConsumer[];
+  /** The names of the copies and targets that get none of the messages. */
+  readonly untouched: readonly string[];
   readonly refusals: readonly Refusal[];
   readonly warnings: readonly string[];
   readonly faults: readonly Fault[];
@@ -106,6 +109,7 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
     if (wanting.length === 0) unwanted++;
   });
   if (receivers.refusing) against ??= fullReceiverRefusal(receivers.refusing);
+  if (receivers.overwritten) against ??= lastValueRefusal(receivers.overwritten);
   if (config.retention === "interest" && unwanted > 0) against ??= unwantedRefusal(unwanted);
 
   const outcomes = new Map(given.outcomes.map((one) => [one.name, one]));
@@ -118,6 +122,7 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
   const { count: messages, first: firstSequence, last: lastSequence } = tooMany;
   const notBack = `${consumerNames(staysGone)}: lost with the earlier stream, and only a swap brings that back`;
   const { state } = live.info;
+  const { untouched } = receivers;
   const after = {
     messages: state.messages + sequences.count,
     bytes: state.bytes + bytes - sequences.count * receiptBytes(config.name),
@@ -129,12 +134,13 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
     removed: messages > 0 ? [{ limit: "max_bytes", messages, firstSequence, lastSequence }] : [],
     comingBack,
     consumers,
+    untouched,
     refusals: against ? [against] : roomRefusals(config, bytes, target, receivers),
     faults: given.faults,
     warnings: [
       ...notesWithFaults({ faults: given.faults }),
       ...fullWarnings(config, after, true),
-      ...appendWarnings({ config, copies, hasRollups }),
+      ...appendWarnings({ config, copies: copies.filter((name) => !untouched.includes(name)), hasRollups }),
       ...(staysGone.length > 0 ? [notBack] : []),
     ],
   };

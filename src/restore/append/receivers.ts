@@ -67,6 +67,18 @@ export class Receivers {
     return this.#all.find(lacksRoom)?.info.config;
   }
 
+  /** A stream that keeps only the last message of each subject, where an old one would replace the live one. */
+  get overwritten(): StreamConfig | undefined {
+    const keepsLast = ({ info: { config, state }, messages }: Receiver): boolean =>
+      config.max_msgs_per_subject === 1 && !config.discard_new_per_subject && messages > 0 && state.messages > 0;
+    return this.#all.find(keepsLast)?.info.config;
+  }
+
+  /** The names of those whose filters let no appended message through. */
+  get untouched(): readonly string[] {
+    return this.#all.filter(({ messages }) => messages === 0).map(({ info }) => info.config.name);
+  }
+
   /** By how much each will grow, about. */
   get growth(): readonly { readonly config: StreamConfig; readonly bytes: number }[] {
     return this.#all.map(({ info: { config, state }, bytes }) => ({

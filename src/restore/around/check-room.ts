@@ -93,7 +93,8 @@ export function checkRemoved(before: Room, now: Room, areKeys = false): Partial<
   const limit = (config.discard !== "new" && passed) || (dropsOfSubject && "max_msgs_per_subject");
   // The sequences of a mirror with a filter grow faster than its messages.
   const hasAllSequences = !config.mirror?.filter_subject && !config.mirror?.subject_transforms;
-  const hasRemoved = state.first_seq > was.first_seq || (hasAllSequences && state.messages - was.messages < arrived);
+  const hasRemoved =
+    state.first_seq > was.first_seq || (hasAllSequences ? state.messages - was.messages < arrived : dropsOfSubject);
   if (!limit || was.messages === 0 || arrived <= 0 || !hasRemoved) return {};
   const { name } = config;
   // The workers of a queue remove messages too.

@@ -1,4 +1,6 @@
 import { ignoring } from "../../errors.ts";
+import { SubjectMap, type SubjectRule } from "../../formats/subjects/subject-map.ts";
+import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { lastStoredBy } from "../../jetstream/capture/last-stored-by.ts";
@@ -25,7 +27,8 @@ export async function checkSender(
   const { config } = before;
   const askedAt = clockOf(context).now();
   const info = await api.findStream(config.name).catch(ignoring());
-  if (!info) return { notes: [`it is unknown whether "${config.name}" has republished anything meanwhile`] };
+  const unknown = { notes: [`it is unknown whether "${config.name}" has republished anything meanwhile`] };
+  if (!info) return unknown;
   // By the sender's clock. Servers before 2.10 tell no time.
   const told = Date.parse(String(info.ts));
   const from = (blocked?.from ?? Number.NaN) + told - clockOf(context).now() - marginMs;
@@ -39,10 +42,40 @@ export async function checkSender(
     [after, last] = await Promise.all([storedBy(from), storedBy(until)]).catch(() => [after, last] as const);
   }
   if (last <= after) return {};
-  const next = { seq: after + 1, next_by_subj: republishOf(config).src || ">" };
-  const first = keepsMessages ? await findMessage(api, info, next).catch(() => next) : next;
-  if (first === undefined || first.seq > last) return {};
+  const range = { after, last, subjects: plan.config.subjects ?? [] };
+  const hasSent = keepsMessages ? await hasRepublished(api, info, range).catch(ignoring()) : true;
+  if (!hasSent) return hasSent === undefined ? unknown : {};
   const text = `"${plan.stream}" lacks what "${config.name}" has republished while it was blocked`;
   const hint = `Look for those in "${config.name}", among the sequences ${after + 1} to ${last}. Some of them may have arrived.`;
   return { faults: [{ text, hint }] };
+}
+
+const mostRead = 1_000;
+
+/** Whether one of these messages went to one of `subjects`. Undefined if they are too many to read. */
+async function hasRepublished(
+  api: JetStreamApi,
+  sender: StreamInfo,
+  { after, last, subjects }: { readonly after: number; readonly last: number; readonly subjects: readonly string[] },
+): Promise<boolean | undefined> {
+  const { src, dest = ">" } = republishOf(sender.config);
+  const from = src || ">";
+  for (let [seq, count] = [after + 1, 0]; count < mostRead; count++) {
+    const found = await findMessage(api, sender, { seq, next_by_subj: from });
+    if (found === undefined || found.seq > last) return false;
+    const target = found.subject && renamed({ from, to: dest }, found.subject);
+    if (!target || subjects.some((one) => subjectsOverlap(one, target))) return true;
+    seq = found.seq + 1;
+  }
+  return undefined;
+}
+
+/** Undefined for a function that only the server knows, such as a partition. Pure. */
+function renamed(rule: SubjectRule, subject: string): string | undefined {
+  if (/\{\{(?!\s*wildcard)/i.test(rule.to)) return undefined;
+  try {
+    return new SubjectMap([rule]).rename(subject);
+  } catch {
+    return undefined;
+  }
 }

@@ -58,8 +58,9 @@ export async function checkSurroundings(
     plan,
     info,
     blocked,
+    untouched = [],
     patience,
-  }: Pick<ExecutedRestore, "plan" | "info" | "blocked"> & { readonly patience: CopyPatience },
+  }: Pick<ExecutedRestore, "plan" | "info" | "blocked" | "untouched"> & { readonly patience: CopyPatience },
 ): Promise<Findings> {
   const roomOf = async (other: Room): Promise<Partial<Findings>> => {
     const { name } = other.info.config;
@@ -85,7 +86,7 @@ export async function checkSurroundings(
     before.copies ? {} : { notes: ["it is unknown whether other streams copy from it: they cannot be listed"] },
     await checkCopies(context, api, info, copies, patience),
     checkAccount(before.account, await api.accountInfo().catch(ignoring()), info),
-    ...(await Promise.all(before.rooms.map(roomOf))),
+    ...(await Promise.all(before.rooms.filter((one) => !untouched.includes(one.info.config.name)).map(roomOf))),
   ]);
 }
 

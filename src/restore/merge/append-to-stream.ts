@@ -59,7 +59,16 @@ export async function appendToStream(
     stream,
     status: "restored",
     plan,
-    done: { plan, info, outcome, doubts: [], seconds, refusedSeconds: 0, safetySnapshot: saved.snapshot },
+    done: {
+      plan,
+      info,
+      outcome,
+      doubts: [],
+      seconds,
+      refusedSeconds: 0,
+      safetySnapshot: saved.snapshot,
+      untouched: append.untouched,
+    },
   };
 }
 

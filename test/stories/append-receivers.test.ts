@@ -1,0 +1,51 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import type { StreamInfo } from "../../src/jetstream/api-types.ts";
+import { eventually } from "../support/eventually.ts";
+import { jsRequest } from "../support/js-request.ts";
+import { purged } from "../support/purged-stream.ts";
+import { createStream, purgeStream } from "../support/stream-setup.ts";
+import { UndoStage } from "../support/undo-stage.ts";
+
+describe("an append that other streams store too", () => {
+  it("MG-50: is refused if its headers would stop a copy, or if the account has no room for the copies", async () => {
+    const accounts = [{ name: "A", users: [{ user: "a", password: "a" }], jetstream: { max_file: 1_000_000 } }];
+    await using stage = await UndoStage.start({ version: "2.15", accounts, noAuthUser: "a" });
+    await stage.create("S");
+    await createStream(stage.nc, { name: "M", mirror: { name: "S" }, max_msg_size: 10_050 });
+    await createStream(stage.nc, {
+      name: "NONE",
+      mirror: { name: "S", filter_subject: "S.none" },
+      max_msg_size: 10_050,
+    });
+    for (let n = 0; n < 36; n++) await stage.nc.request("S.old", "x".repeat(10_000));
+    await eventually(async () =>
+      assert.equal((await jsRequest<StreamInfo>(stage.nc, "STREAM.INFO.M")).state.messages, 36),
+    );
+    await stage.expect(0, "backup", "S");
+    await purgeStream(stage.nc, "S");
+    const refusal = async (): Promise<string> => (await stage.run("undo", "S", "--append", "--yes")).said;
+    assert.match(await refusal(), /too large for "M"/);
+    const { config } = await jsRequest<StreamInfo>(stage.nc, "STREAM.INFO.M");
+    await jsRequest(stage.nc, "STREAM.UPDATE.M", { ...config, max_msg_size: -1, discard: "new", max_msgs: 71 });
+    assert.match(await refusal(), /"M" gets them too, has no room for them all/);
+    await jsRequest(stage.nc, "STREAM.UPDATE.M", { ...config, max_msg_size: -1 });
+    assert.match(await refusal(), /"M" gets the messages too, and then the account may store/);
+    await purgeStream(stage.nc, "M");
+    await stage.expect(0, "undo", "S", "--append", "--yes");
+  });
+
+  it("MG-50: is refused if a copy keeps only last values, and is not blamed for a copy that gets none of it", async () => {
+    await using stage = await UndoStage.start({ version: "2.15" });
+    await purged(stage, "S");
+    const copyOf = (filter_subject: string) => ({ mirror: { name: "S", filter_subject }, max_msgs_per_subject: 1 });
+    await createStream(stage.nc, { name: "LAST", ...copyOf("S.old") });
+    await createStream(stage.nc, { name: "BEATS", sources: [{ name: "S", filter_subject: "S.beat" }], max_msgs: 1 });
+    for (const subject of ["S.old", "S.beat"]) await stage.publish(subject, "new", 1);
+    await eventually(async () => assert.equal((await stage.info("LAST")).state.messages, 1));
+    assert.match(await stage.expect(1, "undo", "S", "--append", "--yes"), /"LAST" gets them too, and keeps one/);
+    await jsRequest(stage.nc, "STREAM.DELETE.LAST");
+    stage.nc.subscribe("S.old", { callback: () => stage.nc.publish("S.beat", "new") });
+    assert.doesNotMatch(await stage.expect(0, "undo", "S", "--append", "--yes"), /BEATS/);
+  });
+});
