@@ -1,4 +1,6 @@
-import { dirname, join } from "node:path";
+import { existsSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, dirname, join } from "node:path";
 import { type AgentSettings, loadSettings } from "../../agent/configuration/settings.ts";
 import { identifyConfigured } from "../../agent/configured-site.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
@@ -113,7 +115,9 @@ async function gather(
   });
   const { alarms } = await settle("alarms", async (failure) => {
     const alarms = questions && (failure || !hasAny(given.alarms)) ? await questions.alarms() : given.alarms;
-    return { alarms, text: await tryReceivers(context, settingsOf({ server, place, alarms }, file)) };
+    // An alarm command runs in the file's directory, which may not exist yet.
+    const triedFile = existsSync(dirname(file)) ? file : join(tmpdir(), basename(file));
+    return { alarms, text: await tryReceivers(context, settingsOf({ server, place, alarms }, triedFile)) };
   });
   return { server, place, alarms, ...tried };
 }
