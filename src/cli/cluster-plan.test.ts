@@ -161,7 +161,7 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
         run(...gone, "--ledger", ledger("l6"), "--backups", at("cut")),
       ]);
       assert.equal(wait.code, 0, wait.stdout);
-      assert.match(wait.stdout, /^WAITING {2}Nothing to do but wait\.$/m);
+      assert.match(wait.stdout, /^WAITING {2}Relight can only wait\.$/m);
       // The wait for a slow election can come first.
       assert.match(
         wait.stdout,

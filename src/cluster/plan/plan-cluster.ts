@@ -120,7 +120,7 @@ function summaryOf(outlook: Outlook, steps: readonly PlanStep[]): string {
         ? "1 step, which can be done now."
         : `${steps.length} steps, ${first === 1 ? "the first" : `step ${first}`} can be done now.${rest}`;
     case "wait":
-      return `Nothing to do but wait.${rest}`;
+      return `Relight can only wait.${rest}`;
     case "blocked":
       return `Relight cannot go on without a person.${rest}`;
   }

@@ -109,7 +109,7 @@ function drillAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, no
       since: drills.get(keyOf({ account, stream }))?.lastAt,
       ...causedBy(`the last drill of ${account}/${stream} did not bring everything back`, {
         text: drills.get(keyOf({ account, stream }))?.difference ?? "the restored stream differs from its backup",
-        hint: `See what differs with: ${shellCommand`relight drill restore latest ${account}/${stream}`}`,
+        hint: `A drill that passes ends this alarm. See what differs with: ${shellCommand`relight drill restore latest ${account}/${stream}`}`,
       }),
     }),
   );

@@ -238,7 +238,7 @@ export const restoreJob: JobDocument = {
 };
 
 export const clusterDocument: ClusterDocument = {
-  summary: "Nothing to do but wait.",
+  summary: "Relight can only wait.",
   findings: [
     {
       severity: "wrong",
