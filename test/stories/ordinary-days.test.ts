@@ -13,6 +13,7 @@ import { RawBucket } from "../support/bucket-clients.ts";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { startRelight } from "../support/relight-process.ts";
+import { SharedRepository, withConnection } from "../support/sites.ts";
 import { remembered } from "../support/sketch-situation.ts";
 import { createConsumer, purgeStream } from "../support/stream-setup.ts";
 import { UndoStage } from "../support/undo-stage.ts";
@@ -167,3 +168,15 @@ for (const accident of ["DELETE", "PURGE"]) {
     assert.match(await stage.expect(0, "undo", "S", "--yes"), /50 messages/);
   });
 }
+
+it("on 2.10, a bucket whose keys were all written again is the same one after updates and restarts", async () => {
+  await using shared = await SharedRepository.start();
+  const place = await shared.place("one", "2.10");
+  const config = { name: "KV_beats", subjects: ["$KV.beats.>"], max_msgs_per_subject: 1 };
+  for (const action of ["CREATE", "UPDATE", "UPDATE", "UPDATE"]) {
+    await place.api(`STREAM.${action}.KV_beats`, config);
+    await withConnection(place.url, (nc) => new RawBucket(nc, config.name).put("pod", "alive"));
+    await shared.ends(0, place, "backup");
+    await place.restart();
+  }
+});

@@ -83,10 +83,13 @@ export class ContinuityCheck {
 
   /** After the reading: why the stream is not the stored one; undefined if it can be. */
   verdict(info: StreamInfo): string | undefined {
-    const { created, stream, takenAt } = this.#known;
+    const { created, stream, takenAt, serverTime, state } = this.#known;
     if (this.#tooYoung > this.confirmed) return rewritten(stream, this.#tooYoung);
     // An empty stream has no messages to recognise it by, and nothing to lose.
     if (info.created === created || this.confirmed > 0 || this.#known.live.count === 0) return undefined;
+    // After a restart, servers before 2.14 tell the time of an update. What the backup saw after that is this stream.
+    const told = Date.parse(info.created);
+    if (Date.parse(created) < told && told < Date.parse(serverTime ?? state.last_ts)) return undefined;
     return `it was created again on ${info.created}, and has none of the last messages from ${takenAt}`;
   }
 }
