@@ -1,10 +1,14 @@
 import assert from "node:assert/strict";
+import { cp } from "node:fs/promises";
+import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AgentProcess } from "../support/agent-process.ts";
 import { RawBucket, RawObjectStore } from "../support/bucket-clients.ts";
 import { eventually } from "../support/eventually.ts";
 import { runRelight } from "../support/relight-process.ts";
+import { SharedRepository, withConnection } from "../support/sites.ts";
+import { createStream } from "../support/stream-setup.ts";
 import { UndoStage } from "../support/undo-stage.ts";
 
 const names = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
@@ -144,4 +148,27 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     await stage.expect(0, "backup", "OBJ_named");
     assert.match(await stage.expect(1, "undo", "named"), /has no stream named/);
   });
+});
+
+it("an undo of a bucket that went back brings its later writes and deletions, and keeps the newest", async () => {
+  await using shared = await SharedRepository.start();
+  const place = await shared.place("one");
+  const old = join(shared.directory, "old-disk");
+  const put = (values: Readonly<Record<string, string | undefined>>): Promise<void> =>
+    withConnection(place.url, async (nc) => {
+      const config = { name: "KV_conf", subjects: ["$KV.conf.>"], max_msgs_per_subject: 1, allow_rollup_hdrs: true };
+      await createStream(nc, config);
+      const bucket = new RawBucket(nc, config.name);
+      for (const [key, value] of Object.entries(values)) await (value ? bucket.put(key, value) : bucket.delete(key));
+    });
+  await put({ price: "old", token: "valid", owner: "old" });
+  await place.restart({}, () => cp(place.disk, old, { recursive: true }));
+  await put({ price: "new", token: undefined, owner: "lost", added: "x" });
+  await shared.backUp(place);
+  await place.restart({ emptyDisk: true }, () => cp(old, place.disk, { recursive: true }));
+  await put({ owner: "newest" });
+  await shared.ends(16, place, "backup");
+  await shared.ends(0, place, "undo conf --yes");
+  const values = await withConnection(place.url, (nc) => new RawBucket(nc, "KV_conf").values());
+  assert.deepEqual(values, { price: "new", owner: "newest", added: "x" });
 });

@@ -25,6 +25,8 @@ export interface KeysSituation {
   readonly to: Date | undefined;
   /** The sequences between which keys or objects were deleted by accident. */
   readonly deletions?: readonly { readonly after: number; readonly upTo: number }[] | undefined;
+  /** The backups are of another site, whose later values are no successors of the live ones. */
+  readonly isOfOtherSite?: boolean | undefined;
   readonly selection: KeySelection;
   /** The server's clock, in nanoseconds since 1970. */
   readonly now: bigint;
@@ -70,7 +72,7 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
   for (const key of new Set([...olds.keys(), ...live.newest.keys()])) {
     if (!selection.has(key)) continue;
     const [now, old] = [live.newest.get(key), ifPresent(olds.get(key), situation)];
-    const action = actionFor(old, now, situation);
+    const action = actionFor(old, now, situation, isOutdated(now, olds.get(key)?.entry, situation));
     if (action === undefined) continue;
     if (action === "unchanged" || action === "newer") {
       kept[action]++;
@@ -141,19 +143,28 @@ function ifPresent(old: OldEntry | undefined, { to, live }: KeysSituation): OldE
   return to && end !== undefined && end <= nanosecondsOf(to) && !isStillThere ? undefined : old;
 }
 
+/** Whether a backup has a later revision than the live one, as after a server has returned with an old disk. */
+const isOutdated = (now: BucketEntry | undefined, old: BucketEntry | undefined, situation: KeysSituation): boolean =>
+  !situation.isOfOtherSite &&
+  now !== undefined &&
+  old !== undefined &&
+  now.sequence < old.sequence &&
+  now.time < old.time;
+
 /** Undefined if the key neither had a value nor has one. */
 function actionFor(
   old: OldEntry | undefined,
   now: BucketEntry | undefined,
   situation: KeysSituation,
+  isOutdated: boolean,
 ): PlannedKey["action"] | "unchanged" | "newer" | undefined {
   const { to, live, info } = situation;
   const hasValue = now?.fingerprint !== undefined;
-  if (!old) return hasValue ? (to ? "delete" : "newer") : undefined;
+  if (!old) return hasValue ? (to || isOutdated ? "delete" : "newer") : undefined;
   if (now && now.fingerprint === old.entry.fingerprint) {
     // A purge can take the chunks of an object and leave its description.
     if (live.isWhole(now)) return "unchanged";
-  } else if (now && !to && !isAccident(now, situation)) return "newer";
+  } else if (now && !to && !isOutdated && !isAccident(now, situation)) return "newer";
   else if (hasValue) return "change-back";
   const end = endOfLife(old.entry, info.config.max_age);
   return end !== undefined && end <= situation.now ? "expired" : "bring-back";

@@ -23,6 +23,7 @@ export interface KeysOptions extends Pick<ReadOptions, "select" | "signal" | "on
   readonly keys?: readonly string[] | undefined;
   /** Mass deletions, which are taken back. Any other deletion stays. */
   readonly deletions?: KeysSituation["deletions"];
+  readonly isOfOtherSite?: KeysSituation["isOfOtherSite"];
   /** Plan as if the bucket had no `max_age`. The caller removes it before the writes. */
   readonly liftMaxAge?: boolean | undefined;
 }
@@ -56,6 +57,7 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
     backups: [...sources.keys()],
     to,
     deletions: options.deletions,
+    isOfOtherSite: options.isOfOtherSite,
     selection,
     now: serverNow(info),
     maxPayload: maxPayloadOf(api),

@@ -38,7 +38,8 @@ export async function planBucket(session: Session, bucket: LiveBucket, options: 
     return entry && deletedUpTo ? [{ after: entry.lastSequence, upTo: deletedUpTo }] : [];
   });
   const wanted = { backups: followsOrigin ? [] : backups, to, keys: patterns, select: options.cut?.select, deletions };
-  const keys = await prepareKeys(session.api, stream, { ...wanted, liftMaxAge, signal, onRead });
+  const isOfOtherSite = options.fromSite !== undefined;
+  const keys = await prepareKeys(session.api, stream, { ...wanted, isOfOtherSite, liftMaxAge, signal, onRead });
   const { config, state } = keys.info;
   const action = keys.refusals.length > 0 ? "refuse" : keys.writes.length > 0 ? "merge" : "skip";
   const lifts = liftMaxAge && action === "merge" && Boolean(config.max_age);
