@@ -42,6 +42,7 @@ describe("KY-08: the number of a bucket's keys", () => {
 
   it("is one also if a few keys come between the steps", () => {
     assert.deepEqual(reports([1000, 880, 881, 760, 761, 620, 621, 499]), ["7: 504 since 0"]);
+    assert.deepEqual(reports([300, 250, 260, 210, 220, 170, 180, 130]), ["5: 150 since 0", "7: now 200 since 0"]);
   });
 
   it("does not count a deletion of days ago as the beginning", () => {

@@ -101,7 +101,7 @@ export function nextLevel(last: LastLevel, now: Counted): { level: KeyLevel; del
 /** A few new keys do not end a fall that has taken many, because the application goes on beside the accident. */
 function goesOn({ level: { keys: before, fall }, backup, isReleased }: LastLevel, keys: number): boolean {
   if (!fall || isReleased || msBetween(fall.at, backup.takenAt) >= pauseMs) return false;
-  return keys <= before || (keys - before <= noise * fall.keys && fall.keys - keys >= 2 * noise * fall.keys);
+  return keys <= before || (keys - before <= (fall.keys - before) / 2 && fall.keys - keys >= 2 * noise * fall.keys);
 }
 
 /** The usual level, once the bucket is no longer falling. */
