@@ -196,6 +196,8 @@ export class Backups {
     const kib = groupDigits(Math.round(snapshot.addedBytes / 1024));
     const streams = countText(results.length, "stream");
     if (changed > 0) report("backup", `backed up ${streams}, ${groupDigits(changed)} of them changed: ${kib} KiB`);
+    for (const { code, text, ...stream } of snapshot.unexpected)
+      if (code === "restarted") report("warning", `${keyOf(stream)}: ${text}`, "");
     if (postponed.length > 0)
       report("paused", `left for later, as a restore runs: ${shortNameList(postponed.map(keyOf))}`);
     for (const failure of failures.slice(0, failuresSaid)) report("backup-failed", `not backed up: ${failure}`);
