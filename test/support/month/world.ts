@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -115,9 +115,12 @@ export class World implements AsyncDisposable {
 
   /** Waits for a backup that has begun after this call. */
   async backedUp(): Promise<void> {
-    const count = (): number => this.agent.lines.filter(({ type }) => type === "backup").length;
-    const wanted = count() + 2;
-    await eventually(() => assert.ok(count() >= wanted, "the agent makes no backups"), 100);
+    // The agent logs only the backups that find a change.
+    const snapshots = async (): Promise<readonly string[]> =>
+      (await readdir(join(this.repository, "snapshots"))).filter((name) => /^\d{8}T[\w.]+-\w+$/.test(name));
+    const known = new Set(await snapshots());
+    const countNew = async (): Promise<number> => (await snapshots()).filter((name) => !known.has(name)).length;
+    await eventually(async () => assert.ok((await countNew()) >= 2, "the agent makes no backups"), 100);
   }
 
   /** Stops a server, does something to its disk, and starts it. */
