@@ -98,7 +98,7 @@ describe("the surroundings of an undo", () => {
     assert.match(said, /"ROLLING" has reached max_msgs, and has removed.*"LAST" has reached max_msgs_per_subject/s);
   });
 
-  it("MG-47: so are a queue that has dropped jobs and a subject that refuses messages, but no limit that is far away", async () => {
+  it("MG-47: so is a subject that refuses messages, but no limit that is far away, and a small queue refuses the append", async () => {
     const perSubject = { max_msgs_per_subject: 25, discard: "new", discard_new_per_subject: true };
     await stage.create("PART", { subjects: ["part.>"], ...perSubject });
     await purged(stage, "R3", { republish: { src: ">", dest: "part.>" } });
@@ -107,8 +107,10 @@ describe("the surroundings of an undo", () => {
       await createStream(stage.nc, { name, sources: [{ name: "R3" }], ...config });
     await stage.publish("R3.new", "new", 5);
     await eventually(async () => assert.equal((await stage.info("QUEUE")).state.messages, 5));
+    assert.match(await stage.expect(1, "undo", "R3", "--append", "--yes"), /"QUEUE" gets them too, has no room/);
+    await jsRequest(stage.nc, "STREAM.DELETE.QUEUE");
     const said = await stage.expect(3, "undo", "R3", "--append", "--yes");
-    assert.deepEqual(said.match(/(?<=WRONG: ")\w+/g)?.sort(), ["PART", "QUEUE"]);
+    assert.deepEqual(said.match(/(?<=WRONG: ")\w+/g)?.sort(), ["PART"]);
   });
 
   it("MG-46: a person may cancel an undo that was killed during the hold, or append instead", async () => {
@@ -148,7 +150,7 @@ describe("the surroundings of an undo", () => {
 
   it("MG-47: so does a stream that republishes into a swapped one meanwhile", async () => {
     await stage.create("SENDER", { republish: { src: "SENDER.>", dest: "FED.>" } });
-    await stage.create("QUIET", { republish: { src: "QUIET.rare", dest: "FED.rare" } });
+    await stage.create("QUIET", { retention: "workqueue", republish: { src: "QUIET.rare", dest: "FED.rare" } });
     await stage.create("FAN", { republish: { src: "FAN.>", dest: "fan.>" } });
     await purged(stage, "FED", { subjects: ["FED.>", "fan.eu.>"] });
     stage.nc.subscribe("$JS.API.STREAM.DELETE.FED", { callback: () => stage.nc.publish("FAN.us.new", "new") });
@@ -375,4 +377,11 @@ describe("room that other streams have reserved", () => {
       );
     });
   }
+});
+
+it("MG-47: on 2.10, the plan names a work queue that the swapped stream copies", async () => {
+  await using stage = await UndoStage.start({ version: "2.10" });
+  await stage.create("WQ", { retention: "workqueue" });
+  await purged(stage, "ALL", { sources: [{ name: "WQ" }] });
+  assert.match(await stage.expect(0, "undo", "ALL", "--dry-run"), /warning: "WQ" may keep the jobs/);
 });

@@ -66,7 +66,7 @@ export const lastValueRefusal = ({ name }: StreamConfig): Refusal =>
 
 export const fullReceiverRefusal = ({ name }: StreamConfig): Refusal =>
   refusal(
-    `"${name}" gets them too, has no room for them all, and refuses new messages when it is full`,
+    `"${name}" gets them too, has no room for them all, and refuses or drops live messages when it is full`,
     "Raise its limits. Or a swap brings them back: pass --no-append.",
   );
 

@@ -2,7 +2,7 @@ import type { Message } from "../../formats/message-batches.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { transformsOf } from "../../jetstream/copies/source-positions.ts";
-import { limitOf, overheadBytes } from "../../jetstream/limit-of.ts";
+import { limitOf, overheadBytes, removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { republishOf } from "../../jetstream/republish-of.ts";
 import { receivingStreams, republishTargets } from "../plan/receiving-streams.ts";
 
@@ -58,10 +58,10 @@ export class Receivers {
     return tooSmall;
   }
 
-  /** A stream that would refuse some of them, and then the live messages. A queue's workers may be too slow. */
+  /** A stream that would refuse live messages for lack of room, or a queue that would drop them. Its workers may be too slow. */
   get refusing(): StreamConfig | undefined {
     const lacksRoom = ({ info: { config, state }, messages, bytes }: Receiver): boolean =>
-      config.discard === "new" &&
+      (config.discard === "new" || removesAcknowledged(config)) &&
       messages > 0 &&
       (state.messages + messages > limitOf(config.max_msgs) || state.bytes + bytes > limitOf(config.max_bytes));
     return this.#all.find(lacksRoom)?.info.config;

@@ -95,7 +95,7 @@ export function checkRemoved(before: Room, now: Room, areKeys = false): Partial<
   const hasAllSequences = !config.mirror?.filter_subject && !config.mirror?.subject_transforms;
   const hasRemoved =
     state.first_seq > was.first_seq || (hasAllSequences ? state.messages - was.messages < arrived : dropsOfSubject);
-  if (!limit || was.messages === 0 || arrived <= 0 || !hasRemoved) return {};
+  if (!limit || arrived <= 0 || !hasRemoved) return {};
   const { name } = config;
   // The workers of a queue remove messages too.
   const text = removesAcknowledged(config)

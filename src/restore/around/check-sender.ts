@@ -1,7 +1,7 @@
 import { ignoring } from "../../errors.ts";
 import { SubjectMap, type SubjectRule } from "../../formats/subjects/subject-map.ts";
-import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
-import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { SubjectPattern, subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { lastStoredBy } from "../../jetstream/capture/last-stored-by.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
@@ -36,14 +36,17 @@ export async function checkSender(
   if (Date.parse(info.state.last_ts) < from) return {};
   let [after, last] = [before.state.last_seq, info.state.last_seq];
   // Only a stream that keeps its messages shows when they came, and which of them were republished.
-  const keepsMessages = !removesAcknowledged(config) && info.state.first_seq <= after + 1;
+  const { first_seq, num_deleted } = info.state;
+  const keepsMessages = first_seq <= after + 1 && !(removesAcknowledged(config) && num_deleted);
   if (keepsMessages && from < until) {
     const storedBy = (ms: number): Promise<number> => lastStoredBy(api, info, ms);
     [after, last] = await Promise.all([storedBy(from), storedBy(until)]).catch(() => [after, last] as const);
   }
   if (last <= after) return {};
   const range = { after, last, subjects: plan.config.subjects ?? [] };
-  const hasSent = keepsMessages ? await hasRepublished(api, info, range).catch(ignoring()) : true;
+  const hasSent = keepsMessages
+    ? await hasRepublished(api, info, range).catch(ignoring())
+    : sendsAll(config, range.subjects) || undefined;
   if (!hasSent) return hasSent === undefined ? unknown : {};
   const text = `"${plan.stream}" lacks what "${config.name}" has republished while it was blocked`;
   const hint = `Look for those in "${config.name}", among the sequences ${after + 1} to ${last}. Some of them may have arrived.`;
@@ -68,6 +71,15 @@ async function hasRepublished(
     seq = found.seq + 1;
   }
   return undefined;
+}
+
+/** Whether every message of a stream is republished to one of `subjects`. Pure. */
+function sendsAll(sender: StreamConfig, subjects: readonly string[]): boolean {
+  const { src, dest = ">" } = republishOf(sender);
+  return (sender.subjects ?? [">"]).every((own) => {
+    const target = renamed({ from: src || ">", to: dest }, own);
+    return target !== undefined && subjects.some((one) => new SubjectPattern(one).covers(target));
+  });
 }
 
 /** Undefined for a function that only the server knows, such as a partition. Pure. */

@@ -21,7 +21,7 @@ import { controllerWarnings } from "../plan/controller-warnings.ts";
 import type { Elsewhere } from "../plan/elsewhere.ts";
 import { fullWarnings } from "../plan/full-stream.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
-import { republishedWarnings } from "../plan/receiving-streams.ts";
+import { queueOriginWarnings, republishedWarnings } from "../plan/receiving-streams.ts";
 import type { MergePlan, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { asTight, sizeOf } from "../plan/share-quota.ts";
 import { consumersInUse, workerWarnings } from "../plan/workers-in-use.ts";
@@ -191,6 +191,9 @@ async function planOnce(
     ),
     ...(work === "swap" && live ? controllerWarnings(session.api) : []),
     ...(work === "swap" && live ? republishedWarnings(live.info, target.streams) : []),
+    ...(work === "swap" && live && !versionRules(target.version).copiesByDurable
+      ? queueOriginWarnings(own, target.streams)
+      : []),
     ...steps.warnings,
     ...plan.warnings,
   ];

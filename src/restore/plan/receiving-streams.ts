@@ -31,3 +31,12 @@ export const republishedWarnings = (stream: StreamInfo, streams: readonly Stream
     ({ config }) =>
       `what "${config.name}" republishes during the swap is not stored here; stop its publishers, or append`,
   );
+
+/** For a swap before nats-server 2.14. The old stream's consumer stays at its origin for a while, and acknowledges nothing. Pure. */
+export const queueOriginWarnings = (config: StreamConfig, streams: readonly StreamInfo[]): readonly string[] =>
+  streams
+    .filter((one) => originNames(config).includes(one.config.name) && one.config.retention === "workqueue")
+    .map(
+      ({ config: { name } }) =>
+        `"${name}" may keep the jobs that are copied in the first 10 s after the swap, and fill up; stop its publishers for that time`,
+    );
