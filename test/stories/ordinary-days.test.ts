@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdir, readdir, rename, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { changeLedgerFile, readLedgerFile } from "../../src/cluster/ledger/ledger-file.ts";
@@ -179,4 +179,22 @@ it("on 2.10, a bucket whose keys were all written again is the same one after up
     await shared.ends(0, place, "backup");
     await place.restart();
   }
+});
+
+it("verify names no snapshot that needs only whole segments of a damaged pack", async () => {
+  await using stage = await UndoStage.start({ version: "2.15" });
+  for (const name of ["BIG", "TMP"]) await stage.create(name);
+  await stage.nc.request("BIG.a", Array.from({ length: 500 }, () => crypto.randomUUID()).join(""));
+  await stage.publish("TMP.a", "small", 2);
+  const damaged = /Snapshot (\S+):/.exec(await stage.expect(0, "backup"))?.[1];
+  const packs = (await readdir(stage.path("repository/packs"))).map((name) => stage.path(`repository/packs/${name}`));
+  for (const path of packs) {
+    const bytes = await readFile(path);
+    if (bytes.length > 8_000) await rm(path).then(() => writeFile(path, bytes.fill("damage", 4_000, 4_006)));
+  }
+  await stage.expect(13, "verify", "--read-data");
+  await stage.expect(0, "backup", "--exclude", "TMP");
+  assert.equal(/relight forget (.*?)(?: -r .*)?$/m.exec(await stage.expect(13, "verify"))?.[1], damaged);
+  await stage.expect(0, "forget", damaged ?? "");
+  assert.doesNotMatch((await stage.run("status")).said, /damaged/);
 });

@@ -3,8 +3,9 @@ import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Damage } from "../../repository/verify/findings.ts";
 import type { VerifiedRepository } from "../../repository/verify/verification-reports.ts";
 
-const needs = ({ record, packs }: StreamEntry, { object }: Damage): boolean =>
-  [record.pack, ...packs].some((pack) => object === `packs/${pack}`);
+/** Other streams may have whole segments in a damaged pack. */
+const needs = (entry: StreamEntry, { object, streams }: Damage): boolean =>
+  streams.includes(keyOf(entry)) && [entry.record.pack, ...entry.packs].some((pack) => object === `packs/${pack}`);
 
 /** A verification without the damage that only forgotten snapshots had. `last`: each stream's last backup. Pure. */
 export function withoutForgotten(

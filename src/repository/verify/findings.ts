@@ -1,6 +1,7 @@
 import { asRelightError, type ErrorCode, isRelightError } from "../../errors.ts";
 import { countText } from "../../text/text.ts";
-import type { Catalogue } from "../snapshots/catalogue.ts";
+import type { PiecePlace } from "../packs/pack-writer.ts";
+import type { Repository } from "../repository.ts";
 import { isRefusal } from "../store/store.ts";
 
 interface Users {
@@ -45,6 +46,8 @@ export function findingsText(found: {
 export interface Finding extends Omit<Damage, keyof Users> {
   /** Set if the object is unavailable, and not damaged. */
   readonly hint?: string;
+  /** Set if only some segments of a pack are damaged: where they begin. */
+  readonly offsets?: ReadonlySet<number>;
 }
 
 /** Says what an error means for the object that was read. Throws WRONG_KEY. */
@@ -58,7 +61,7 @@ export function toFinding(error: unknown, object: string): Finding {
 
 /** Tells damage from unavailable objects, and adds the streams and snapshots that need them. */
 export async function sortFindings(
-  catalogue: Pick<Catalogue, "snapshots" | "readSnapshot">,
+  catalogue: Pick<Repository, "snapshots" | "readSnapshot" | "readRecord">,
   findings: readonly Finding[],
 ): Promise<{ readonly damages: readonly Damage[]; readonly unavailable: readonly Unavailable[] }> {
   // A lifecycle rule or a missing permission hits thousands of objects at once.
@@ -66,12 +69,25 @@ export async function sortFindings(
     ...Map.groupBy(findings, ({ hint, code, object }) => (hint === undefined ? object : code)).values(),
   ].map((members) => ({ members, streams: new Set<string>(), snapshots: new Set<string>() }));
   const groupOf = new Map(groups.flatMap((group) => group.members.map(({ object }) => [object, group] as const)));
+  const known = new Map<string, boolean>();
+  /** A pack has the segments of many streams. A record that cannot be read may need any of them. */
+  const needs = async (place: PiecePlace, pack: string, offsets: ReadonlySet<number>): Promise<boolean> => {
+    const key = `${place.pack} ${place.offset} ${pack}`;
+    if (known.has(key)) return known.get(key) === true;
+    const record = await catalogue.readRecord(place).catch(() => undefined);
+    let isNeeded = record?.segments.some((one) => one.pack === pack && offsets.has(one.offset)) ?? true;
+    for (const earlier of record?.before ?? []) isNeeded ||= await needs(earlier.record, pack, offsets);
+    known.set(key, isNeeded);
+    return isNeeded;
+  };
   for (const name of groups.length === 0 ? [] : await catalogue.snapshots()) {
     const snapshot = await catalogue.readSnapshot(name).catch(() => undefined);
     groupOf.get(`sites/${snapshot?.siteRecord}`)?.snapshots.add(name.id);
     for (const { account, stream, record, packs } of snapshot?.streams ?? []) {
       for (const pack of [record.pack, ...packs]) {
         const group = groupOf.get(`packs/${pack}`);
+        const offsets = group?.members[0]?.offsets;
+        if (offsets && !(await needs(record, pack, offsets))) continue;
         group?.streams.add(`${account}/${stream}`);
         group?.snapshots.add(name.id);
       }

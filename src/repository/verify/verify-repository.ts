@@ -112,7 +112,9 @@ export async function verifyRepository(
         }
       } catch (error) {
         signal?.throwIfAborted();
-        report(toFinding(error, object));
+        const finding = toFinding(error, object);
+        const offsets = finding.hint === undefined ? await damagedOffsets(repository, inPack.values(), reader) : [];
+        report(offsets.length > 0 ? { ...finding, offsets: new Set(offsets) } : finding);
       }
     }
   }
@@ -198,6 +200,18 @@ function checkSegment(repository: Repository, segment: Segment, content: Uint8Ar
   const messages = reader.read(content, () => {});
   if (messages === segment.messages && repository.hash.ofSegment(content) === segment.name) return messages;
   throw new TypeError(`messages ${segment.first} to ${segment.last} are not what was stored`);
+}
+
+/** Where those segments of a pack begin that are not what was stored. */
+async function damagedOffsets(repository: Repository, segments: Iterable<Segment>, reader: SegmentReader) {
+  const offsets: number[] = [];
+  for (const segment of segments) {
+    const checking = repository
+      .readPiece(segment)
+      .then((content) => checkSegment(repository, segment, content, reader));
+    await checking.catch(() => offsets.push(segment.offset));
+  }
+  return offsets;
 }
 
 /** A report lists at most this many damaged objects. */
