@@ -44,6 +44,14 @@ describe("the surroundings of an undo", () => {
     });
   }
 
+  it("MG-45: the plan names a consumer that the stream's limits do not let it keep", async () => {
+    await purged(stage, "BRIEF", { consumer_limits: { inactive_threshold: 50e9 } });
+    await createConsumer(stage.nc, "BRIEF", { durable_name: "work" });
+    await using _worker = new Fetcher(stage.nc, "BRIEF", "work");
+    const warning = /the server may delete consumer "work" before a worker is back; raise/;
+    await eventually(async () => assert.match(await stage.expect(0, "undo", "BRIEF", "--dry-run"), warning));
+  });
+
   it("MG-45: a worker that starts during the hold is held too", async () => {
     await using own = await UndoStage.start({ version: "2.15" });
     await purged(own, "S");

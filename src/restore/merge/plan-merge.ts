@@ -183,7 +183,7 @@ async function planOnce(
   const killed = options.elsewhere?.wasTakenAway(stream) ? undefined : unfinished;
   const warnings = [
     ...mergeWarnings({ merge, live, config, unfinished: killed, version: target.version }),
-    ...(work === "swap" ? await workerWarnings(session.api, stream, live?.reported ?? []) : []),
+    ...(work === "swap" ? await workerWarnings(session.api, live?.info.config ?? own, live?.reported ?? []) : []),
     ...fullWarnings(
       plan.config,
       { messages: facts.messages, bytes: sizeOf(facts) },

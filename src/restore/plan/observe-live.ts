@@ -21,7 +21,7 @@ export async function withLiveContent(
   const listed = existing.state.consumer_count > 0 ? await api.consumers(name).catch(unlessCancelled) : undefined;
   const consumers = listed?.consumers ?? [];
   const workers = [
-    ...(await workerWarnings(api, name, consumers)),
+    ...(await workerWarnings(api, existing.config, consumers)),
     ...controllerWarnings(api),
     ...roomWarnings(api, existing, prepared.facts),
   ];

@@ -1,8 +1,9 @@
 import { isRelightError } from "../../errors.ts";
-import type { ConsumerInfo } from "../../jetstream/api-types.ts";
+import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
-import { isHeld } from "../../jetstream/held-consumer.ts";
+import { isHeld, withoutHold } from "../../jetstream/held-consumer.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { timings } from "../../jetstream/timings.ts";
 import { currentDate } from "../../system/context.ts";
 import { consumerNames } from "./consumer-names.ts";
 import { isOrdered } from "./plan-consumers.ts";
@@ -35,15 +36,33 @@ export const withWorkers = (consumers: readonly ConsumerInfo[], now: number): st
 export const withWaitingPulls = (consumers: readonly ConsumerInfo[]): string[] =>
   consumersInUse(consumers, 0).flatMap(({ name, num_waiting }) => (num_waiting > 0 ? name : []));
 
+/** A consumer with a shorter `inactive_threshold` could expire before its worker has pulled again. */
+const safeThresholdNs = timings.workersReturn.withinMs * 1e6;
+
+/** Whether the server would delete it sooner than a worker may need to return. Pure. */
+export function isShortLived({ config }: ConsumerInfo): boolean {
+  const threshold = Number(withoutHold(config).inactive_threshold ?? 0);
+  return threshold > 0 && threshold < safeThresholdNs && !config.deliver_subject;
+}
+
+/** The longest `inactive_threshold` that a stream allows its consumers, in ns. Pure. */
+export const thresholdLimit = ({ consumer_limits: limits }: StreamConfig): number =>
+  (limits as { readonly inactive_threshold?: number } | undefined)?.inactive_threshold || Number.POSITIVE_INFINITY;
+
+/** Whether a swap can keep it from expiring until its worker is back. Pure. */
+export const canBeKept = (consumer: ConsumerInfo, stream: StreamConfig): boolean =>
+  thresholdLimit(stream) >= safeThresholdNs || !isShortLived(consumer);
+
 /** Without the permission, a server behind a leaf connection says nothing. */
 const answerMs = 2_000;
 
 /** Names the consumers with workers, and says what a swap means for those. It changes nothing. */
 export async function workerWarnings(
   api: JetStreamApi,
-  stream: string,
+  config: StreamConfig,
   consumers: readonly ConsumerInfo[],
 ): Promise<string[]> {
+  const stream = config.name;
   const names = withWorkers(consumers, currentDate().getTime());
   if (names.length === 0) return [];
   const whose = `the workers of ${consumerNames(names.map((name) => ({ name })))}`;
@@ -55,7 +74,14 @@ export async function workerWarnings(
       () => true,
       (error: unknown) => isRelightError(error, "API_ERROR"),
     ));
-  return mayUpdate
-    ? [`${whose} pause for up to a minute; some clients end instead, such as Rust's and .NET's, and need a restart`]
-    : [`${whose} may stop until they are restarted, because this user may not update consumers`];
+  const expiring = consumersInUse(consumers, currentDate().getTime()).filter((one) => !canBeKept(one, config));
+  const limit = "raise the inactive_threshold of the stream's consumer_limits to 1 min first";
+  return [
+    mayUpdate
+      ? `${whose} pause for up to a minute; some clients end instead, such as Rust's and .NET's, and need a restart`
+      : `${whose} may stop until they are restarted, because this user may not update consumers`,
+    ...(expiring.length > 0
+      ? [`the server may delete ${consumerNames(expiring)} before a worker is back; ${limit}`]
+      : []),
+  ];
 }

@@ -14,21 +14,20 @@ import { spanText } from "../../time/duration.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
 import type { Fault, Findings } from "../plan/fault.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
-import { consumersInUse, isListening, withWorkers } from "../plan/workers-in-use.ts";
+import {
+  canBeKept,
+  consumersInUse,
+  isListening,
+  isShortLived,
+  thresholdLimit,
+  withWorkers,
+} from "../plan/workers-in-use.ts";
 import { keptMs } from "./keep-at-origins.ts";
 
 const atOnce = 16;
 const mostRounds = 3;
 /** A hold that takes longer than this is announced. */
 const quickly: Patience = { withinMs: 1_000, everyMs: 50 };
-/** A consumer with a shorter `inactive_threshold` could expire before its worker has pulled again. */
-const safeThresholdNs = timings.workersReturn.withinMs * 1e6;
-
-/** Whether the server would delete it sooner than a worker may need to return. Pure. */
-function isShortLived({ config }: ConsumerInfo): boolean {
-  const threshold = Number(withoutHold(config).inactive_threshold ?? 0);
-  return threshold > 0 && threshold < safeThresholdNs && !config.deliver_subject;
-}
 
 async function update(api: JetStreamApi, { stream_name, name }: ConsumerInfo, config: ConsumerConfig): Promise<void> {
   const action = isAtLeast(api.serverVersion, 2, 10) ? "update" : undefined;
@@ -47,7 +46,7 @@ export class Workers {
   readonly #used = new Set<string>();
   #mayBeHeld = false;
   readonly #faults: Fault[] = [];
-  /** The deliveries of each consumer when it was released. */
+  /** The deliveries of each consumer when it was released, or at the first look after that. */
   #released = new Map<string, number>();
 
   constructor(context: EventContext<StreamRestoreEvent>, api: JetStreamApi, stream: string) {
@@ -73,16 +72,13 @@ export class Workers {
     return tried.size > 0;
   }
 
-  async #holdMore(context: Context, patience: Patience, { consumer_limits: limits }: StreamConfig, tried: Set<string>) {
+  async #holdMore(context: Context, patience: Patience, config: StreamConfig, tried: Set<string>) {
     const api = this.#api;
     const all = await this.#list();
     const now = clockOf(this.#context).now();
     for (const name of withWorkers(all, now)) this.#used.add(name);
-    const limitNs = (limits as { readonly inactive_threshold?: number } | undefined)?.inactive_threshold;
-    const keptNs = Math.min(keptMs * 1e6, limitNs || Number.POSITIVE_INFINITY);
-    const inUse = consumersInUse(all, now).filter(
-      (one) => !tried.has(one.name) && (keptNs >= safeThresholdNs || !isShortLived(one)),
-    );
+    const keptNs = Math.min(keptMs * 1e6, thresholdLimit(config));
+    const inUse = consumersInUse(all, now).filter((one) => !tried.has(one.name) && canBeKept(one, config));
     if (inUse.length === 0) return false;
     for (const { name } of inUse) tried.add(name);
     this.#mayBeHeld = true;
@@ -144,7 +140,8 @@ export class Workers {
       for (const one of listed?.consumers ?? []) {
         if (!away.has(one.name)) continue;
         away.set(one.name, one);
-        const before = this.#released.get(one.name) ?? Number.POSITIVE_INFINITY;
+        const before = this.#released.get(one.name) ?? one.delivered.consumer_seq;
+        this.#released.set(one.name, before);
         if (!isListening(one) && one.delivered.consumer_seq <= before) continue;
         away.delete(one.name);
         if (isKept(one.config)) await this.#setBack(one, withoutHold(one.config)).catch(ignoring());
