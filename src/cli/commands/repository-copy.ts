@@ -49,6 +49,8 @@ export function registerCopy(parent: Command): void {
       call: async ({ signal, onEvent, showProgress }) => {
         const { copySite, otherNameText } = await import("../../maintenance/copy/copy-sites.ts");
         const [{ sites }, target] = [await openSites(flags), await openTarget(flags)];
+        if (target.config.encryption === "none" && sites[0]?.config.encryption !== "none")
+          warnOnce(`${target.store.address} is not encrypted, so the copies are stored in clear`);
         const progress = showProgress();
         const copies = await Array.fromAsync(sites, (source) =>
           copySite(source, target, {
