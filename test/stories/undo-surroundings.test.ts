@@ -169,6 +169,15 @@ describe("the surroundings of an undo", () => {
     assert.doesNotMatch(said, /lacks what "(?:QUIET|FAN)"|unknown/);
   });
 
+  it("MG-47: also if that one has overwritten those messages since", async () => {
+    await stage.create("VALUES", { max_msgs_per_subject: 1, republish: { src: "VALUES.>", dest: "AUDIT.>" } });
+    await purged(stage, "AUDIT");
+    await stage.publish("VALUES.static", "old", 1);
+    const writing = setInterval(() => stage.nc.publish("VALUES.hot", "new"), 5);
+    const said = await stage.expect(3, "undo", "AUDIT", "--yes").finally(() => clearInterval(writing));
+    assert.match(said, /WRONG: "AUDIT" lacks what "VALUES"/);
+  });
+
   it("MG-47: but not one that republishes only during the hold", async () => {
     await stage.create("EARLY", { republish: { src: "EARLY.>", dest: "HELD.>" } });
     await purged(stage, "HELD");

@@ -5,7 +5,6 @@ import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { lastStoredBy } from "../../jetstream/capture/last-stored-by.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
-import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { republishOf } from "../../jetstream/republish-of.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
@@ -34,43 +33,51 @@ export async function checkSender(
   const from = (blocked?.from ?? Number.NaN) + told - clockOf(context).now() - marginMs;
   const until = (blocked?.until ?? Number.NaN) + told - askedAt + marginMs;
   if (Date.parse(info.state.last_ts) < from) return {};
-  let [after, last] = [before.state.last_seq, info.state.last_seq];
-  // Only a stream that keeps its messages shows when they came, and which of them were republished.
-  const { first_seq, num_deleted } = info.state;
-  const keepsMessages = first_seq <= after + 1 && !(removesAcknowledged(config) && num_deleted);
-  if (keepsMessages && from < until) {
-    const storedBy = (ms: number): Promise<number> => lastStoredBy(api, info, ms);
-    [after, last] = await Promise.all([storedBy(from), storedBy(until)]).catch(() => [after, last] as const);
-  }
-  if (last <= after) return {};
-  const range = { after, last, subjects: plan.config.subjects ?? [] };
-  const hasSent = keepsMessages
-    ? await hasRepublished(api, info, range).catch(ignoring())
-    : sendsAll(config, range.subjects) || undefined;
+  const whole = { after: before.state.last_seq, last: info.state.last_seq };
+  const range = from < until ? await narrowed(api, info, whole, { from, until }).catch(() => whole) : whole;
+  const { after, last } = range;
+  const hasSent = await hasRepublished(api, info, range, plan.config.subjects ?? []).catch(ignoring());
   if (!hasSent) return hasSent === undefined ? unknown : {};
   const text = `"${plan.stream}" lacks what "${config.name}" has republished while it was blocked`;
   const hint = `Look for those in "${config.name}", among the sequences ${after + 1} to ${last}. Some of them may have arrived.`;
   return { faults: [{ text, hint }] };
 }
 
+interface Range {
+  readonly after: number;
+  readonly last: number;
+}
+
+/** Leaves out the sequences that are known to be from before or after a time. Throws what reading throws. */
+async function narrowed(api: JetStreamApi, info: StreamInfo, whole: Range, time: { from: number; until: number }) {
+  const after = Math.max(whole.after, await lastStoredBy(api, info, time.from));
+  const seq = Math.max(after, await lastStoredBy(api, info, time.until)) + 1;
+  const later = await findMessage(api, info, { seq, next_by_subj: ">" });
+  return { after, last: later ? Math.min(whole.last, later.seq - 1) : whole.last };
+}
+
 const mostRead = 1_000;
 
-/** Whether one of these messages went to one of `subjects`. Undefined if they are too many to read. */
+/** Whether one of these messages went to one of `subjects`. Undefined if some are gone, or they are too many to read. */
 async function hasRepublished(
   api: JetStreamApi,
   sender: StreamInfo,
-  { after, last, subjects }: { readonly after: number; readonly last: number; readonly subjects: readonly string[] },
+  { after, last }: Range,
+  subjects: readonly string[],
 ): Promise<boolean | undefined> {
+  if (last <= after) return false;
+  if (sendsAll(sender.config, subjects)) return true;
   const { src, dest = ">" } = republishOf(sender.config);
-  const from = src || ">";
-  for (let [seq, count] = [after + 1, 0]; count < mostRead; count++) {
-    const found = await findMessage(api, sender, { seq, next_by_subj: from });
-    if (found === undefined || found.seq > last) return false;
-    const target = found.subject && renamed({ from, to: dest }, found.subject);
-    if (!target || subjects.some((one) => subjectsOverlap(one, target))) return true;
+  const source = new SubjectPattern(src || ">");
+  let count = 0;
+  for (let seq = after + 1; seq <= last && count < mostRead; count++) {
+    const found = await findMessage(api, sender, { seq, next_by_subj: ">" });
+    if (found?.subject === undefined || found.seq > last) break;
+    const target = renamed({ from: source.text, to: dest }, found.subject);
+    if (source.covers(found.subject) && (!target || subjects.some((one) => subjectsOverlap(one, target)))) return true;
     seq = found.seq + 1;
   }
-  return undefined;
+  return count === last - after ? false : undefined;
 }
 
 /** Whether every message of a stream is republished to one of `subjects`. Pure. */
