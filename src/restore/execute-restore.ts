@@ -142,9 +142,10 @@ async function publish(session: Session, prepared: PreparedRestore, options: Exe
 }
 
 /** Adds notes about consumers that the server will delete if no client uses them. */
-function withDeletions(found: ReadBack, { facts }: PreparedRestore, since: number): ReadBack {
+function withDeletions(found: ReadBack, { facts, live }: PreparedRestore, since: number): ReadBack {
   const { outcome } = found;
-  const there = facts.consumers.filter(({ name }) =>
+  const idle = facts.consumers.filter(({ name }) => !live.inUse?.includes(name));
+  const there = idle.filter(({ name }) =>
     outcome.consumers.some((one) => one.name === name && one.outcome !== "missing" && one.outcome !== "no-state"),
   );
   return { ...found, outcome: { ...outcome, notes: [...outcome.notes, ...deletionNotes(there, since)] } };

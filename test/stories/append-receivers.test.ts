@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { StreamInfo } from "../../src/jetstream/api-types.ts";
+import { Fetcher } from "../support/bystanders/fetcher.ts";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { purged } from "../support/purged-stream.ts";
-import { createStream, purgeStream } from "../support/stream-setup.ts";
+import { createConsumer, createStream, purgeStream } from "../support/stream-setup.ts";
 import { UndoStage } from "../support/undo-stage.ts";
 
 describe("an append that other streams store too", () => {
@@ -48,4 +49,22 @@ describe("an append that other streams store too", () => {
     stage.nc.subscribe("S.old", { callback: () => stage.nc.publish("S.beat", "new") });
     assert.doesNotMatch(await stage.expect(0, "undo", "S", "--append", "--yes"), /BEATS/);
   });
+});
+
+it("MG-50: a second undo after an append does not repeat the live jobs that were done", async () => {
+  await using stage = await UndoStage.start({ version: "2.15" });
+  const fill = async (text: string): Promise<void> => {
+    await stage.create("JOBS", { retention: "workqueue", max_msgs: 1_000 });
+    await createConsumer(stage.nc, "JOBS", { durable_name: "work", ack_policy: "explicit" });
+    await stage.publish("JOBS.a", text, 6);
+  };
+  await fill("old");
+  await stage.expect(0, "backup");
+  await jsRequest(stage.nc, "STREAM.DELETE.JOBS");
+  await fill("live");
+  await stage.expect(0, "undo", "JOBS", "--yes");
+  await using _worker = new Fetcher(stage.nc, "JOBS", "work");
+  await eventually(async () => assert.equal((await stage.info("JOBS")).state.messages, 0));
+  assert.match((await stage.run("undo", "JOBS", "--yes")).said, /nothing comes back/);
+  assert.equal((await stage.info("JOBS")).state.last_seq, 12);
 });

@@ -263,12 +263,14 @@ describe("the surroundings of an undo", () => {
     for (const [name, history, warning] of cases) {
       const bucket = await RawBucket.create(stage.nc, name, { max_msgs_per_subject: history });
       await bucket.putAll(all("good"));
+      await sleep(5);
+      await bucket.put("other", "good");
       await stage.expect(0, "backup", bucket.stream);
       await sleep(5);
       for (const key of keys) await bucket.put(key, "tombstone").then(() => bucket.delete(key));
       const said = await stage.expect(0, "undo", bucket.stream, "--dry-run");
       await stage.run("undo", bucket.stream, "--yes", "--to", warning.exec(said)?.[1] ?? assert.fail(said));
-      assert.deepEqual(await bucket.values(), all("good"));
+      assert.deepEqual(await bucket.values(), { ...all("good"), other: "good" });
     }
   });
 });

@@ -31,18 +31,24 @@ export function deletionDoubts(
     ({ marker, value, after }) => value.sequence > after && marker.time - value.time < justBeforeNs,
   );
   const earliest = lastWords.reduce((least, { value }) => Math.min(least, msOf(value)), Number.POSITIVE_INFINITY);
-  const backedUp = stale.reduce((newest, { value }) => Math.max(newest, msOf(value)), 0);
+  // The moment must not lie before a write of any other key that the backup has.
+  const known = places.flatMap(({ newest }) => [...newest.values()].filter(({ sequence }) => sequence < first));
+  const backedUp = [...known, ...stale.map(({ value }) => value)].reduce(
+    (newest, one) => Math.max(newest, msOf(one)),
+    0,
+  );
+  const others = ` and --key for those, or it takes back the later writes of all other ${word}s too`;
   const warnings: string[] = [];
   if (stale.length > 0) {
     warnings.push(
       `${countText(stale.length, word)} may get too old a value: ${countText(unseen.count, "later write")} before the deletion ${unseen.count === 1 ? "is" : "are"} in no backup; ` +
-        `for all as they were at one moment, pass --to ${new Date(backedUp + 1).toISOString()}`,
+        `for all as they were at one moment, pass --to ${new Date(backedUp + 1).toISOString()}${others}`,
     );
   }
   if (lastWords.length > 0) {
     warnings.push(
       `${countText(lastWords.length, word)} will get a value from just before the deletion, which the accident itself may have written; ` +
-        `for all as they were before that, pass --to ${new Date(earliest - 1).toISOString()}`,
+        `for all as they were before that, pass --to ${new Date(earliest - 1).toISOString()}${others}`,
     );
   }
   return warnings;

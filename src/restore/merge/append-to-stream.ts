@@ -1,6 +1,7 @@
-import { isRelightError, RelightError } from "../../errors.ts";
+import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { holdSnapshot } from "../../repository/retention/holds.ts";
 import { clockOf } from "../../system/context.ts";
 import { appendMessages } from "../append/append-messages.ts";
@@ -11,7 +12,7 @@ import { joinFindings } from "../plan/fault.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import type { RestoreJob } from "../restore-job.ts";
 import type { StreamRestoreResult } from "../restore-result.ts";
-import { takeSafetySnapshot } from "../safety/safety-snapshot.ts";
+import { backUpRestored, takeSafetySnapshot } from "../safety/safety-snapshot.ts";
 import { proveRoom } from "../swap/prove-room.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import { withdrawSwap } from "../swap/withdraw-swap.ts";
@@ -53,6 +54,7 @@ export async function appendToStream(
     throw new RelightError(error.code, message, { context: error.context });
   });
   const own = { notes: [...notes, ...(await shared.record(info))], faults: append.faults };
+  if (saved.snapshot) own.notes.push(...(await backUpAfterAppend(job, info)));
   const outcome = { mismatches: [], consumers: [], arrived: 0, ...joinFindings([released, saved, own]) };
   const seconds = (clock.now() - started) / 1000;
   return {
@@ -86,4 +88,15 @@ async function saveBeforeAppend(
     if (!isRelightError(error, "STORE_DENIED", "FILE_SYSTEM")) throw error;
     return { notes: [`the live stream was not backed up first: ${error.message}`] };
   }
+}
+
+/** A later merge takes all messages of a safety snapshot that is the last backup, also the jobs that were done since. */
+async function backUpAfterAppend({ session, context, log, options }: RestoreJob, info: StreamInfo): Promise<string[]> {
+  const { repository, tool } = options;
+  if (!repository || !removesAcknowledged(info.config)) return [];
+  await log.settled();
+  return await backUpRestored(repository, session, [info], { tool, signal: context.signal }).then(
+    () => [],
+    (error: unknown) => [`back up before the next undo, which would repeat jobs: ${asRelightError(error).message}`],
+  );
 }

@@ -24,7 +24,7 @@ import { prepareRestore } from "../plan/prepare-restore.ts";
 import { queueOriginWarnings, republishedWarnings } from "../plan/receiving-streams.ts";
 import type { MergePlan, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { asTight, sizeOf } from "../plan/share-quota.ts";
-import { consumersInUse, workerWarnings } from "../plan/workers-in-use.ts";
+import { withWorkers, workerWarnings } from "../plan/workers-in-use.ts";
 import { isDeaf } from "../swap/block-publishers.ts";
 import { findLed, reportedConsumers } from "../swap/find-led.ts";
 import { chooseWay } from "./choose-way.ts";
@@ -160,7 +160,7 @@ async function planOnce(
   const merged = applyMerge(merge, newer);
 
   const description = { ...merged.description, config: own };
-  const inUse = consumersInUse(live?.reported ?? [], clockOf(options).now()).map(({ name }) => name);
+  const inUse = withWorkers(live?.reported ?? [], clockOf(options).now());
   const room = live ? target : asTight(target, config);
   const prepared = prepareRestore(
     merged.source,

@@ -85,7 +85,7 @@ export interface RestoreSource {
   readonly unpublishable?: Refusal | undefined;
   /** The version of the server that made the backup, if the manifest says it. */
   readonly serverVersion?: string | undefined;
-  /** The names of live consumers that a swap holds, and so keeps from expiring. */
+  /** The names of the live consumers that have workers. A swap looks after those. */
   readonly inUse?: readonly string[] | undefined;
 }
 
