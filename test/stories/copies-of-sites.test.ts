@@ -48,6 +48,20 @@ describe("a copy of a site", () => {
     assert.deepEqual((await read(west.url)).toSorted(), [...real, ...later, "west"].sort());
   });
 
+  it("ST-17: the safety snapshot of a replacement by `latest` is no missed backup", async () => {
+    await using local = await SharedRepository.start();
+    await using offsite = await SharedRepository.start();
+    const prod = await local.place("east");
+    await write(prod.url, real);
+    await local.backUp(prod, named);
+    await write(prod.url, later);
+    await local.ends(0, prod, `restore latest --if-exists replace --yes --safety-dir ${local.directory}`);
+    await local.ends(0, undefined, `copy --to ${offsite.address}`);
+    await write(prod.url, ["next"]);
+    await local.ends(0, prod, `backup ${named}`);
+    await local.ends(0, undefined, `copy --to ${offsite.address}`);
+  });
+
   it("ST-17: a copy back does not hide the backups that a failover has missed", async () => {
     await using local = await SharedRepository.start();
     await using offsite = await SharedRepository.start();

@@ -57,7 +57,7 @@ export async function judgeHistory(
   if (restores.kind === "lost") return plain.pinned ? plain : { ...plain, notes: [restores.loss] };
   const { last: restore, undone } = restores;
   const isOpen = (time: string): boolean => !undone.has(time);
-  const hasMissedIt = restore.isOfLatest && restore.backups.some((time) => time < record.takenAt);
+  const hasMissedIt = restore.isOfLatest && !entry.isSafety && restore.backups.some((time) => time < record.takenAt);
   if ((onlyPublishes(restore) || hasMissedIt) && isOpen(entry.takenAt)) {
     return { ...plain, beforeLosses: plain.beforeLosses.filter(isOpen) };
   }

@@ -3,6 +3,7 @@ import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readRestores } from "../../repository/restores/restore-records.ts";
+import { readLastBackups } from "../../repository/snapshots/last-backups.ts";
 import { keyOf, latestEntries, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { shortNameList } from "../../text/text.ts";
 
@@ -13,7 +14,8 @@ import { shortNameList } from "../../text/text.ts";
 export async function refuseToHideBackups(source: Repository, target: Repository): Promise<void> {
   const restores = (await readRestores(source)).filter(({ isOfLatest }) => isOfLatest);
   if (restores.length === 0) return;
-  const [theirs, own] = [await latestEntries(target), await latestEntries(source)];
+  // `latest` never means a safety snapshot, so no restore has missed one.
+  const [{ entries: theirs }, own] = [await readLastBackups(target), await latestEntries(source)];
   const missed = new Set<string>();
   for (const restore of restores) {
     const entry = theirs.get(keyOf(restore));
