@@ -34,6 +34,7 @@ export class RestoreLog implements AsyncDisposable {
   readonly #session: Session;
   readonly #options: LogOptions;
   readonly #notices = new ResourceStack();
+  readonly #announced = new Set<string>();
   #account: Promise<string> | undefined;
   #waiting: LoggedStream[] = [];
   #stopTimer: (() => void) | undefined;
@@ -50,6 +51,7 @@ export class RestoreLog implements AsyncDisposable {
   /** Call it before streams are changed. Until the log is disposed, backups do not take their changes for losses. */
   async announce(streams: readonly string[]): Promise<void> {
     if (streams.length === 0) return;
+    for (const stream of streams) this.#announced.add(stream);
     await this.#write(async (repository, place) => {
       this.#notices.use(await announceRestore(repository, { ...place, streams }, this.#options));
     });
@@ -80,6 +82,9 @@ export class RestoreLog implements AsyncDisposable {
     this.#writing = this.#writing.then(async () => {
       const streams = this.#waiting.splice(0);
       if (streams.length === 0) return;
+      // A backup that ran while the record of an unchanged stream is written would pass it over, and so would all later ones.
+      const unknown = streams.filter(({ stream, action }) => action !== "create" && !this.#announced.has(stream));
+      await this.announce(unknown.map(({ stream }) => stream));
       await this.#write((repository, place) =>
         recordRestore(
           repository,

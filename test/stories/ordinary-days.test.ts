@@ -6,13 +6,17 @@ import { changeLedgerFile, readLedgerFile } from "../../src/cluster/ledger/ledge
 import { takeOverUndos } from "../../src/cluster/ledger/take-over-changes.ts";
 import type { StreamInfo } from "../../src/jetstream/api-types.ts";
 import { releaseStream } from "../../src/maintenance/release/release-stream.ts";
+import { listReports } from "../../src/repository/reports/reports.ts";
 import { Repository } from "../../src/repository/repository.ts";
+import { readUnderWay } from "../../src/repository/restores/restores-under-way.ts";
 import { Run } from "../../src/repository/runs/run.ts";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
+import { RestoreLog } from "../../src/restore/restore-log.ts";
 import { RawBucket } from "../support/bucket-clients.ts";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { startRelight } from "../support/relight-process.ts";
+import { RepositoryStory } from "../support/repository-story.ts";
 import { SharedRepository, withConnection } from "../support/sites.ts";
 import { remembered } from "../support/sketch-situation.ts";
 import { createConsumer, purgeStream } from "../support/stream-setup.ts";
@@ -197,4 +201,18 @@ it("verify names no snapshot that needs only whole segments of a damaged pack", 
   assert.equal(/relight forget (.*?)(?: -r .*)?$/m.exec(await stage.expect(13, "verify"))?.[1], damaged);
   await stage.expect(0, "forget", damaged ?? "");
   assert.doesNotMatch((await stage.run("status")).said, /damaged/);
+});
+
+it("a backup waits for the record of a merge that had nothing to change", async () => {
+  await using story = await RepositoryStory.start("2.15");
+  const { repository, server } = story;
+  await using log = new RestoreLog(server.session, { repository });
+  const after = { created: "", messages: 0, lastSequence: 0, lastTime: "" };
+  log.add({ stream: "KV_same", action: "keys", backups: [], returned: 0, after });
+  await log.settled();
+  const underWay = await readUnderWay(repository, await listReports(repository), new Date());
+  assert.deepEqual(
+    underWay?.flatMap(({ streams }) => streams),
+    ["KV_same"],
+  );
 });
