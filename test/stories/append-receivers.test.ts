@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { StreamInfo } from "../../src/jetstream/api-types.ts";
+import { RawBucket } from "../support/bucket-clients.ts";
 import { Fetcher } from "../support/bystanders/fetcher.ts";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
@@ -67,4 +68,18 @@ it("MG-50: a second undo after an append does not repeat the live jobs that were
   await eventually(async () => assert.equal((await stage.info("JOBS")).state.messages, 0));
   assert.match((await stage.run("undo", "JOBS", "--yes")).said, /nothing comes back/);
   assert.equal((await stage.info("JOBS")).state.last_seq, 12);
+});
+
+it("MG-47: the undo of a bucket names a mirror that has later values, and that skips writes", async () => {
+  await using stage = await UndoStage.start({ version: "2.15" });
+  const bucket = await RawBucket.create(stage.nc, "conf", {});
+  await createStream(stage.nc, { name: "KV_far", mirror: { name: bucket.stream }, allow_rollup_hdrs: true });
+  await bucket.putAll({ a: "old", b: "old", c: "old" });
+  await stage.expect(0, "backup", bucket.stream);
+  await bucket.put("a", "later");
+  await eventually(async () => assert.equal((await stage.info("KV_far")).state.last_seq, 4));
+  await jsRequest(stage.nc, `STREAM.DELETE.${bucket.stream}`);
+  await (await RawBucket.create(stage.nc, "conf", {})).putAll({ y: "new", z: "new" });
+  const said = await stage.expect(3, "undo", bucket.stream, "--yes");
+  assert.match(said, /warning: its copy "KV_far" may have later values.*WRONG: its mirror "KV_far" was ahead/s);
 });

@@ -115,3 +115,18 @@ async function unmetExpectation(
   const own = await findMessage(api, mirror, { seq: Math.max(1, wanted), next_by_subj: next.subject ?? ">" });
   return (wanted > 0 ? own === undefined : own !== undefined && own.seq < next.seq) ? revision : undefined;
 }
+
+/** Names the mirrors that were ahead of a bucket until its undo. They look healthy now, but have skipped writes. Pure. */
+export function checkOvertaken(before: StreamInfo, now: StreamInfo, copies: readonly StreamInfo[]): Partial<Findings> {
+  // The two were not read in one moment, so the time of the mirror's last message has to show it too.
+  const wasAhead = ({ config, state }: StreamInfo): boolean =>
+    config.mirror !== undefined &&
+    state.last_seq > before.state.last_seq &&
+    state.last_seq <= now.state.last_seq &&
+    Date.parse(state.last_ts) < Math.max(Date.parse(before.state.last_ts), Date.parse(before.created));
+  const faults = copies.filter(wasAhead).map(({ config: { name }, state }) => ({
+    text: `its mirror "${name}" was ahead of it, and has skipped the writes up to sequence ${state.last_seq}`,
+    hint: `Create it again, once its origin or a backup has all that it should keep: see ${shellCommand`nats stream info ${name}`}`,
+  }));
+  return { faults };
+}

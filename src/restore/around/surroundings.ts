@@ -9,7 +9,7 @@ import { receivingStreams, republishingInto } from "../plan/receiving-streams.ts
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { originNames } from "../plan/schedule.ts";
 import { isListening, isReader } from "../plan/workers-in-use.ts";
-import { type CopyPatience, checkCopies } from "./check-copies.ts";
+import { type CopyPatience, checkCopies, checkOvertaken } from "./check-copies.ts";
 import { checkAccount, checkAppended, checkRemoved, checkRoom, type Room, readRoom } from "./check-room.ts";
 import { checkSender } from "./check-sender.ts";
 
@@ -85,6 +85,7 @@ export async function checkSurroundings(
     checkRoom(before.own, own),
     before.copies ? {} : { notes: ["it is unknown whether other streams copy from it: they cannot be listed"] },
     await checkCopies(context, api, info, copies, patience),
+    plan.keys ? checkOvertaken(before.own.info, info, copies) : {},
     checkAccount(before.account, await api.accountInfo().catch(ignoring()), info),
     ...(await Promise.all(before.rooms.filter((one) => !untouched.includes(one.info.config.name)).map(roomOf))),
   ]);

@@ -4,6 +4,7 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, streamSource } from "../../source/repository-source.ts";
 import { shortNameList } from "../../text/text.ts";
 import { hasStrictMirror } from "../keys/execute-keys.ts";
+import { newerInCopies } from "../keys/newer-in-copies.ts";
 import { type PreparedKeys, prepareKeys } from "../keys/prepare-keys.ts";
 import type { BucketBackup } from "../keys/read-contents.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
@@ -23,6 +24,8 @@ export interface LiveBucket {
   readonly sources: readonly BackupSource[];
   /** It is a mirror, and the same run writes into its origin. */
   readonly followsOrigin: boolean;
+  /** All streams of the account. */
+  readonly streams: readonly StreamInfo[];
 }
 
 /** Throws what the sources and the API throw. */
@@ -48,6 +51,7 @@ export async function planBucket(session: Session, bucket: LiveBucket, options: 
   const warnings = [
     ...keys.warnings,
     ...(action === "merge" ? await conditionWarnings(session, keys) : []),
+    ...newerInCopies(keys, bucket.streams),
     ...(followsOrigin ? [`it is a mirror, and copies what comes back in "${config.mirror?.name}"`] : []),
     ...((other ?? replicas ?? cluster ?? tags?.[0] ?? storage) ? ["a live bucket keeps its settings"] : []),
     ...(await missingConsumers(session, keys.info, new Set(durables.map(({ name }) => name)))),

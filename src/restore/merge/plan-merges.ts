@@ -79,7 +79,8 @@ async function liveBuckets(
     const hasOrigin = Boolean(mirror && !mirror.external && names.includes(mirror.name));
     // An origin that is gone is restored as a stream, together with its copies.
     if (hasOrigin && !configs.has(mirror?.name ?? "")) return [];
-    return [{ stream, followsOrigin: hasOrigin, sources: sources.filter((_, at) => names[at] === stream) }];
+    const own = sources.filter((_, at) => names[at] === stream);
+    return [{ stream, followsOrigin: hasOrigin, sources: own, streams: target.streams }];
   });
 }
 
