@@ -85,7 +85,8 @@ export function nextLevel(last: LastLevel, now: Counted): { level: KeyLevel; del
 
   const { record, takenAt } = last.backup;
   const begun = earlier ?? { keys: before.keys, deleted: 0, steps: 0, backup: { record, takenAt } };
-  const fall = { ...begun, deleted: begun.deleted + step, steps: begun.steps + 1, at };
+  const lowest = Math.min(keys, earlier?.lowest ?? keys);
+  const fall = { ...begun, deleted: begun.deleted + step, steps: begun.steps + 1, lowest, at };
   const isBelow = (from: number, deleted: number, share: number): boolean =>
     Math.min(deleted, Math.min(from, usual.keys) - keys) >= Math.max(least.keys, share * Math.min(from, usual.keys));
   const isReported = earlier?.isReported === true;
@@ -105,7 +106,10 @@ function goesOn({ level: { keys: before, fall }, backup, isReleased }: LastLevel
 }
 
 /** The usual level, once the bucket is no longer falling. */
-function usualAt({ level: { keys, usual, fall }, backup }: LastLevel, now: string): KeyLevel["usual"] {
+function usualAt({ level, backup }: LastLevel, now: string): KeyLevel["usual"] {
+  const { usual, fall } = level;
+  // The application may have added keys since the fall's end.
+  const keys = Math.min(level.keys, fall?.lowest ?? level.keys);
   if (keys <= usual.keys * (1 + least.atOnce)) {
     const fellFrom = fall && keys <= fall.keys * (1 - least.atOnce) ? fall.keys : undefined;
     const since = fellFrom || keys < usual.keys * (1 - least.atOnce) ? backup.takenAt : usual.since;

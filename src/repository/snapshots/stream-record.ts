@@ -104,6 +104,8 @@ export interface KeyLevel {
 
 /** Deletions over one or more backups, between which the number of keys has not risen. */
 export interface KeyFall {
+  /** The fewest keys that a backup has seen in it. */
+  readonly lowest?: number | undefined;
   /** The last backup before it, and the keys that it has. */
   readonly backup: { readonly record: PiecePlace; readonly takenAt: string };
   readonly keys: number;
