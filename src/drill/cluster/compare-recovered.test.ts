@@ -29,7 +29,7 @@ function outlineOf(...messages: readonly TestEntryV2[]): Outline {
 function content(changes: Partial<StreamContent> = {}): StreamContent {
   return {
     name: "ORDERS",
-    info: { config: { name: "ORDERS", num_replicas: 3 } } as StreamInfo,
+    info: { config: { name: "ORDERS", num_replicas: 3 }, state: { first_seq: 1 } } as StreamInfo,
     outline: outlineOf(message(1), message(2), message(3)),
     consumers: [consumer("billing", 3, 2)],
     silentConsumers: [],
@@ -93,7 +93,7 @@ describe("the comparison of a drill", () => {
   });
 
   it("finds a stream with fewer replicas than before", () => {
-    const info = { config: { name: "ORDERS", num_replicas: 1 } } as StreamInfo;
+    const info = { config: { name: "ORDERS", num_replicas: 1 }, state: { first_seq: 1 } } as StreamInfo;
     assert.deepEqual(differences({ info }), ["its configuration differs: num_replicas: 3 → 1"]);
   });
 });

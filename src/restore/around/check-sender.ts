@@ -7,8 +7,14 @@ import { lastStoredBy } from "../../jetstream/capture/last-stored-by.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { republishOf } from "../../jetstream/republish-of.ts";
 import { type Context, clockOf } from "../../system/context.ts";
-import type { ExecutedRestore } from "../execute-restore.ts";
 import type { Findings } from "../plan/fault.ts";
+import type { RestorePlan } from "../plan/restore-plan.ts";
+
+export interface Swapped {
+  readonly plan: RestorePlan;
+  /** From when until when publishers were refused, in ms since 1970. */
+  readonly blocked?: { readonly from: number; readonly until: number } | undefined;
+}
 
 /** For the time that the block and its end take to reach every server. */
 const marginMs = 500;
@@ -21,7 +27,7 @@ export async function checkSender(
   context: Context,
   api: JetStreamApi,
   before: StreamInfo,
-  { plan, blocked }: Pick<ExecutedRestore, "plan" | "blocked">,
+  { plan, blocked }: Swapped,
 ): Promise<Partial<Findings>> {
   const { config } = before;
   const askedAt = clockOf(context).now();

@@ -2,7 +2,6 @@ import { ignoring } from "../../errors.ts";
 import type { AccountInfo, ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Context } from "../../system/context.ts";
-import type { ExecutedRestore } from "../execute-restore.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
 import { type Findings, joinFindings } from "../plan/fault.ts";
 import { receivingStreams, republishingInto } from "../plan/receiving-streams.ts";
@@ -11,7 +10,7 @@ import { originNames } from "../plan/schedule.ts";
 import { isListening, isReader } from "../plan/workers-in-use.ts";
 import { type CopyPatience, checkCopies, checkOvertaken } from "./check-copies.ts";
 import { checkAccount, checkAppended, checkRemoved, checkRoom, type Room, readRoom } from "./check-room.ts";
-import { checkSender } from "./check-sender.ts";
+import { checkSender, type Swapped } from "./check-sender.ts";
 
 /** What depends on a live stream, before a restore changes it. */
 export interface Surroundings {
@@ -26,6 +25,14 @@ export interface Surroundings {
   readonly senders: readonly StreamInfo[];
   /** Of its copies, of the streams that store what it republishes, and of those that get its messages through them. */
   readonly rooms: readonly Room[];
+}
+
+/** A stream after a restore has changed it. */
+interface Changed extends Swapped {
+  readonly info: StreamInfo;
+  /** The names of the copies and targets that got none of an append's messages. */
+  readonly untouched?: readonly string[] | undefined;
+  readonly patience: CopyPatience;
 }
 
 /** `streams`: those of the account that the restore leaves alone. It changes nothing, and never throws. */
@@ -54,13 +61,7 @@ export async function checkSurroundings(
   context: Context,
   api: JetStreamApi,
   before: Surroundings,
-  {
-    plan,
-    info,
-    blocked,
-    untouched = [],
-    patience,
-  }: Pick<ExecutedRestore, "plan" | "info" | "blocked" | "untouched"> & { readonly patience: CopyPatience },
+  { plan, info, blocked, untouched = [], patience }: Changed,
 ): Promise<Findings> {
   const roomOf = async (other: Room): Promise<Partial<Findings>> => {
     const { name } = other.info.config;
