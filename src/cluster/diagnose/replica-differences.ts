@@ -42,10 +42,13 @@ export function replicaDifferences(
 export function isLikeLeader(replica: ObservedReplica, leader: ObservedReplica): boolean {
   const { state: own } = replica;
   const { state: its } = leader;
-  return (
-    own.lastSeq < its.lastSeq || (own.lastSeq === its.lastSeq && counters.every((name) => own[name] === its[name]))
-  );
+  if (own.lastSeq !== its.lastSeq) return own.lastSeq < its.lastSeq;
+  return expiresLate(replica, leader) || counters.every((name) => own[name] === its[name]);
 }
+
+/** Each server removes old messages by its own timer. */
+const expiresLate = ({ hasExpired, state }: ObservedReplica, leader: ObservedReplica): boolean =>
+  hasExpired === true && state.firstSeq < leader.state.firstSeq && state.messages > leader.state.messages;
 
 /** "ends at 12, but its leader n1 at 10". */
 export function differenceText({ kind, replica, leader }: ReplicaDifference): string {
@@ -73,7 +76,7 @@ function lastingDifference(
   if (!own || !its || replica.server === leader.server) return null;
   const { state: now } = replica;
   if (Math.min(own.lastSeq, now.lastSeq) > leader.state.lastSeq) return "further";
-  if (now.lastSeq !== leader.state.lastSeq || own.lastSeq !== its.lastSeq) return null;
+  if (now.lastSeq !== leader.state.lastSeq || own.lastSeq !== its.lastSeq || expiresLate(replica, leader)) return null;
   // If the gap changes, messages are just on their way.
   return (
     counters.find((name) => {

@@ -1,4 +1,5 @@
 import type { StreamConfig, StreamInfo, StreamSource } from "../../jetstream/api-types.ts";
+import { currentDate } from "../../system/context.ts";
 import { isUnknown, type Known, type Unknown } from "../state/known.ts";
 import type {
   DesiredGroup,
@@ -56,7 +57,9 @@ export function describeStream(evidence: StreamEvidence): ObservedStream {
     claimants: group.claimants,
     peers: spoken ? group.peers : why,
     state: group.leader !== null && state ? countersOf(state) : spoken ? { unseen: "not-told", detail: noLeader } : why,
-    replicas: isUnknown(evidence.replicas) ? evidence.replicas : evidence.replicas.map(replicaOf),
+    replicas: isUnknown(evidence.replicas)
+      ? evidence.replicas
+      : evidence.replicas.map((one) => replicaOf(one, config?.max_age)),
     desired: desiredOf(groups),
     consumers: evidence.consumers,
   };
@@ -131,14 +134,16 @@ function countersOf(state: ReplicaState): StreamCounters {
 const timeOf = (time: string | undefined): string | null =>
   time === undefined || time.startsWith("0001-") ? null : time;
 
-function replicaOf({ server, detail }: StreamReplica): ObservedReplica {
+function replicaOf({ server, detail }: StreamReplica, maxAgeNs = 0): ObservedReplica {
   const { state, cluster, created } = detail;
+  const ageMs = currentDate().getTime() - Date.parse(timeOf(state.first_ts) ?? "");
   return {
     server,
     state: countersOf(state),
     lost: state.lost?.msgs?.length ?? 0,
     leader: cluster?.leader ? identity({ name: cluster.leader }).name : null,
     ...(created === undefined ? {} : { created }),
+    ...(maxAgeNs > 0 && state.messages > 0 && ageMs * 1e6 > maxAgeNs && { hasExpired: true }),
   };
 }
 

@@ -102,6 +102,8 @@ export interface ObservedReplica {
   readonly leader: string | null;
   /** The creation time that it reports: after a restore each replica has its own. */
   readonly created?: string;
+  /** Its first message is older than `max_age`. A new replica of 2.10 can keep such messages for a while. */
+  readonly hasExpired?: true;
 }
 
 /** 2.15: the group that the cluster is changing to, and what it waits for. */

@@ -40,6 +40,16 @@ describe("compareCounters", () => {
     assert.deepEqual(verdicts(found), { n1: "proven", n2: "damaged", n3: "proven" });
   });
 
+  it("lets a replica keep messages that have expired, and no others", () => {
+    const emptied = (server: string): ObservedReplica => {
+      const one = replica(server, 10, 0);
+      return { ...one, state: { ...one.state, firstSeq: 11 } };
+    };
+    const beside = (late: ObservedReplica): string => compare(probeOf([emptied("n1"), late, emptied("n3")])).verdict;
+    assert.equal(beside({ ...replica("n2"), hasExpired: true }), "proven");
+    assert.equal(beside(replica("n2")), "damaged");
+  });
+
   it("CV-02: does not prove a stream from one probe, or while its counters change", () => {
     const whole = probeOf(three.map((name) => replica(name)));
     const off = (by: number): Probe => probeOf([replica("n1"), replica("n2", 10, 10 - by), replica("n3")]);
