@@ -24,7 +24,7 @@ export async function replaceServer(world: World, whileDown: () => Promise<unkno
   const { cluster } = world;
   const { name } = cluster?.servers.at(-1) ?? world.server;
   await cluster?.add();
-  await cluster?.ready();
+  await world.ready();
   await cluster?.discard(name);
   await whileDown();
   await world.expect(0, `relight cluster apply --gone ${name} --yes`);

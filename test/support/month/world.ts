@@ -128,8 +128,15 @@ export class World implements AsyncDisposable {
     await server.terminate("SIGTERM");
     await meanwhile?.();
     await server.launch();
-    await this.cluster?.ready();
+    await this.ready();
     await this.client.api("INFO");
+  }
+
+  /** After any restore, a server of 2.10.26 may call a replica that works unhealthy: see docs/limits.md. */
+  async ready(): Promise<void> {
+    await eventually(() =>
+      this.cluster?.ready(20_000).catch((error: Error) => assert.match(error.message, /monitor goroutine not running/)),
+    );
   }
 
   async paste(command: string): Promise<RelightRun> {
