@@ -82,7 +82,7 @@ export class RestoreLog implements AsyncDisposable {
     this.#writing = this.#writing.then(async () => {
       const streams = this.#waiting.splice(0);
       if (streams.length === 0) return;
-      // A backup that ran while the record of an unchanged stream is written would pass it over, and so would all later ones.
+      // Backups must wait until the record is written. Otherwise one can miss it, and the loss stays open.
       const unknown = streams.filter(({ stream, action }) => action !== "create" && !this.#announced.has(stream));
       await this.announce(unknown.map(({ stream }) => stream));
       await this.#write((repository, place) =>

@@ -61,9 +61,8 @@ export async function placeServers(search: Search): Promise<Placement> {
 }
 
 /**
- * Servers that a restore has filled lose their name and address in a restart, and then only look like the site that the
- * restore was from. Returns the site that such a restore went to, unless the servers have a later message, or that site a
- * later backup.
+ * A restart can change the name and address of restored servers. They then look like the site that the restore was from.
+ * Returns the site that the restore went to. A message or a backup from after the restore rules that site out.
  */
 async function restartedCopy(
   { repository, sites, servers }: Search,

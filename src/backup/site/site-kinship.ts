@@ -17,7 +17,7 @@ import { type Relation, relationOf } from "./stream-kinship.ts";
 export interface Kinship {
   /** `no-backups`: the site has no stream to compare with. */
   readonly kind: Exclude<Relation, "earlier"> | "no-backups";
-  /** Whether the streams have the Raft groups of the backup, which no restore keeps, or a known server runs beside them. Undefined if none is known. */
+  /** Shown by a Raft group, which no restore keeps, or by a known server that still runs. Undefined without either. */
   readonly isSameCluster?: boolean | undefined;
   /** They have those Raft groups, but the site has left the cluster since that backup. */
   readonly isLeftCluster?: boolean | undefined;

@@ -23,7 +23,7 @@ export async function takeOverReleases(repository: Repository, path: string): Pr
   }));
 }
 
-/** An undo that has given messages new sequences has made what the ledger knows of them untrue. Throws the store's errors. */
+/** An undo can give messages new sequences, so its result replaces the ledger's counters. Throws the store's errors. */
 export async function takeOverUndos(repository: Repository, path: string): Promise<void> {
   const undos = (await readRestores(repository)).filter(({ renumbered, isElsewhere }) => renumbered && !isElsewhere);
   const undoOf = ({ account, name: stream, counters, countersAt, owed }: LedgerStream): RestoreRecord | undefined =>

@@ -138,7 +138,10 @@ export class Run implements AsyncDisposable {
     });
   }
 
-  /** The latest entry of each stream. An entry is left out if a prune may delete its packs, so it is stored again, unless it has an open loss. */
+  /**
+   * The latest entry of each stream. An entry is left out if a prune may delete its packs, so the stream is stored again.
+   * An entry with an open loss always stays.
+   */
   get known(): ReadonlyMap<string, StreamEntry> {
     return this.#known;
   }

@@ -58,7 +58,7 @@ export class Receivers {
     return tooSmall;
   }
 
-  /** A stream that would refuse live messages for lack of room, or a queue that would drop them. Its workers may be too slow. */
+  /** A stream that lacks the room, and would then refuse or drop live messages. */
   get refusing(): StreamConfig | undefined {
     const lacksRoom = ({ info: { config, state }, messages, bytes }: Receiver): boolean =>
       (config.discard === "new" || removesAcknowledged(config)) &&

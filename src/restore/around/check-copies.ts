@@ -72,11 +72,14 @@ function isMoving({ config, mirror, sources, state }: StreamInfo, origin: Stream
   return links.length > 0 && links.every(hasHeard) && !isBehind;
 }
 
+const createAgainHint = (mirror: string): string =>
+  `Create it again, once its origin or a backup has all that it should keep: see ${shellCommand`nats stream info ${mirror}`}`;
+
 /** Only what cannot pass by itself. Throws what the API throws. */
 async function whyStuck(api: JetStreamApi, copy: StreamInfo, earlier: StreamInfo): Promise<Fault | undefined> {
   const { config, state } = copy;
   const origin = await api.streamInfo(earlier.config.name);
-  const hint = `Create it again, once its origin or a backup has all that it should keep: see ${shellCommand`nats stream info ${config.name}`}`;
+  const hint = createAgainHint(config.name);
   if (state.last_seq > origin.state.last_seq) {
     return {
       text: `its mirror "${config.name}" is ahead of it, and skips messages up to sequence ${state.last_seq}`,
@@ -126,7 +129,7 @@ export function checkOvertaken(before: StreamInfo, now: StreamInfo, copies: read
     Date.parse(state.last_ts) < Math.max(Date.parse(before.state.last_ts), Date.parse(before.created));
   const faults = copies.filter(wasAhead).map(({ config: { name }, state }) => ({
     text: `its mirror "${name}" was ahead of it, and has skipped the writes up to sequence ${state.last_seq}`,
-    hint: `Create it again, once its origin or a backup has all that it should keep: see ${shellCommand`nats stream info ${name}`}`,
+    hint: createAgainHint(name),
   }));
   return { faults };
 }
