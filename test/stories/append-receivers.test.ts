@@ -70,16 +70,22 @@ it("MG-50: a second undo after an append does not repeat the live jobs that were
   assert.equal((await stage.info("JOBS")).state.last_seq, 12);
 });
 
-it("MG-47: the undo of a bucket names a mirror that has later values, and that skips writes", async () => {
+it("MG-47: the undo of a bucket takes later values from a mirror, and names a source with some and a mirror that skips writes", async () => {
   await using stage = await UndoStage.start({ version: "2.15" });
   const bucket = await RawBucket.create(stage.nc, "conf", {});
   await createStream(stage.nc, { name: "KV_far", mirror: { name: bucket.stream }, allow_rollup_hdrs: true });
+  await createStream(stage.nc, { name: "ALL", sources: [{ name: bucket.stream }] });
   await bucket.putAll({ a: "old", b: "old", c: "old" });
   await stage.expect(0, "backup", bucket.stream);
   await bucket.put("a", "later");
   await eventually(async () => assert.equal((await stage.info("KV_far")).state.last_seq, 4));
+  await eventually(async () => assert.equal((await stage.info("ALL")).state.last_seq, 4));
   await jsRequest(stage.nc, `STREAM.DELETE.${bucket.stream}`);
   await (await RawBucket.create(stage.nc, "conf", {})).putAll({ y: "new", z: "new" });
   const said = await stage.expect(3, "undo", bucket.stream, "--yes");
-  assert.match(said, /warning: its copy "KV_far" may have later values.*WRONG: its mirror "KV_far" was ahead/s);
+  assert.match(
+    said,
+    /from its mirror "KV_far".*its copy "ALL" may have later values.*WRONG: its mirror "KV_far" was ahead/s,
+  );
+  assert.deepEqual(await bucket.values(), { a: "later", b: "old", c: "old", y: "new", z: "new" });
 });

@@ -37,18 +37,19 @@ export function deletionDoubts(
     (newest, one) => Math.max(newest, msOf(one)),
     0,
   );
-  const others = ` and --key for those, or it takes back the later writes of all other ${word}s too`;
+  const advice = (ms: number): string =>
+    `pass --to ${new Date(ms).toISOString()}; add --key to keep the later writes of other ${word}s`;
   const warnings: string[] = [];
   if (stale.length > 0) {
     warnings.push(
       `${countText(stale.length, word)} may get too old a value: ${countText(unseen.count, "later write")} before the deletion ${unseen.count === 1 ? "is" : "are"} in no backup; ` +
-        `for all as they were at one moment, pass --to ${new Date(backedUp + 1).toISOString()}${others}`,
+        `for all as they were at one moment, ${advice(backedUp + 1)}`,
     );
   }
   if (lastWords.length > 0) {
     warnings.push(
       `${countText(lastWords.length, word)} will get a value from just before the deletion, which the accident itself may have written; ` +
-        `for all as they were before that, pass --to ${new Date(earliest - 1).toISOString()}${others}`,
+        `for all as they were before that, ${advice(earliest - 1)}`,
     );
   }
   return warnings;

@@ -18,7 +18,7 @@ export interface KeysRun extends Context {
   readonly settle: (write: KeyWrite, notWritten: NotWritten) => void;
 }
 
-/** The writes that need an old value, with the messages of the backup or the live history that has it. */
+/** The writes that need an old value, with the messages of the backup, the mirror or the live history that has it. */
 export function* byOrigin(
   { api, prepared, info, signal }: KeysRun,
   writes: readonly KeyWrite[],
@@ -28,7 +28,8 @@ export function* byOrigin(
     const entries = some.flatMap(({ old }) => old?.entry ?? []);
     const firstSequence = entries.reduce((first, one) => Math.min(first, from.startOf(one)), Number.POSITIVE_INFINITY);
     const lastSequence = entries.reduce((last, { sequence }) => Math.max(last, sequence), 0);
-    const history = { ...info, state: { ...info.state, first_seq: firstSequence, last_seq: lastSequence } };
+    const stream = prepared.mirrors.get(from) ?? info;
+    const history = { ...stream, state: { ...stream.state, first_seq: firstSequence, last_seq: lastSequence } };
     const select = { firstSequence, lastSequence };
     yield [source ? backupFeed(source, { signal, select }) : liveFeed(api, history, { signal }), some];
   }

@@ -25,8 +25,10 @@ export interface KeysSituation {
   readonly to: Date | undefined;
   /** The sequences between which keys or objects were deleted by accident. */
   readonly deletions?: readonly { readonly after: number; readonly upTo: number }[] | undefined;
-  /** The backups are of another site, whose later values are no successors of the live ones. */
-  readonly isOfOtherSite?: boolean | undefined;
+  /** What the bucket's mirrors have got after the backups. */
+  readonly mirrors?: readonly BucketContents[] | undefined;
+  /** The backups may be of another installation, whose later values are no successors of the live ones. */
+  readonly isForeign?: boolean | undefined;
   readonly selection: KeySelection;
   /** The server's clock, in nanoseconds since 1970. */
   readonly now: bigint;
@@ -59,9 +61,9 @@ export const nanosecondsOf = (time: Date): bigint => BigInt(time.getTime()) * 1_
 
 /** Pure. */
 export function planKeys(situation: KeysSituation): PlannedKeys {
-  const { kind, info, live, backups, to, selection } = situation;
+  const { kind, info, live, backups, mirrors = [], to, selection } = situation;
   const gap = to && momentGap(backups, live, to);
-  const olds = oldEntries(to ? [...backups, live] : backups, situation);
+  const olds = oldEntries(to ? [...backups, live] : [...backups, ...mirrors], situation);
   for (const [key, old] of olds) {
     // The live history may have a later value than the backups.
     const later = isAccident(live.newest.get(key), situation) ? live.beforeDeletion.get(key) : undefined;
@@ -145,11 +147,7 @@ function ifPresent(old: OldEntry | undefined, { to, live }: KeysSituation): OldE
 
 /** Whether a backup has a later revision than the live one, as after a server has returned with an old disk. */
 const isOutdated = (now: BucketEntry | undefined, old: BucketEntry | undefined, situation: KeysSituation): boolean =>
-  !situation.isOfOtherSite &&
-  now !== undefined &&
-  old !== undefined &&
-  now.sequence < old.sequence &&
-  now.time < old.time;
+  !situation.isForeign && now !== undefined && old !== undefined && now.sequence < old.sequence && now.time < old.time;
 
 /** Undefined if the key neither had a value nor has one. */
 function actionFor(

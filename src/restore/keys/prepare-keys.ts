@@ -11,6 +11,13 @@ import type { Refusal } from "../plan/restore-plan.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 import { chunkPrefix, entryPrefix } from "./bucket-entry.ts";
 import { KeySelection } from "./key-selection.ts";
+import {
+  copiesWithLaterWrites,
+  isExactMirror,
+  lastWriteOf,
+  mirroredValueWarnings,
+  overwrittenCopyWarnings,
+} from "./newer-in-copies.ts";
 import { type KeysSituation, nanosecondsOf, type PlannedKeys, planKeys } from "./plan-keys.ts";
 import { type BucketBackup, readBackupContents, readLiveContents } from "./read-contents.ts";
 
@@ -23,7 +30,9 @@ export interface KeysOptions extends Pick<ReadOptions, "select" | "signal" | "on
   readonly keys?: readonly string[] | undefined;
   /** Mass deletions, which are taken back. Any other deletion stays. */
   readonly deletions?: KeysSituation["deletions"];
-  readonly isOfOtherSite?: KeysSituation["isOfOtherSite"];
+  readonly isForeign?: KeysSituation["isForeign"];
+  /** The streams of the account. The bucket's mirrors among them give the values that came after the backups. */
+  readonly streams?: readonly StreamInfo[] | undefined;
   /** Plan as if the bucket had no `max_age`. The caller removes it before the writes. */
   readonly liftMaxAge?: boolean | undefined;
 }
@@ -33,6 +42,7 @@ export interface PreparedKeys extends PlannedKeys {
   readonly info: StreamInfo;
   readonly live: BucketContents;
   readonly sources: ReadonlyMap<BucketContents, BackupSource>;
+  readonly mirrors: ReadonlyMap<BucketContents, StreamInfo>;
 }
 
 /**
@@ -48,23 +58,40 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
   for (const backup of options.backups) {
     sources.set(await readBackupContents(backup, { ...reading, select, onRead }), backup.source);
   }
+  const backups = [...sources.keys()];
+  const after = lastWriteOf(backups);
+  const copies = backups.length > 0 ? copiesWithLaterWrites(stream, options.streams ?? [], after) : [];
+  // A mirror has the markers of a mass deletion too, and `to` and `select` ask for the backup's values.
+  const wantsLatest = !to && !select && !options.deletions?.length && !options.isForeign;
+  const mirrors = new Map<BucketContents, StreamInfo>();
+  for (const { config } of wantsLatest ? copies.filter(isExactMirror) : []) {
+    const mirror = await api.streamInfo(config.name);
+    mirrors.set(await readLiveContents(api, mirror, { ...reading, after }), mirror);
+  }
   // The bucket comes last, so that its revisions are as new as they can be.
   const info = await api.streamInfo(stream);
   const live = await readLiveContents(api, info, reading);
   const planned = planKeys({
     kind,
     live,
-    backups: [...sources.keys()],
+    backups,
+    mirrors: [...mirrors.keys()],
     to,
     deletions: options.deletions,
-    isOfOtherSite: options.isOfOtherSite,
+    isForeign: options.isForeign,
     selection,
     now: serverNow(info),
     maxPayload: maxPayloadOf(api),
     info: options.liftMaxAge ? { ...info, config: { ...info.config, max_age: 0 } } : info,
   });
   const misdirected = kind === "objects" && planned.writes.length > 0 ? await namesakeRefusals(api, info) : [];
-  return { ...planned, refusals: [...planned.refusals, ...misdirected], info, live, sources };
+  const unread = copies.filter((copy) => !wantsLatest || !isExactMirror(copy));
+  const warnings = [
+    ...planned.warnings,
+    ...mirroredValueWarnings([...mirrors.keys()], planned.writes),
+    ...overwrittenCopyWarnings(unread, planned.writes),
+  ];
+  return { ...planned, warnings, refusals: [...planned.refusals, ...misdirected], info, live, sources, mirrors };
 }
 
 /** Nanoseconds since 1970. Servers before 2.10 do not tell their time. */

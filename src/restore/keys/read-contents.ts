@@ -75,17 +75,17 @@ export interface ContentsOptions extends Pick<ReadOptions, "select" | "signal" |
   readonly moment?: bigint | undefined;
 }
 
-/** Reads a bucket from its leader. Throws what `captureStream` throws. */
+/** Reads a bucket from its leader. `after`: only the writes after this time, in nanoseconds since 1970. Throws what `captureStream` throws. */
 export function readLiveContents(
   api: JetStreamApi,
   info: StreamInfo,
-  { kind, moment, signal }: ContentsOptions,
+  { kind, moment, signal, after }: ContentsOptions & { readonly after?: bigint },
 ): Promise<BucketContents> {
   const { config, created, state, ts: takenAt } = info;
   const contents = new BucketContents(kind, { config, created, lastSequence: state.last_seq, takenAt }, moment);
   const methods = chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true });
   const feed = kind === "objects" && methods.includes("consumer") ? descriptionFeed : liveFeed;
-  return fill(contents, feed(api, info, { signal, further: mostFurther }));
+  return fill(contents, feed(api, info, { signal, further: mostFurther }), after);
 }
 
 /** A backup of a bucket. */
@@ -115,9 +115,9 @@ export async function readBackupContents(
   );
 }
 
-async function fill(contents: BucketContents, feed: MessageFeed): Promise<BucketContents> {
+async function fill(contents: BucketContents, feed: MessageFeed, after = -1n): Promise<BucketContents> {
   await feed((messages) => {
-    for (const message of messages) contents.add(message);
+    for (const message of messages) if (message.time > after) contents.add(message);
   });
   return contents;
 }

@@ -50,7 +50,7 @@ export class MergedContent implements SwapContent {
   async prepare({ taken, findLatecomer }: Sending): Promise<PreparedRestore> {
     const {
       config: own,
-      prepared: { target, options },
+      prepared: { target, options, live },
     } = this.#planned;
     const merged = await this.#mergedWith(taken);
     const source = withLatecomers(merged, async () => {
@@ -65,6 +65,7 @@ export class MergedContent implements SwapContent {
       { ...merged.description, config: unlimited, created: this.copies.createdOf(merged) },
       target,
       { ifExists: "merge", config, liftInactiveThreshold: options.liftInactiveThreshold },
+      { copies: [], inUse: live.inUse },
     );
     return verifiesWhileSending(this.#session, prepared) ? prepared : await verifyRestore(prepared, {});
   }

@@ -1,10 +1,10 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { isAmong } from "../../jetstream/server-times.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, streamSource } from "../../source/repository-source.ts";
 import { shortNameList } from "../../text/text.ts";
 import { hasStrictMirror } from "../keys/execute-keys.ts";
-import { newerInCopies } from "../keys/newer-in-copies.ts";
 import { type PreparedKeys, prepareKeys } from "../keys/prepare-keys.ts";
 import type { BucketBackup } from "../keys/read-contents.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
@@ -41,8 +41,13 @@ export async function planBucket(session: Session, bucket: LiveBucket, options: 
     return entry && deletedUpTo ? [{ after: entry.lastSequence, upTo: deletedUpTo }] : [];
   });
   const wanted = { backups: followsOrigin ? [] : backups, to, keys: patterns, select: options.cut?.select, deletions };
-  const isOfOtherSite = options.fromSite !== undefined;
-  const keys = await prepareKeys(session.api, stream, { ...wanted, isOfOtherSite, liftMaxAge, signal, onRead });
+  const { streams } = bucket;
+  const created = streams.find(({ config }) => config.name === stream)?.created ?? "";
+  // A directory names no site, so only its time of creation shows that it is of this very bucket.
+  const isOwn = ({ source }: BucketBackup, at: number): boolean =>
+    source instanceof RepositorySource || isAmong(described[at]?.created ?? "", [created]);
+  const isForeign = options.fromSite !== undefined || !backups.every(isOwn);
+  const keys = await prepareKeys(session.api, stream, { ...wanted, streams, isForeign, liftMaxAge, signal, onRead });
   const { config, state } = keys.info;
   const action = keys.refusals.length > 0 ? "refuse" : keys.writes.length > 0 ? "merge" : "skip";
   const lifts = liftMaxAge && action === "merge" && Boolean(config.max_age);
@@ -51,7 +56,6 @@ export async function planBucket(session: Session, bucket: LiveBucket, options: 
   const warnings = [
     ...keys.warnings,
     ...(action === "merge" ? await conditionWarnings(session, keys) : []),
-    ...newerInCopies(keys, bucket.streams),
     ...(followsOrigin ? [`it is a mirror, and copies what comes back in "${config.mirror?.name}"`] : []),
     ...((other ?? replicas ?? cluster ?? tags?.[0] ?? storage) ? ["a live bucket keeps its settings"] : []),
     ...(await missingConsumers(session, keys.info, new Set(durables.map(({ name }) => name)))),
