@@ -7,6 +7,7 @@ import { configToSend, lateConsumers, setInterestRetention } from "./plan/intere
 import type { KeysOutcome } from "./plan/keys-plan.ts";
 import { deletionNotes } from "./plan/plan-lifetimes.ts";
 import type { PreparedRestore } from "./plan/prepare-restore.ts";
+import type { Reach } from "./plan/receiving-streams.ts";
 import { replicasBehind, type WaitBudget } from "./plan/replicas-behind.ts";
 import type { RestorePlan, StreamRestoreEvent } from "./plan/restore-plan.ts";
 import { proveWorkQueue } from "./publish/prove-work-queue.ts";
@@ -42,8 +43,8 @@ export interface ExecutedRestore {
   readonly refusedSeconds?: number | undefined;
   /** From when until when that was, in ms since 1970. */
   readonly blocked?: { readonly from: number; readonly until: number } | undefined;
-  /** An append: the names of the copies and targets that got none of its messages. */
-  readonly untouched?: readonly string[] | undefined;
+  /** Set for an append. */
+  readonly reach?: Reach | undefined;
   /** A merge into a live bucket: what was written. */
   readonly keys?: KeysOutcome | undefined;
 }

@@ -89,3 +89,18 @@ it("MG-47: the undo of a bucket takes later values from a mirror, and names a so
   );
   assert.deepEqual(await bucket.values(), { a: "later", b: "old", c: "old", y: "new", z: "new" });
 });
+
+it("MG-50: an append gives an interest stream nothing if its consumer cannot come back", async () => {
+  await using stage = await UndoStage.start({ version: "2.15" });
+  await stage.create("Q", { retention: "interest" });
+  await createConsumer(stage.nc, "Q", { durable_name: "w", ack_policy: "explicit" });
+  await stage.publish("Q.a", "old", 5);
+  await stage.expect(0, "backup");
+  await jsRequest(stage.nc, "STREAM.DELETE.Q");
+  await stage.create("Q", { retention: "interest", max_consumers: 1 });
+  await createConsumer(stage.nc, "Q", { durable_name: "b", ack_policy: "explicit", filter_subject: "Q.b" });
+  assert.match(await stage.expect(1, "undo", "Q", "--append", "--yes"), /lacks consumer "w".*maximum consumers/s);
+  await jsRequest(stage.nc, "CONSUMER.DELETE.Q.b");
+  await stage.expect(0, "undo", "Q", "--append", "--yes");
+  assert.equal((await stage.info("Q")).state.messages, 5);
+});

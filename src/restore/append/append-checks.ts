@@ -60,7 +60,7 @@ export const receiverRefusal = ({ sequence }: Message, { name }: StreamConfig): 
 
 export const lastValueRefusal = ({ name }: StreamConfig): Refusal =>
   refusal(
-    `"${name}" gets them too, and keeps one message for each subject, so old ones would replace its live ones`,
+    `"${name}" gets them too, and keeps one value for each subject, so old ones would replace its live ones`,
     "A swap brings them back: pass --no-append.",
   );
 

@@ -15,6 +15,8 @@ import { type Context, clockOf, type EventContext, throwIfCancelled } from "../.
 import { pause } from "../../system/until.ts";
 import { countText } from "../../text/text.ts";
 import { serverNow } from "../keys/prepare-keys.ts";
+import { consumerNames } from "../plan/consumer-names.ts";
+import type { Fault, Findings } from "../plan/fault.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { recreatedConsumer } from "../publish/recreate-consumers.ts";
 import { findLed } from "../swap/find-led.ts";
@@ -35,9 +37,8 @@ export interface AppendJob {
   readonly historyOf: (info: StreamInfo) => Promise<History>;
 }
 
-export interface AppendOutcome {
+export interface AppendOutcome extends Findings {
   readonly info: StreamInfo;
-  readonly notes: readonly string[];
 }
 
 /** So much is on its way at a time. A stream's queue takes that without refusing other publishers. */
@@ -59,10 +60,9 @@ export async function appendMessages(
 ): Promise<AppendOutcome> {
   const { session } = job;
   const clock = clockOf(context);
-  const stream = seen.config.name;
-  if (seen.config.retention === "interest" && (await lacksConsumer(session, planned, stream)))
-    throw planOutdated(stream);
-  const notes = await createConsumers(session, planned, seen);
+  const { name: stream } = seen.config;
+  const faults = await createConsumers(session, planned, seen);
+  await requireReaders(session, planned, seen.config, faults);
   let [back, movedAt] = [0, clock.monotonic()];
   const onBack = (count: number): void => {
     if (count > back) [back, movedAt] = [count, clock.monotonic()];
@@ -75,7 +75,7 @@ export async function appendMessages(
     try {
       const withoutRoom = await appendWhatIsLeft(context, job, planned, { seen, proof, onBack });
       if (withoutRoom > 0) throw noRoomLeft(stream, withoutRoom);
-      return { info: (await findLed(session, stream, context)) ?? seen, notes: [...notes, ...proof.notes] };
+      return { info: (await findLed(session, stream, context)) ?? seen, notes: proof.notes, faults };
     } catch (error) {
       const isPassing = gotNoAnswer(error) || isRelightError(error, "CONNECTION_LOST", "STREAM_NOT_FOUND");
       const isOver = clock.monotonic() - movedAt > timings.election.withinMs || session.api.connection.isClosed();
@@ -90,7 +90,8 @@ export async function appendMessages(
 }
 
 const hasOwnHint = (error: unknown): boolean =>
-  isRelightError(error, "PERMISSION_DENIED", "NO_ROOM_LEFT") || asRelightError(error).context.isMapped === true;
+  isRelightError(error, "PERMISSION_DENIED", "NO_ROOM_LEFT", "RESTORE_REFUSED") ||
+  asRelightError(error).context.isMapped === true;
 
 const noRoomLeft = (stream: string, count: number): RelightError =>
   new RelightError(
@@ -103,7 +104,7 @@ const noRoomLeft = (stream: string, count: number): RelightError =>
 async function appendWhatIsLeft(
   context: EventContext<StreamRestoreEvent>,
   { session, account, earlier, historyOf }: AppendJob,
-  { older, sequences }: PlannedAppend,
+  planned: PlannedAppend,
   {
     seen,
     proof,
@@ -111,6 +112,7 @@ async function appendWhatIsLeft(
   }: { readonly seen: StreamInfo; readonly proof: SubjectProof; readonly onBack: (count: number) => void },
 ): Promise<number> {
   const clock = clockOf(context);
+  const { older, sequences } = planned;
   const { config, created } = seen;
   const stream = config.name;
   const isQueue = removesAcknowledged(config);
@@ -149,6 +151,7 @@ async function appendWhatIsLeft(
     while (rest.length > 0) {
       onBack(back);
       throwIfCancelled(context);
+      await requireReaders(session, planned, config);
       const count = proof.sendable(rest);
       let admitted: Admitted<Message> = { now: [], later: [] };
       // On a slow link every step is late, so one counts that is about as quick as the one before.
@@ -175,11 +178,22 @@ async function appendWhatIsLeft(
   return sequences.count - back;
 }
 
-/** Whether a consumer has gone since the plan. An interest stream would drop the messages that only that one wanted. */
-async function lacksConsumer({ api }: Session, planned: PlannedAppend, stream: string): Promise<boolean> {
-  const { consumers, missing } = await api.consumers(stream);
-  const names = new Set([...missing, ...[...consumers, ...planned.comingBack].map(({ name }) => name)]);
-  return planned.consumers.some(({ name, gets }) => gets > 0 && !names.has(name));
+/** An interest stream acknowledges the messages that no consumer wants, and drops them. Throws RESTORE_REFUSED. */
+async function requireReaders(
+  { api }: Session,
+  planned: PlannedAppend,
+  { name: stream, retention }: StreamConfig,
+  faults: readonly Fault[] = [],
+): Promise<void> {
+  if (retention !== "interest") return;
+  const names = new Set(await api.consumerNames(stream));
+  const gone = planned.consumers.filter(({ name, gets }) => gets > 0 && !names.has(name));
+  if (gone.length === 0) return;
+  const text = `"${stream}" lacks ${consumerNames(gone)}, so the interest stream would drop the messages`;
+  throw new RelightError("RESTORE_REFUSED", [text, ...faults.map((fault) => fault.text)].join("; "), {
+    context: { stream },
+    hint: "Create its consumers, and run this again.",
+  });
 }
 
 /** Whether somebody has changed what a publish to the stream does, since the plan was made. Pure. */
@@ -215,16 +229,17 @@ async function* inWindows(
   if (window.length > 0) yield window;
 }
 
-/** Returns a note for each that the server refuses. An application may have made one with the same filter. */
-async function createConsumers({ api }: Session, planned: PlannedAppend, { config }: StreamInfo): Promise<string[]> {
-  const notes: string[] = [];
+/** Returns a fault for each that the server refuses. */
+async function createConsumers({ api }: Session, planned: PlannedAppend, { config }: StreamInfo): Promise<Fault[]> {
+  const faults: Fault[] = [];
   for (const consumer of planned.comingBack) {
     const made = recreatedConsumer({ ...consumerFacts(consumer), state: undefined }, config, api.serverVersion);
     await api
       .request(`CONSUMER.CREATE.${config.name}.${consumer.name}`, { stream_name: config.name, config: made })
-      .catch((error: unknown) =>
-        notes.push(`consumer "${consumer.name}" is not back: ${asRelightError(error).message}`),
-      );
+      .catch((error: unknown) => {
+        const text = `consumer "${consumer.name}" is not back: ${asRelightError(error).message}`;
+        faults.push({ text, hint: "Remove that cause. Then restart its application, or create it again." });
+      });
   }
-  return notes;
+  return faults;
 }

@@ -1,7 +1,7 @@
 import type { ArchivedConsumer } from "../../formats/archive/archive-report.ts";
 import { type Message, messagesOf } from "../../formats/message-batches.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
+import { SubjectPattern, subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import type { AccountInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { subjectsOf } from "../../jetstream/consumer-filters.ts";
 import { limitOf, overheadBytes, removesAcknowledged } from "../../jetstream/limit-of.ts";
@@ -16,6 +16,7 @@ import { limitRefusals, withStream } from "../plan/account-limits.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
 import { type Fault, notesWithFaults } from "../plan/fault.ts";
 import { fullWarnings } from "../plan/full-stream.ts";
+import type { Reach } from "../plan/receiving-streams.ts";
 import type { Refusal, RestoreTarget } from "../plan/restore-plan.ts";
 import { fieldOf } from "../publish/acted-upon-headers.ts";
 import {
@@ -42,8 +43,7 @@ export interface PlannedAppend {
   /** Consumers that went with an earlier stream, and are owed all of this one. They need no position. */
   readonly comingBack: readonly ArchivedConsumer[];
   readonly consumers: readonly MergedConsumer[];
-  /** The names of the copies and targets that get none of the messages. */
-  readonly untouched: readonly string[];
+  readonly reach: Reach;
   readonly refusals: readonly Refusal[];
   readonly warnings: readonly string[];
   readonly faults: readonly Fault[];
@@ -86,10 +86,17 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
 
   const isQueue = removesAcknowledged(config);
   const gone = older.consumers.filter(({ name }) => merge.comingBack.has(name));
-  const comingBack = gone.filter(
-    ({ config: own }) => isQueue || (given.wasCreatedAnew && (own.deliver_policy ?? "all") === "all"),
-  );
-  const staysGone = gone.filter((one) => !comingBack.includes(one));
+  // A work queue gives each subject to one consumer, and an application may have made another one for it.
+  const isReplaced = ({ config: own }: ArchivedConsumer): boolean =>
+    config.retention === "workqueue" &&
+    live.consumers.some((other) =>
+      subjectsOf(other.config).some((one) => subjectsOf(own).some((its) => subjectsOverlap(one, its))),
+    );
+  const replaced = gone.filter(isReplaced);
+  const comingBack = gone
+    .filter((one) => !isReplaced(one))
+    .filter(({ config: own }) => isQueue || (given.wasCreatedAnew && (own.deliver_policy ?? "all") === "all"));
+  const staysGone = gone.filter((one) => !comingBack.includes(one) && !isReplaced(one));
   const readers = [...live.consumers, ...comingBack].map(({ name, config: own }) => ({
     name,
     filters: subjectsOf(own).map((text) => new SubjectPattern(text)),
@@ -122,7 +129,7 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
   const { count: messages, first: firstSequence, last: lastSequence } = tooMany;
   const notBack = `${consumerNames(staysGone)}: lost with the earlier stream, and only a swap brings that back`;
   const { state } = live.info;
-  const { untouched } = receivers;
+  const { reach } = receivers;
   const after = {
     messages: state.messages + sequences.count,
     bytes: state.bytes + bytes - sequences.count * receiptBytes(config.name),
@@ -134,14 +141,20 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
     removed: messages > 0 ? [{ limit: "max_bytes", messages, firstSequence, lastSequence }] : [],
     comingBack,
     consumers,
-    untouched,
+    reach,
     refusals: against ? [against] : roomRefusals(config, bytes, target, receivers),
     faults: given.faults,
     warnings: [
       ...notesWithFaults({ faults: given.faults }),
       ...fullWarnings(config, after, true),
-      ...appendWarnings({ config, copies: copies.filter((name) => !untouched.includes(name)), hasRollups }),
+      ...appendWarnings({ config, copies: copies.filter((name) => reach.get(name)?.messages !== 0), hasRollups }),
       ...(staysGone.length > 0 ? [notBack] : []),
+      ...(replaced.length > 0
+        ? [`${consumerNames(replaced)}: not brought back, because a newer consumer has some of the same subjects`]
+        : []),
+      ...(config.retention === "workqueue" && unwanted > 0
+        ? [`no consumer takes ${unwanted} of the jobs, so those wait until one is created`]
+        : []),
     ],
   };
 }

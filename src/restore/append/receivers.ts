@@ -1,19 +1,23 @@
+import { bucketKind } from "../../archive/read/bucket-content.ts";
 import type { Message } from "../../formats/message-batches.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { transformsOf } from "../../jetstream/copies/source-positions.ts";
 import { limitOf, overheadBytes, removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { republishOf } from "../../jetstream/republish-of.ts";
-import { receivingStreams, republishTargets } from "../plan/receiving-streams.ts";
+import { type Reach, receivingStreams, republishTargets } from "../plan/receiving-streams.ts";
 
 /** About what the server's own headers add on the way to a source or a target of `republish`, beside the subject. */
 const addedBytes = 200;
+const mostSubjects = 10_000;
 
 interface Receiver {
   readonly info: StreamInfo;
   /** The subjects that reach it. One that gets the messages through another stream may get any. */
   readonly filters: readonly SubjectPattern[];
   readonly getsPayloads: boolean;
+  /** Those of the messages so far. Undefined if it may change them, or if they are too many. */
+  subjects: Set<string> | undefined;
   messages: number;
   bytes: number;
 }
@@ -29,8 +33,14 @@ export class Receivers {
       const links = [info.config.mirror ?? info.config.sources ?? []].flat().filter(({ name }) => name === config.name);
       const isTarget = targets.includes(info);
       const filters = [...links.flatMap(transformsOf).map((one) => one.src), ...(isTarget ? [src || ">"] : [])];
+      const keepsSubjects =
+        links.length > 0 &&
+        !isTarget &&
+        !info.config.subject_transform &&
+        links.flatMap(transformsOf).every(({ src, dest }) => dest === ">" || dest === src);
       return {
         info,
+        subjects: keepsSubjects ? new Set() : undefined,
         filters: (filters.length > 0 ? filters : [">"]).map((text) => new SubjectPattern(text)),
         getsPayloads: links.length > 0 || !isTarget || !headers_only,
         messages: 0,
@@ -51,6 +61,7 @@ export class Receivers {
       const unsent = receiver.getsPayloads ? 0 : payload.length;
       const size = bytes - unsent + (config.mirror ? 0 : addedBytes + subject.length);
       receiver.messages++;
+      if ((receiver.subjects?.add(subject).size ?? 0) > mostSubjects) receiver.subjects = undefined;
       receiver.bytes += overheadBytes(config, true) + subject.length + size;
       const most = limitOf(config.max_msg_size);
       if (size > most && headers.length + payload.length - unsent <= most) tooSmall ??= config;
@@ -67,16 +78,18 @@ export class Receivers {
     return this.#all.find(lacksRoom)?.info.config;
   }
 
-  /** A stream that keeps only the last message of each subject, where an old one would replace the live one. */
+  /** A bucket, or a stream that keeps only the last message of each subject, where an old one would replace the live one. */
   get overwritten(): StreamConfig | undefined {
     const keepsLast = ({ info: { config, state }, messages }: Receiver): boolean =>
-      config.max_msgs_per_subject === 1 && !config.discard_new_per_subject && messages > 0 && state.messages > 0;
+      (config.max_msgs_per_subject === 1 || bucketKind(config) === "key-value") &&
+      !config.discard_new_per_subject &&
+      messages > 0 &&
+      state.messages > 0;
     return this.#all.find(keepsLast)?.info.config;
   }
 
-  /** The names of those whose filters let no appended message through. */
-  get untouched(): readonly string[] {
-    return this.#all.filter(({ messages }) => messages === 0).map(({ info }) => info.config.name);
+  get reach(): Reach {
+    return new Map(this.#all.map(({ info, messages, subjects }) => [info.config.name, { messages, subjects }]));
   }
 
   /** By how much each will grow, about. */

@@ -7,11 +7,14 @@ import { countText } from "../../text/text.ts";
 import { freeBytes } from "../plan/account-limits.ts";
 import type { Findings } from "../plan/fault.ts";
 import { fullLimit } from "../plan/full-stream.ts";
+import type { Received } from "../plan/receiving-streams.ts";
 
 /** A stream, and how many of its subjects are at `max_msgs_per_subject`. Undefined: that is unknown. */
 export interface Room {
   readonly info: StreamInfo;
   readonly fullSubjects: number | undefined;
+  /** Those subjects, if the server has listed them. */
+  readonly full?: readonly string[] | undefined;
 }
 
 /** One answer of the server lists this many. */
@@ -27,8 +30,9 @@ export async function readRoom(api: JetStreamApi, info: StreamInfo): Promise<Roo
   const listed = await api
     .request<StreamInfo>(`STREAM.INFO.${config.name}`, { subjects_filter: ">" })
     .catch(ignoring());
-  const counts = listed && Object.values((listed.state.subjects ?? {}) as Readonly<Record<string, number>>);
-  return { info, fullSubjects: counts?.filter((count) => count >= most).length };
+  const counts = listed && Object.entries((listed.state.subjects ?? {}) as Readonly<Record<string, number>>);
+  const full = counts?.flatMap(([subject, count]) => (count >= most ? subject : []));
+  return { info, fullSubjects: full?.length, full };
 }
 
 /** Whether the stream still takes messages. What was full before is not this restore's doing. Pure. */
@@ -76,20 +80,26 @@ export function checkAccount(
   return { faults: [{ text, hint: "Make room, or raise the account's limit: nats account info" }] };
 }
 
-/**
- * For a stream that has got the old messages a second time. `areKeys`: a key's new value is meant to replace its old one.
- * Pure.
- */
-export function checkRemoved(before: Room, now: Room, areKeys = false): Partial<Findings> {
+/** `areKeys`: a key's new value is meant to replace its old one. */
+type Written = Partial<Received> & { readonly areKeys?: boolean };
+
+/** For a stream that has got the old messages a second time. Pure. */
+export function checkRemoved(
+  before: Room,
+  now: Room,
+  { areKeys, subjects, messages }: Written = {},
+): Partial<Findings> {
   const [{ state: was }, { config, state }] = [before.info, now.info];
   const arrived = state.last_seq - was.last_seq;
   // Workers may have made room again, or one large message has gone. So it counts what the stream would have without a limit.
-  const limits = {
-    max_msgs: was.messages + arrived > limitOf(config.max_msgs),
-    max_bytes: was.bytes + (arrived * state.bytes) / Math.max(1, state.messages) > limitOf(config.max_bytes),
+  const passedWith = (added: number): string | undefined => {
+    if (was.messages + added > limitOf(config.max_msgs)) return "max_msgs";
+    const bytes = was.bytes + (added * state.bytes) / Math.max(1, state.messages);
+    return bytes > limitOf(config.max_bytes) ? "max_bytes" : fullLimit(config, state);
   };
-  const passed = (["max_msgs", "max_bytes"] as const).find((limit) => limits[limit]) ?? fullLimit(config, state);
-  const dropsOfSubject = !areKeys && now.fullSubjects !== 0 && !config.discard_new_per_subject;
+  const passed = passedWith(arrived);
+  const hasFullSubject = subjects && now.full ? now.full.some((one) => subjects.has(one)) : now.fullSubjects !== 0;
+  const dropsOfSubject = !areKeys && hasFullSubject && !config.discard_new_per_subject;
   const limit = (config.discard !== "new" && passed) || (dropsOfSubject && "max_msgs_per_subject");
   // The sequences of a mirror with a filter grow faster than its messages.
   const hasAllSequences = !config.mirror?.filter_subject && !config.mirror?.subject_transforms;
@@ -97,8 +107,12 @@ export function checkRemoved(before: Room, now: Room, areKeys = false): Partial<
     state.first_seq > was.first_seq || (hasAllSequences ? state.messages - was.messages < arrived : dropsOfSubject);
   if (!limit || arrived <= 0 || !hasRemoved) return {};
   const { name } = config;
-  // The workers of a queue remove messages too.
-  const text = removesAcknowledged(config)
+  // The workers of a queue remove messages too, so the traffic of other publishers proves nothing.
+  const isQueue = removesAcknowledged(config);
+  if (isQueue && !dropsOfSubject && !passedWith(messages ?? arrived)) {
+    return { notes: [`it is unknown whether "${name}" has reached ${limit} for a moment, and has dropped messages`] };
+  }
+  const text = isQueue
     ? `"${name}" may have reached ${limit}, and then has removed messages to make room`
     : `"${name}" has reached ${limit}, and has removed messages to make room`;
   const time = String(before.info.ts ?? was.last_ts);

@@ -4,7 +4,7 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Context } from "../../system/context.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
 import { type Findings, joinFindings } from "../plan/fault.ts";
-import { receivingStreams, republishingInto } from "../plan/receiving-streams.ts";
+import { type Reach, receivingStreams, republishingInto } from "../plan/receiving-streams.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { originNames } from "../plan/schedule.ts";
 import { isListening, isReader } from "../plan/workers-in-use.ts";
@@ -30,8 +30,8 @@ export interface Surroundings {
 /** A stream after a restore has changed it. */
 interface Changed extends Swapped {
   readonly info: StreamInfo;
-  /** The names of the copies and targets that got none of an append's messages. */
-  readonly untouched?: readonly string[] | undefined;
+  /** Set for an append. */
+  readonly reach?: Reach | undefined;
   readonly patience: CopyPatience;
 }
 
@@ -61,7 +61,7 @@ export async function checkSurroundings(
   context: Context,
   api: JetStreamApi,
   before: Surroundings,
-  { plan, info, blocked, untouched = [], patience }: Changed,
+  { plan, info, blocked, reach, patience }: Changed,
 ): Promise<Findings> {
   const roomOf = async (other: Room): Promise<Partial<Findings>> => {
     const { name } = other.info.config;
@@ -73,7 +73,7 @@ export async function checkSurroundings(
     if (!hasPublished) return checkRoom(other, now);
     const further = before.rooms.map((one) => one.info).filter(({ config }) => originNames(config).includes(name));
     const ofCopies = await checkCopies(context, api, found, further, { ...patience });
-    return joinFindings([checkRoom(other, now), checkRemoved(other, now, areKeys), ofCopies]);
+    return joinFindings([checkRoom(other, now), checkRemoved(other, now, { areKeys, ...reach?.get(name) }), ofCopies]);
   };
   const { copies = [] } = before;
   const own = await readRoom(api, info);
@@ -88,7 +88,7 @@ export async function checkSurroundings(
     await checkCopies(context, api, info, copies, patience),
     plan.keys ? checkOvertaken(before.own.info, info, copies) : {},
     checkAccount(before.account, await api.accountInfo().catch(ignoring()), info),
-    ...(await Promise.all(before.rooms.filter((one) => !untouched.includes(one.info.config.name)).map(roomOf))),
+    ...(await Promise.all(before.rooms.filter((one) => reach?.get(one.info.config.name)?.messages !== 0).map(roomOf))),
   ]);
 }
 

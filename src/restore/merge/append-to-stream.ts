@@ -48,12 +48,12 @@ export async function appendToStream(
   }
   const historyOf = (info: StreamInfo): Promise<LiveHistory> => liveHistory(session, info, context.signal);
   const appending = { session, account: shared.account, earlier: shared.earlier, historyOf };
-  const { info, notes } = await appendMessages(context, appending, append, seen).catch((error: unknown) => {
+  const { info, notes, faults } = await appendMessages(context, appending, append, seen).catch((error: unknown) => {
     if (append.faults.length === 0 || !isRelightError(error, "NO_ROOM_LEFT")) throw error;
     const message = [error.message, ...append.faults.map(({ text }) => text)].join("; ");
     throw new RelightError(error.code, message, { context: error.context });
   });
-  const own = { notes: [...notes, ...(await shared.record(info))], faults: append.faults };
+  const own = { notes: [...notes, ...(await shared.record(info))], faults: [...append.faults, ...faults] };
   if (saved.snapshot) own.notes.push(...(await backUpAfterAppend(job, info)));
   const outcome = { mismatches: [], consumers: [], arrived: 0, ...joinFindings([released, saved, own]) };
   const seconds = (clock.now() - started) / 1000;
@@ -69,7 +69,7 @@ export async function appendToStream(
       seconds,
       refusedSeconds: 0,
       safetySnapshot: saved.snapshot,
-      untouched: append.untouched,
+      reach: append.reach,
     },
   };
 }

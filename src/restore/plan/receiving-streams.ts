@@ -40,3 +40,13 @@ export const queueOriginWarnings = (config: StreamConfig, streams: readonly Stre
       ({ config: { name } }) =>
         `"${name}" may keep the jobs that are copied in the first 10 s after the swap, and fill up; stop its publishers for that time`,
     );
+
+/** What an append brings a copy or a target of `republish`. */
+export interface Received {
+  readonly messages: number;
+  /** Undefined if the stream may change them, or if they are too many to keep. */
+  readonly subjects: ReadonlySet<string> | undefined;
+}
+
+/** By the names of those streams. */
+export type Reach = ReadonlyMap<string, Received>;
