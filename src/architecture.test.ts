@@ -20,6 +20,7 @@ const order: Readonly<Record<string, string>> = {
   "cluster/apply": "steps",
   drill: "site restore cluster servers",
   formats: "salvage edit directory archive natsarc filestore tar s2 subjects json kernels",
+  hints: "flags",
   jetstream: "accounts copies capture connection wire",
   maintenance: "check overview sites release copy verify inspect",
   repository: "verify retention runs restores sites reports log leases keys snapshots packs store",

@@ -5,6 +5,7 @@
  * is thrown adds a `message` with the details, a `context` of plain values, and the `cause` if there is one.
  */
 
+import { Flag } from "./hints/flag.ts";
 import { type Hint, hintText, hintWith } from "./hints/hint.ts";
 import { suggested } from "./hints/shell-command.ts";
 import { withoutSecrets } from "./text/without-secrets.ts";
@@ -64,12 +65,12 @@ const entries = {
   CONNECT_FAILED: {
     exit: ExitCode.unreachable,
     meaning: "No NATS server could be reached at the given address.",
-    hint: "Check --server, the context or NATS_URL, and that the server is running.",
+    hint: `Check ${Flag.server}, the context or NATS_URL, and that the server is running.`,
   },
   AUTH_FAILED: {
     exit: ExitCode.unreachable,
     meaning: "The server refused the credentials.",
-    hint: "Check --creds, --nkey, --user and --password, --token, or the context. If the servers have an auth callout, check that too.",
+    hint: `Check ${Flag.creds}, ${Flag.nkey}, ${Flag.user} and ${Flag.password}, ${Flag.token}, or the context. If the servers have an auth callout, check that too.`,
   },
   PERMISSION_DENIED: {
     exit: ExitCode.unreachable,
@@ -94,7 +95,7 @@ const entries = {
   NO_CREDENTIALS: {
     exit: ExitCode.unreachable,
     meaning: "Relight has no user for an account, or the server has put its user into another one.",
-    hint: "Put a signing key of the account below --signing-keys, or use --credentials-command or --account-creds.",
+    hint: `Put a signing key of the account below ${Flag.signingKeys}, or use ${Flag.credentialsCommand} or ${Flag.accountCreds}.`,
   },
   SITE_INCOMPLETE: {
     exit: ExitCode.incomplete,
@@ -104,12 +105,12 @@ const entries = {
   JETSTREAM_UNAVAILABLE: {
     exit: ExitCode.unreachable,
     meaning: "JetStream does not answer, or is disabled for this account.",
-    hint: "Enable JetStream on the server and for the account, or correct --js-domain and --js-api-prefix.",
+    hint: `Enable JetStream on the server and for the account, or correct ${Flag.jsDomain} and ${Flag.jsApiPrefix}.`,
   },
   TIMEOUT: {
     exit: ExitCode.unreachable,
     meaning: "No answer came in time. The server may have done the request all the same.",
-    hint: "Check the current state before you run the command again. On a slow connection, increase --timeout.",
+    hint: `Check the current state before you run the command again. On a slow connection, increase ${Flag.timeout}.`,
   },
   API_ERROR: {
     exit: ExitCode.failed,
@@ -131,12 +132,12 @@ const entries = {
   NO_STREAMS: {
     exit: ExitCode.failed,
     meaning: "The account has no streams, so nothing was backed up. Wrong credentials look the same.",
-    hint: "Check the credentials, the context and --js-domain. If the account should be empty, pass --allow-empty.",
+    hint: `Check the credentials, the context and ${Flag.jsDomain}. If the account should be empty, pass ${Flag.allowEmpty}.`,
   },
   STREAM_EXISTS: {
     exit: ExitCode.failed,
     meaning: "A stream with this name exists already.",
-    hint: "Pass --if-exists skip to keep it, or --if-exists replace to replace it after a safety backup.",
+    hint: `Pass ${Flag.ifExists} skip to keep it, or ${Flag.ifExists} replace to replace it after a safety backup.`,
   },
   STREAM_OFFLINE: {
     exit: ExitCode.unreachable,
@@ -158,7 +159,7 @@ const entries = {
   SNAPSHOT_STALLED: {
     exit: ExitCode.failed,
     meaning: "The server stopped sending, or stopped waiting for acknowledgements.",
-    hint: "Use a smaller --window-size and --chunk-size, or a faster connection to the server.",
+    hint: `Use a smaller ${Flag.windowSize} and ${Flag.chunkSize}, or a faster connection to the server.`,
   },
   SNAPSHOT_INCOMPLETE: {
     exit: ExitCode.failed,
@@ -196,7 +197,7 @@ const entries = {
   BACKUP_EXISTS: {
     exit: ExitCode.failed,
     meaning: "The target directory is not empty.",
-    hint: "Choose another directory, or pass --force to replace the old backup once the new one is proven.",
+    hint: `Choose another directory, or pass ${Flag.force} to replace the old backup once the new one is proven.`,
   },
   FILE_SYSTEM: {
     exit: ExitCode.failed,
@@ -223,7 +224,7 @@ const entries = {
   WRONG_KEY: {
     exit: ExitCode.wrongKey,
     meaning: "No key of the repository opens with this password or identity, or the key may not read messages.",
-    hint: "Check --password-file, --identity and RELIGHT_PASSWORD. relight key list shows the keys.",
+    hint: `Check ${Flag.passwordFile}, ${Flag.identity} and RELIGHT_PASSWORD. relight key list shows the keys.`,
   },
   NOT_ENCRYPTED: {
     exit: ExitCode.wrongKey,
@@ -258,7 +259,7 @@ const entries = {
   SITE_UNCLEAR: {
     exit: ExitCode.usage,
     meaning: "The repository has several sites, and nothing tells which one is meant.",
-    hint: hintWith`Add --site and a name. To see the sites: ${suggested`relight site ls`}`,
+    hint: hintWith`Add ${Flag.site} and a name. To see the sites: ${suggested`relight site ls`}`,
   },
   SITE_MISMATCH: {
     exit: ExitCode.failed,
@@ -311,7 +312,7 @@ const entries = {
   CLOCKS_DIFFER: {
     exit: ExitCode.failed,
     meaning: "The clocks of this computer, the server and the repository's store do not agree.",
-    hint: "Synchronise them. Until then a restore to a moment (--at) can miss it by as much.",
+    hint: `Synchronise them. Until then a restore to a moment (${Flag.at}) can miss it by as much.`,
   },
   OBJECT_MISSING: {
     exit: ExitCode.damaged,
@@ -373,7 +374,7 @@ const entries = {
   SHARD_SILENT: {
     exit: ExitCode.locked,
     meaning: "A mirror or source was not restored, because the shard that restores its origin is not running.",
-    hint: "Start that shard with the same command, and run this one again. --wait-for-shards sets how long it waits.",
+    hint: `Start that shard with the same command, and run this one again. ${Flag.waitForShards} sets how long it waits.`,
   },
   ORIGIN_NOT_RESTORED: {
     exit: ExitCode.incomplete,

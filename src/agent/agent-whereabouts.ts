@@ -1,3 +1,4 @@
+import { Flag } from "../hints/flag.ts";
 import { connectionWords, optionWords, repositoryWords, type Whereabouts } from "../hints/suggested-commands.ts";
 import type { ConnectionFlags } from "../jetstream/connection/resolve-connection-settings.ts";
 import type { RepositoryFacts } from "../maintenance/overview/facts.ts";
@@ -23,7 +24,7 @@ export function agentWhereabouts(settings: AgentSettings, facts: RepositoryFacts
   const repository = placeWords(settings);
   const { site, file } = settings;
   if (site?.allAccounts)
-    return { file, repository, connection: firstWords(settings), site: ["--all-accounts", ...furtherWords(settings)] };
+    return { file, repository, connection: firstWords(settings), site: [Flag.allAccounts, ...furtherWords(settings)] };
   return {
     file,
     repository,
@@ -39,7 +40,7 @@ function placeWords(settings: AgentSettings): readonly string[] {
 
 /** The flags that lead `relight cluster` to the agent's repository and to all its accounts. Pure. */
 export function clusterWords(settings: AgentSettings): readonly string[] {
-  return [...(settings.site?.allAccounts ? ["--all-accounts"] : []), ...placeWords(settings), ...siteWords(settings)];
+  return [...(settings.site?.allAccounts ? [Flag.allAccounts] : []), ...placeWords(settings), ...siteWords(settings)];
 }
 
 /** The flags for all users that the file names, and for its ways into further accounts. Pure. */

@@ -1,4 +1,5 @@
 import { Command, Option } from "commander";
+import { Flag } from "../hints/flag.ts";
 import { registerAccountBackup } from "./commands/account-backup.ts";
 import { registerAccountRestore } from "./commands/account-restore.ts";
 import { registerAgent } from "./commands/agent.ts";
@@ -48,7 +49,10 @@ import { registerStreamRestore } from "./commands/stream-restore.ts";
 import { registerUndo } from "./commands/undo.ts";
 import { registerWeb } from "./commands/web.ts";
 import { addConnectionOptions } from "./options/connection-options.ts";
+import { acceptOtherSpellings, addFlags } from "./options/flag-option.ts";
+import { examples } from "./options/repository-options.ts";
 import { helpFormat, wrapProse } from "./output/help-format.ts";
+import { printText } from "./output/print-text.ts";
 import { builtVersion } from "./version.ts";
 
 /** Builds the whole command tree. */
@@ -74,7 +78,7 @@ export function buildProgram(): Command {
         "\nRelight connects as the nats CLI does: --server, --context, NATS_URL, NATS_CREDS, ~/.config/nats/context.\n" +
         "Commands take the repository, its key and the connection from the file of relight setup, or that in RELIGHT_CONFIG.\n",
     );
-  addConnectionOptions(program, { hideHelp: true });
+  addConnectionOptions(addFlags(program, ["verbose", "quiet"]), { hideHelp: true });
   const registerAll = (heading: string, registrations: readonly ((parent: Command) => void)[]): void => {
     program.commandsGroup(heading);
     for (const register of registrations) register(program);
@@ -156,7 +160,15 @@ export function buildProgram(): Command {
   program.commandsGroup("Other:").helpCommand("help [command]", "show help for a command");
   registerCompletion(program);
   registerSchema(program);
+  program
+    .command("version")
+    .description("print the version and the commit")
+    .addHelpText("after", examples("version"))
+    .action(() => printText(`${builtVersion}\n`));
   acceptDefaults(program);
+  for (const command of everyCommand(program).slice(1)) acceptOtherSpellings(command);
+  // The program takes its flags wherever they stand, and a restore has another use for --config.
+  acceptOtherSpellings(program, [Flag.streamConfig]);
   return program;
 }
 

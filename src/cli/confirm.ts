@@ -2,10 +2,11 @@ import { createInterface } from "node:readline/promises";
 import type { PlanStep } from "../cluster/plan/cluster-plan.ts";
 import type { GivenUpStream } from "../cluster/state/pending-restores.ts";
 import { RelightError } from "../errors.ts";
+import { Flag } from "../hints/flag.ts";
 import type { RestorePlan } from "../restore/plan/restore-plan.ts";
 import type { UpdateStreamsOptions } from "../restore/update/update-streams.ts";
 import { countText, timeText } from "../text/text.ts";
-import { printMessage } from "./output/print-text.ts";
+import { printMessage, releaseText } from "./output/print-text.ts";
 import { readableTimes, targetOf } from "./output/step-names.ts";
 
 /** The question names this many streams; the plan has all. */
@@ -43,7 +44,7 @@ export async function confirmMerge(plans: readonly RestorePlan[], signal: AbortS
   if (plans.every(({ merge }) => merge?.found === "missing")) return true;
   if (process.stdin.isTTY) return await confirm([], signal);
   throw new RelightError("USAGE", "a merge asks first, and there is no terminal; nothing was changed", {
-    hint: "Run it again with --yes.",
+    hint: `Run it again with ${Flag.yes}.`,
   });
 }
 
@@ -65,6 +66,8 @@ function givenUpLines(streams: readonly GivenUpStream[]): readonly string[] {
 
 /** Shows the lines and asks whether to continue. Only "y" and "yes" agree. */
 export async function confirm(lines: readonly string[], signal: AbortSignal): Promise<boolean> {
+  // Nobody can agree to a plan that is not shown.
+  releaseText();
   printMessage(`${lines.join("\n")}\n`);
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   // Ctrl-C at the question cancels the command.

@@ -10,7 +10,7 @@ import type { ChosenSites } from "../restore/choose/choose-sites.ts";
 import type { Context } from "../system/context.ts";
 import { enterSite } from "./options/open-sites.ts";
 import { type SiteChoiceFlags, siteNameOf } from "./options/site-choice.ts";
-import { printMessage } from "./output/print-text.ts";
+import { printWarning } from "./output/print-text.ts";
 import { printClaims, printRoute, type SiteNotices } from "./output/site-notices.ts";
 
 type Flags = SiteChoiceFlags & { readonly dryRun?: boolean | undefined; readonly json?: boolean | undefined };
@@ -48,7 +48,7 @@ export async function sitesOfRestore(
   const request = { site: siteNameOf(flags), snapshot: siteSigns?.snapshot, toSite, dryRun };
   const chosen = await chooseSites(context, whole, servers, request);
   if (chosen.route && !flags.json) printRoute(chosen.route);
-  if (chosen.route?.newer) printMessage(`warning: ${newerText(chosen.route.from, chosen.route.newer)}\n`);
+  if (chosen.route?.newer) printWarning(`${newerText(chosen.route.from, chosen.route.newer)}\n`);
   printClaims(chosen.route?.questions ?? []);
   await enterSite(chosen.repository, false);
   return chosen;

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { GivenKeys, GivenUser } from "../drill/site/drill-keys.ts";
 import { RelightError } from "../errors.ts";
+import { Flag } from "../hints/flag.ts";
 import { optionWords } from "../hints/suggested-commands.ts";
 import { resolveConnectionSettings } from "../jetstream/connection/resolve-connection-settings.ts";
 import { resolveAccountSettings, resolveSystemSettings } from "../jetstream/connection/resolve-system-settings.ts";
@@ -18,7 +19,7 @@ export function givenKeys(command: Command): GivenKeys | undefined {
     const [flag] = optionWords(
       withoutConfigured(command, { ...ways, ...systemFlags(command), ...accountFlags(command) }),
     );
-    if (flag !== undefined) throw new RelightError("USAGE", `${flag} needs --all-accounts`);
+    if (flag !== undefined) throw new RelightError("USAGE", `${flag} needs ${Flag.allAccounts}`);
     return undefined;
   }
   const nowhere = resolveConnectionSettings({ context: false }, {});

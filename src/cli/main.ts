@@ -1,17 +1,27 @@
 import { writeSync } from "node:fs";
 import { type Command, CommanderError } from "commander";
 import { asRelightError, ExitCode, RelightError } from "../errors.ts";
+import { Flag } from "../hints/flag.ts";
 import { AccountNames } from "../jetstream/accounts/account-names.ts";
 import { unfinished, unfinishedText } from "../restore/pending/pending-restore.ts";
 import { failureJson } from "../results/summary-json.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
 import { commandPath, subcommand } from "./command-path.ts";
 import { askedHelp, correctCommand } from "./correction/correct-command.ts";
+import { Loudness } from "./loudness.ts";
 import { forgetMoments } from "./options/moments.ts";
 import { foundConfiguration } from "./options/own-configuration.ts";
 import { noteTypedSigns } from "./options/site-choice.ts";
 import { recordTypedOptions } from "./options/typed-options.ts";
-import { forgetWarnings, printJson, printMessage, reportError, terminalText } from "./output/print-text.ts";
+import { firstPageFormat } from "./output/help-format.ts";
+import {
+  dropHeldText,
+  forgetWarnings,
+  printJson,
+  printMessage,
+  reportError,
+  terminalText,
+} from "./output/print-text.ts";
 import { showNames } from "./output/shown-names.ts";
 import { lastCommand } from "./run-command.ts";
 
@@ -25,9 +35,14 @@ export async function main(args: readonly string[]): Promise<ExitCode> {
   if (helped) {
     const { commandHelp } = await import("./output/command-help.ts");
     const command = helped.reduce((parent, name) => subcommand(parent, name) ?? parent, program);
-    process.stdout.write(commandHelp(command, args.includes("--all"), process.stdout.columns || 80));
+    process.stdout.write(commandHelp(command, args.includes(Flag.all), process.stdout.columns || 80));
     return ExitCode.ok;
   }
+  if (args.length === 2 && args.includes(Flag.all) && args.some((word) => ["help", "--help", "-h"].includes(word))) {
+    program.outputHelp();
+    return ExitCode.ok;
+  }
+  program.configureHelp(firstPageFormat);
   if (args[0] === "__complete") {
     const { complete } = await import("./completion/complete.ts");
     await complete(program, args.slice(1));
@@ -40,12 +55,17 @@ export async function main(args: readonly string[]): Promise<ExitCode> {
   };
   for (const command of everyCommand(program)) command.exitOverride().configureOutput({ writeErr });
   recordTypedOptions(everyCommand(program));
-  program.hook("preAction", (_program, command) => useConfiguration(command));
+  using loudness = new Loudness();
+  program.hook("preAction", (_program, command) => {
+    loudness.set(command);
+    return useConfiguration(command);
+  });
   forgetMoments();
   forgetWarnings();
   showNames(AccountNames.none);
   try {
     await program.parseAsync([...args], { from: "user" });
+    if (lastCommand.exitCode === ExitCode.ok) dropHeldText();
     return lastCommand.exitCode;
   } catch (error) {
     if (!(error instanceof CommanderError)) return reportError(asRelightError(error));
@@ -56,7 +76,7 @@ export async function main(args: readonly string[]): Promise<ExitCode> {
     const corrected = correctCommand(args, error);
     if (corrected) reportError(corrected);
     else process.stderr.write(terminalText(parserMessage));
-    if (args.includes("--json") || args.includes("-j")) {
+    if (args.includes(Flag.json) || args.includes("-j")) {
       printJson(failureJson(namedCommand(program, args), corrected ?? usageError(error)));
     }
     return ExitCode.usage;
@@ -71,7 +91,7 @@ async function useConfiguration(command: Command): Promise<void> {
     agentConfig?: string;
   }>();
   const path = named ?? foundConfiguration();
-  if (!path || commandPath(command) === "setup") return;
+  if (!path || /^(?:setup|agent)\b/.test(commandPath(command))) return;
   const { meansOwnFile, takeFromConfiguration } = await import("./options/take-from-configuration.ts");
   if (!named && !(await meansOwnFile(command, path))) return;
   try {

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
 import type { ErrorCode } from "../errors.ts";
+import { Flag } from "../hints/flag.ts";
 import type { FailedAccount } from "../jetstream/accounts/in-each-account.ts";
 import { logIn, namingUser } from "../jetstream/accounts/log-in.ts";
 import type { Logins } from "../jetstream/accounts/logins.ts";
@@ -101,7 +102,7 @@ export async function openClusterSession(
   const cluster = opening.use(await openCluster({ signal }, logins, { purpose, publishes }));
   for (const { account, error } of cluster.unreachable) {
     if (account !== logins.users[0]?.label) {
-      throw namingUser(error, `the user of ${account}`, "Check --account-context and --account-creds.");
+      throw namingUser(error, `the user of ${account}`, `Check ${Flag.accountContext} and ${Flag.accountCreds}.`);
     }
     if (!cluster.system || error.code !== "AUTH_FAILED") throw error;
     printMessage(`relight: using the system account only, as the ordinary user is refused: ${error.message}\n`);

@@ -14,7 +14,7 @@ import { connectionFlags } from "./options/connection-options.ts";
 import { printMoments } from "./options/moments.ts";
 import { checkSiteFlags, usesSite } from "./options/site-options.ts";
 import { whereaboutsOf } from "./options/whereabouts.ts";
-import { printJson, reportError, terminalText } from "./output/print-text.ts";
+import { isHoldingText, printJson, releaseText, reportError, terminalText } from "./output/print-text.ts";
 import { ProgressLine } from "./output/progress-line.ts";
 import { noteWhereabouts, suggest } from "./output/suggest.ts";
 
@@ -66,6 +66,7 @@ export async function runCommand(
     // Under an old Node, Ctrl-C comes twice: from the terminal, and from bin/relight.js, which forwards signals.
     if (process.env.RELIGHT_LAUNCHER === String(process.ppid) && now - interruptedAt < 500) return;
     interruptedAt = now;
+    releaseText();
     const error = new RelightError("CANCELLED", "cancelled");
     if (controller.signal.aborted) {
       if (json) printJson(failureJson(name, error));
@@ -128,7 +129,7 @@ export const redraws = ({ progress, json }: ProgressFlags): boolean => progress 
 
 /** The progress on stderr. `concurrent`: several streams share the line. */
 export const showProgress = (flags: ProgressFlags, { concurrent = false } = {}): ProgressLine =>
-  new ProgressLine(process.stderr, { progress: redraws(flags), concurrent });
+  new ProgressLine(isHoldingText() ? { write: () => {} } : process.stderr, { progress: redraws(flags), concurrent });
 
 /** Connects as those flags say. The NATS client is loaded only now: it is half of the program. */
 export async function connectCluster(

@@ -1,6 +1,7 @@
 import { accountsOfRun } from "../backup/repository/accounts-of-run.ts";
 import type { SiteSource } from "../backup/repository/site-accounts.ts";
 import { ExitCode, RelightError } from "../errors.ts";
+import { Flag } from "../hints/flag.ts";
 import { hintWith } from "../hints/hint.ts";
 import { suggested } from "../hints/shell-command.ts";
 import type { Session } from "../jetstream/session.ts";
@@ -31,7 +32,7 @@ export interface UndoFlags
     RestoreFlags,
     "append" | "liftMaxAge" | "liftInactiveThreshold" | "safetyDir" | "yes" | "dryRun" | "progress" | "json"
   > {
-  readonly to?: Date | undefined;
+  readonly at?: Date | undefined;
   readonly key?: readonly string[] | undefined;
 }
 
@@ -67,7 +68,7 @@ export async function undoStream(
   flags: UndoFlags,
 ): Promise<UndoneStream> {
   const { session } = context;
-  const { to, key: keys } = flags;
+  const { at: to, key: keys } = flags;
   const request = { purpose: "undo", snapshot: "latest", at: to, streams: [stream], keys } as const;
   const chosen = await chooseBackups(repository, session, request);
   const { accidents } = chosen;
@@ -154,7 +155,7 @@ async function beforeLastWrite(
   const { state } = await api.streamInfo(last.stream);
   const before = (await statesAt(repository, new Date(Date.parse(state.last_ts) - 1))).get(keyOf(last));
   return {
-    why: `To undo ${entryWord(plan.keys.kind)}s that were overwritten or deleted, name a time with --to, such as that of a backup`,
+    why: `To undo ${entryWord(plan.keys.kind)}s that were overwritten or deleted, name a time with ${Flag.at}, such as that of a backup`,
     to: (before?.entry ?? last).takenAt,
     keys,
   };
@@ -164,7 +165,7 @@ function noRoom(stream: string, limits: readonly string[], to: Date | undefined)
   return new RelightError("RESTORE_REFUSED", `the limits of "${stream}" leave no room for what it has lost`, {
     context: { stream },
     hint: limits.every((limit) => limit === "max_age")
-      ? hintWith`Remove its max_age: ${suggested`relight undo ${stream} --to ${to?.toISOString()} --lift-max-age`}`
+      ? hintWith`Remove its max_age: ${suggested`relight undo ${stream} --at ${to?.toISOString()} --lift-max-age`}`
       : `Raise ${nameList(limits)} with "nats stream edit", and run this again.`,
   });
 }

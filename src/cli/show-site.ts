@@ -1,5 +1,6 @@
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { siteJson } from "../results/site-json.ts";
+import { flagOption } from "./options/flag-option.ts";
 import { openRepository } from "./options/open-sites.ts";
 import type { RepositoryFlags } from "./options/repository-options.ts";
 import { printSummary, writeStdout } from "./output/print-text.ts";
@@ -15,14 +16,9 @@ export interface ShowSiteFlags extends RepositoryFlags {
 /** Adds the flags that make `show` describe the site instead of its streams. */
 export function addShowSiteOptions(command: Command): Command {
   return command
-    .option("--site [name]", "the site that is meant; without a name, show its servers and accounts instead")
-    .addOption(new Option("--account-jwt <account>", "print only the JWT of this account").conflicts("json"))
-    .addOption(
-      new Option("--write-config <directory>", "write a configuration for each server of the site").conflicts([
-        "accountJwt",
-        "json",
-      ]),
-    );
+    .addOption(flagOption("siteOrItsServers"))
+    .addOption(flagOption("accountJwt").conflicts("json"))
+    .addOption(flagOption("writeConfig").conflicts(["accountJwt", "json"]));
 }
 
 export const showsSite = ({ site, accountJwt, writeConfig }: ShowSiteFlags): boolean =>

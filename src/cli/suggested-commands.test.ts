@@ -3,16 +3,20 @@ import { globSync } from "node:fs";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { readProjectFile } from "../../test/support/documented-rules.ts";
+import { flagDeclarations } from "../hints/flag.ts";
 import { commandsIn } from "../hints/read-hint.ts";
 import { completed, repositoryWords, withWhereabouts } from "../hints/suggested-commands.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
 import { commandPath } from "./command-path.ts";
+import { OtherSpelling } from "./options/flag-option.ts";
 
 const commands = everyCommand(buildProgram());
 const flagsOf = (path: string): readonly string[] =>
   commands
     .filter((command) => `${path} `.startsWith(`${commandPath(command)} `) || command.parent === null)
-    .flatMap(({ options }) => options.flatMap(({ long, short }) => [long ?? "", short ?? ""]));
+    .flatMap(({ options }) =>
+      options.filter((one) => !(one instanceof OtherSpelling)).flatMap(({ long, short }) => [long ?? "", short ?? ""]),
+    );
 
 /** Why a suggested command cannot be parsed, or undefined. Its values are not known here. */
 function faultOf(line: string): string | undefined {
@@ -61,6 +65,28 @@ describe("commands that Relight suggests", () => {
       suggested.flatMap((line) => faultOf(line) ?? []),
       [],
     );
+  });
+
+  it("name a flag in prose only through its declaration", () => {
+    const names = new Set(
+      Object.values(flagDeclarations).flatMap(({ name, otherNames = [] }) => [name, ...otherNames]),
+    );
+    const root = fileURLToPath(new URL("../..", import.meta.url));
+    // These declare or parse flags, have the examples of the help, or give flags to other programs.
+    const exempt =
+      /^src\/(?:hints\/|cli\/(?:commands|correction|completion|build-program|setup\/service-files|output\/(?:command-help|completion))|drill\/servers|web\/ui|restore\/extract\/server-stores)|\.test\.ts$/;
+    const spelled = globSync("src/**/*.ts", { cwd: root }).flatMap((file) => {
+      const prose = (exempt.test(file) ? "" : readProjectFile(file))
+        .replace(/^\s*(?:\/\/|\/?\*).*$|\/\*\*.*?\*\//gm, "")
+        .replace(
+          /(?:shellCommand|suggested)`(?:[^`$]|\$\{(?:[^`}]|`[^`]*`)*\}|\$)*`|\b(?:relight|nats) .*|"restore --all-accounts"|flagOption\([^)]*/g,
+          "",
+        );
+      return (prose.match(/--[a-z][a-z0-9-]+/g) ?? []).flatMap((name) =>
+        names.has(name as `--${string}`) ? `${file}: ${name}` : [],
+      );
+    });
+    assert.deepEqual(spelled, []);
   });
 
   it("are told from those that do not parse", () => {

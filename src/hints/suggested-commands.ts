@@ -1,3 +1,4 @@
+import { Flag } from "./flag.ts";
 import type { Hint } from "./hint.ts";
 import { hintText } from "./hint.ts";
 import { readHint } from "./read-hint.ts";
@@ -83,28 +84,29 @@ function completeCommand({ words, behind }: SuggestedCommand, whereabouts: Where
   const [, first = "", second = ""] = words;
   const isOneOf = (names: readonly string[]): boolean => names.includes(first) || names.includes(`${first} ${second}`);
   const lacks = (...flags: readonly string[]): boolean => !flags.some((flag) => words.includes(flag));
-  const lacksSite = lacks("--signing-keys") && !words.some((word) => word.startsWith("--system-"));
+  const lacksSite = lacks(Flag.signingKeys) && !words.some((word) => word.startsWith("--system-"));
   const typed: string[] = [];
-  if (first === "cluster" && lacks("--all-accounts")) typed.push(...(cluster?.[second] ?? []));
-  if (file && first === "agent" && second !== "example" && lacks("--config")) typed.push("--config", file);
-  if (file && first === "cluster" && words.length + typed.length === 3) typed.push("--agent-config", file);
+  if (first === "cluster" && lacks(Flag.allAccounts)) typed.push(...(cluster?.[second] ?? []));
+  if (file && first === "agent" && second !== "example" && lacks(Flag.agentConfig)) typed.push(Flag.agentConfig, file);
+  if (file && first === "cluster" && words.length + typed.length === 3) typed.push(Flag.agentConfig, file);
   if (isOneOf(completed.repository)) {
-    if (asOf && !isOneOf(writingCommands) && lacks("--as-of")) typed.push("--as-of", asOf);
+    if (asOf && !isOneOf(writingCommands) && lacks(Flag.asOf)) typed.push(Flag.asOf, asOf);
     // For a backup the name would say what the servers are, and after a restore they may be another site.
-    if (siteName && !["key", "site", "backup", "check"].includes(first) && lacks("--site")) {
+    if (siteName && !["key", "site", "backup", "check"].includes(first) && lacks(Flag.site)) {
       typed.push(
-        "--site",
+        Flag.site,
         siteName,
-        ...(toSiteName && ["restore", "undo"].includes(first) ? ["--to-site", toSiteName] : []),
+        ...(toSiteName && ["restore", "undo"].includes(first) ? [Flag.toSite, toSiteName] : []),
       );
     }
     // A hint that was completed before has these already.
     const lacksSome = repository.some((word) => word.startsWith("-") && lacks(word));
-    if (lacksSome && lacks("-r", "--repository")) typed.push(...repository);
+    if (lacksSome && lacks("-r", Flag.repository)) typed.push(...repository);
   }
   // A move to a site that has backups asks no server.
-  if (first === "site" && !lacks("--to")) return { words: [...words, ...suggested`${{ typed }}`.words], behind };
-  if (isOneOf(completed.connection) && lacks("-s", "--server", "--context", "--creds", "--agent-config")) {
+  if (first === "site" && !lacks(Flag.toRepository))
+    return { words: [...words, ...suggested`${{ typed }}`.words], behind };
+  if (isOneOf(completed.connection) && lacks("-s", Flag.server, Flag.context, Flag.creds, Flag.agentConfig)) {
     typed.push(...connection);
   }
   if (isOneOf(completed.site) && lacksSite) typed.push(...siteWordsFor(words, site));
@@ -113,12 +115,12 @@ function completeCommand({ words, behind }: SuggestedCommand, whereabouts: Where
 
 /** A command for the streams of one account needs no `--all-accounts`, unless nothing else leads to the site. */
 function siteWordsFor(words: readonly string[], site: readonly string[]): readonly string[] {
-  const hasWayIn = site.includes("--signing-keys") || site.includes("--credentials-command");
+  const hasWayIn = site.includes(Flag.signingKeys) || site.includes(Flag.credentialsCommand);
   const stream = words[1] === "undo" ? words[2] : words[1] === "restore" ? words[3] : undefined;
   const isForOne = stream !== undefined && !stream.startsWith("-");
-  const rest = site.filter((word) => word !== "--all-accounts");
-  if (site.length === 0 || words.includes("--all-accounts") || (hasWayIn && isForOne)) return rest;
-  return ["--all-accounts", ...rest];
+  const rest = site.filter((word) => word !== Flag.allAccounts);
+  if (site.length === 0 || words.includes(Flag.allAccounts) || (hasWayIn && isForOne)) return rest;
+  return [Flag.allAccounts, ...rest];
 }
 
 type Values = Readonly<Record<string, string | number | boolean | readonly string[] | undefined>>;
@@ -141,5 +143,5 @@ export const connectionWords = ({ user, ...flags }: Values): readonly string[] =
 export const repositoryWords = ({ passwordCommand, ...flags }: Values): readonly string[] =>
   optionWords({
     ...flags,
-    passwordCommand: isRepeatable("--password-command", String(passwordCommand)) ? passwordCommand : undefined,
+    passwordCommand: isRepeatable(Flag.passwordCommand, String(passwordCommand)) ? passwordCommand : undefined,
   });

@@ -1,6 +1,7 @@
 import { landingOf } from "./account-guard.ts";
 import type { JetStreamApi } from "./jetstream-api.ts";
 import type { ToldUser } from "./landing.ts";
+import { userName } from "./used-tokens.ts";
 
 /** Identifies a JetStream. A server without a configured name has a new name after each start; its address stays. */
 export interface ServerMark {
@@ -48,7 +49,7 @@ export async function connectedAs(
   const told = landingOf(connection)?.told ?? (await ask().catch(() => undefined));
   if (told === undefined) return { server };
   const { account, user, permissions } = told;
-  return { server, account: account || undefined, user: user || undefined, restricted: permissions !== undefined };
+  return { server, account: account || undefined, user: userName(user), restricted: permissions !== undefined };
 }
 
 interface ServerWords {

@@ -1,3 +1,4 @@
+import { Flag } from "../hints/flag.ts";
 import { ApiErrorCode as Code } from "./api-error-codes.ts";
 import type { ApiErrorBody } from "./api-types.ts";
 
@@ -9,7 +10,7 @@ interface Hint {
 }
 
 const room =
-  "The server has no room for the stream. It reserves all of max_bytes at once: pass --config with a smaller max_bytes, " +
+  `The server has no room for the stream. It reserves all of max_bytes at once: pass ${Flag.streamConfig} with a smaller max_bytes, ` +
   "delete streams that you do not need, or raise max_file_store or max_memory_store of the server.";
 
 /**
@@ -29,7 +30,7 @@ const hints: readonly Hint[] = [
     codes: [Code.accountResourcesExceeded],
     says: /resource limits exceeded for account/i,
     hint:
-      "The account has reached its JetStream limits. All of max_bytes counts: pass --config with a smaller max_bytes, or raise the " +
+      `The account has reached its JetStream limits. All of max_bytes counts: pass ${Flag.streamConfig} with a smaller max_bytes, or raise the ` +
       "account's limits.",
   },
   {
@@ -55,11 +56,11 @@ const hints: readonly Hint[] = [
   { says: /max request batch exceeds/i, hint: "Raise max_request_batch in the server's jetstream limits." },
   {
     says: /duplicates window .* server limit/i,
-    hint: "Pass --config with a shorter duplicate_window, or raise duplicate_window in the server's jetstream limits.",
+    hint: `Pass ${Flag.streamConfig} with a shorter duplicate_window, or raise duplicate_window in the server's jetstream limits.`,
   },
   {
     codes: [Code.maxBytesRequired],
-    hint: "The account requires max_bytes on every stream: pass --config with max_bytes.",
+    hint: `The account requires max_bytes on every stream: pass ${Flag.streamConfig} with max_bytes.`,
   },
   {
     codes: [Code.consumerOffline, Code.consumerOfflineReason],

@@ -1,4 +1,5 @@
 import { type ErrorCode, RelightError, type RelightErrorOptions } from "../errors.ts";
+import { Flag } from "../hints/flag.ts";
 import type { ApiErrorBody } from "./api-types.ts";
 
 /** An operation that a server denies to a user. */
@@ -24,7 +25,7 @@ export function permissionDenied(refused: RefusedSubject, options: RelightErrorO
   const [family] = families.exec(subject) ?? [];
   const permission = family === undefined ? subject : `${family}>`;
   const inbox =
-    operation === "subscribe" ? ", or pass --inbox-prefix with the prefix of inboxes that it may listen to" : "";
+    operation === "subscribe" ? `, or pass ${Flag.inboxPrefix} with the prefix of inboxes that it may listen to` : "";
   return new RelightError("PERMISSION_DENIED", `this user may not ${operation} to "${subject}"`, {
     hint: `Allow it to ${operation} to "${permission}"${inbox}. What each command needs: docs/permissions.md.`,
     ...options,

@@ -1,4 +1,5 @@
 import { isRelightError, RelightError } from "../errors.ts";
+import { Flag } from "../hints/flag.ts";
 import { type Context, uncancelled } from "../system/context.ts";
 import { pause, retry } from "../system/until.ts";
 import { hasErrCode } from "./api-error.ts";
@@ -170,7 +171,7 @@ function refused(config: StreamConfig, error: unknown): unknown {
       hint:
         errCode === ApiErrorCode.noPeers
           ? "No running server can hold the stream. Compare relight cluster status with its tags, cluster, storage and " +
-            "number of replicas. --replicas restores it with fewer replicas."
+            `number of replicas. ${Flag.replicas} restores it with fewer replicas.`
           : hintFor({ err_code: Number(errCode), description: error.message }),
     },
   );

@@ -1,4 +1,5 @@
 import { isRelightError, RelightError } from "../errors.ts";
+import { Flag } from "../hints/flag.ts";
 import { keptAsVersions } from "../repository/keys/key-files.ts";
 import { keyTrustMs, refuseLosingKeys } from "../repository/keys/key-ring.ts";
 import type { KeyHolder } from "../repository/packs/keys.ts";
@@ -46,7 +47,7 @@ export async function rotateKeys(
   if (others.length > 0 && !removeOthers && !dryRun) {
     const message = `${countText(others.length, "other key")} would not open future backups: ${others.join(", ")}`;
     throw new RelightError("USAGE", message, {
-      hint: "Pass --remove-others, then give their owners new keys with relight key add.",
+      hint: `Pass ${Flag.removeOthers}, then give their owners new keys with relight key add.`,
     });
   }
   if (dryRun) return { id: null, removed: others, oldVersions: [] };

@@ -1,6 +1,7 @@
 import { passedOverNotes, readAccountBackup } from "../archive/read-backup.ts";
 import { isConfigurationLayout, readConfiguration } from "../archive/read-configuration.ts";
 import { storeNotes } from "../archive/store-directory.ts";
+import { Flag } from "../hints/flag.ts";
 import type { Session } from "../jetstream/session.ts";
 import { directorySources } from "../source/directory-source.ts";
 import type { EventContext } from "../system/context.ts";
@@ -84,7 +85,7 @@ export async function restoreAccountBackup(
   const { streams, failures, passedOver } = await readAccountBackup(path);
   const ofStore = storeNotes(path, streams);
   tell([...passedOverNotes(passedOver), ...ofStore]);
-  if (update && ofStore.length > 0) tell(["--update-streams edits streams only from such a backup."]);
+  if (update && ofStore.length > 0) tell([`${Flag.updateStreams} edits streams only from such a backup.`]);
   for (const failure of failures) onEvent({ kind: "unreadable", failure });
   const updated = await updateExisting(() => updateSources(streams));
   const sources = directorySources(without(streams, updated));

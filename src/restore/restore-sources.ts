@@ -112,11 +112,12 @@ export async function openRecord(
   return { record, journal };
 }
 
-/** The cut, with the end that `--until-time` had in an earlier run or for another shard. Pure. */
-export function cutAt({ cut }: Pick<RestoreOptions, "cut">, { untilTime }: Times): RestoreOptions["cut"] {
-  const time = parseRfc3339(untilTime ?? "");
+/** The cut, with the end that a relative time had in an earlier run or for another shard. Pure. */
+export function cutAt({ cut }: Pick<RestoreOptions, "cut">, { before, untilTime }: Times): RestoreOptions["cut"] {
+  const last = parseRfc3339(untilTime ?? "");
   // `--until-time` is inclusive, and `before` is not.
-  return time === undefined ? cut : { ...cut, select: { ...cut?.select, before: time + 1n } };
+  const time = last === undefined ? parseRfc3339(before ?? "") : last + 1n;
+  return time === undefined ? cut : { ...cut, select: { ...cut?.select, before: time } };
 }
 
 export const errorsOf = (results: readonly StreamRestoreResult[]): RelightError[] =>

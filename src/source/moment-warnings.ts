@@ -1,4 +1,5 @@
 import type { SequenceRanges } from "../formats/sequence-ranges.ts";
+import { Flag } from "../hints/flag.ts";
 import { comparedStream, differingFields } from "../jetstream/compared-config.ts";
 import { countText } from "../text/text.ts";
 import { consumersOfMoment } from "./consumers-of-moment.ts";
@@ -63,7 +64,7 @@ export function restoreWarnings(state: StreamState, reader: StreamReader): reado
   const { entry, until } = state;
   const [beforeLoss] = entry.beforeLosses ?? [];
   if (until === undefined && beforeLoss !== undefined) {
-    const lost = `the stream had lost messages before this backup; --if-exists merge brings them back too, and the backup before that is --at ${beforeLoss}`;
+    const lost = `the stream had lost messages before this backup; ${Flag.ifExists} merge brings them back too, and the backup before that is ${Flag.at} ${beforeLoss}`;
     return [...momentWarnings(state, reader), lost];
   }
   const { record, between } = reader;

@@ -8,6 +8,7 @@ import type { StreamEnd } from "../formats/edit/stream-editor.ts";
 import { decodeConsumerState } from "../formats/filestore/consumer-state.ts";
 import { parseRfc3339 } from "../formats/rfc3339.ts";
 import type { SequenceRanges } from "../formats/sequence-ranges.ts";
+import { Flag } from "../hints/flag.ts";
 import { hintWith } from "../hints/hint.ts";
 import { suggested } from "../hints/shell-command.ts";
 import { newestEntries } from "../repository/log/latest-followed.ts";
@@ -155,7 +156,7 @@ export class RepositorySource implements BackupSource {
         {
           context: { ...error.context, stream, first, last },
           cause: error,
-          hint: hintWith`Pass --salvage to get all messages that can be read. See which snapshots are affected with: ${suggested`relight verify --read-data`}`,
+          hint: hintWith`Pass ${Flag.salvage} to get all messages that can be read. See which snapshots are affected with: ${suggested`relight verify --read-data`}`,
         },
       );
     }

@@ -16,6 +16,7 @@ import {
 import { RelightError } from "../../errors.ts";
 import { deepestNesting } from "../../formats/json/parse-json.ts";
 import { savedText } from "../../formats/json/read-edited-json.ts";
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { fileSystemError } from "../../system/files/file-system-error.ts";
 import { readLimited } from "../../system/files/read-limited.ts";
@@ -65,7 +66,7 @@ export class ConfigurationText {
     const onError = (error: NodeJS.ErrnoException): never => {
       if (error.code !== "ENOENT") throw fileSystemError(`cannot read ${path}`, error);
       const make = shellCommand`relight agent example > ${path}`;
-      const hint = `Name another one with RELIGHT_CONFIG or the agent's --config, or make it with: ${make}`;
+      const hint = `Name another one with RELIGHT_CONFIG or the agent's ${Flag.agentConfig}, or make it with: ${make}`;
       throw new RelightError("FILE_SYSTEM", `there is no configuration ${path}`, { hint });
     };
     const bytes = await readLimited(path, { kind: "a configuration", code, onError });

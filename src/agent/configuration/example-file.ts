@@ -3,7 +3,7 @@ import type { Keys } from "./kinds.ts";
 
 const head = `# Configuration of \`relight agent\`. An account and a repository are enough. Everything else is switched off with a #, and
 # shows the default or an example. Paths are relative to this file. \${NAME} in a value is an environment variable.
-# To try it: relight agent --config relight.yaml --check
+# To try it: relight agent --agent-config relight.yaml --check
 `;
 
 /** The smallest useful file has these. */

@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { addressForms, storeOptions } from "../../repository/store/store-kinds.ts";
 import * as time from "./durations.ts";
 import {
@@ -173,7 +174,7 @@ export const keys = {
   shard: optional(
     of.shard,
     "0/4",
-    "This agent is one of several that share the streams; the first is 0. --shard and $RELIGHT_SHARD replace this.",
+    `This agent is one of several that share the streams; the first is 0. ${Flag.shard} and $RELIGHT_SHARD replace this.`,
   ),
 
   ...promiseKeys,
@@ -208,7 +209,7 @@ export const keys = {
         "lift max age": optional(
           of.truth,
           "true",
-          "Drill a restore with --lift-max-age. Otherwise the drill notes how many messages have expired since the backup.",
+          `Drill a restore with ${Flag.liftMaxAge}. Otherwise the drill notes how many messages have expired since the backup.`,
         ),
       }),
     ),

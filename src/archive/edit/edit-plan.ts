@@ -4,6 +4,7 @@ import type { EditReport } from "../../formats/edit/archive-edit.ts";
 import { keyFileLimits, type Obfuscator } from "../../formats/edit/obfuscator.ts";
 import type { EditSpec } from "../../formats/edit/run-edit.ts";
 import { SubjectMap, type SubjectRule } from "../../formats/subjects/subject-map.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { filterStreamConfig } from "../../jetstream/config-fields.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
@@ -60,7 +61,7 @@ export function planEdit(
     config = { ...config, storage: options.storage };
   if (format === "v1" && config.storage === "memory") {
     throw new RelightError("USAGE", "no server restores the messages of a stream in memory from a v1 archive", {
-      hint: "Add --storage file, or make a v2 archive (--to v2), which nats-server 2.15 and newer restore.",
+      hint: `Add ${Flag.storage} file, or make a v2 archive (${Flag.toFormat} v2), which nats-server 2.15 and newer restore.`,
     });
   }
   const cut = options.spec.select !== undefined || options.spec.newest !== undefined || options.spec.renumber === true;

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { packTgz } from "../../archive/tgz.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
 import { configFileName, formatConfigEntry } from "../../formats/directory/config-layout.ts";
+import { Flag } from "../../hints/flag.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { leftoverText, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
@@ -70,7 +71,7 @@ export async function backupConfiguration(
       if (taken.has(name)) throw sameName(name);
       if (Buffer.byteLength(name) > 255 || name.includes("\0")) {
         throw new RelightError("FILE_SYSTEM", `this layout needs a file "${name}", and no file can have that name`, {
-          hint: "Back up without --layout config.",
+          hint: `Back up without ${Flag.layout} config.`,
         });
       }
       taken.add(name);
@@ -155,7 +156,7 @@ function sameName(name: string): RelightError {
     "FILE_SYSTEM",
     `a stream and a consumer would have the same file name in this layout: ${name}`,
     {
-      hint: "Use --layout directories, which has a directory for each stream.",
+      hint: `Use ${Flag.layout} directories, which has a directory for each stream.`,
     },
   );
 }

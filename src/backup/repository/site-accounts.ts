@@ -1,4 +1,5 @@
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { inEachAccount } from "../../jetstream/accounts/in-each-account.ts";
 import { accountIdentity, type SiteSurvey, splitIdentity, streamsOfSite } from "../../jetstream/accounts/site.ts";
@@ -21,8 +22,7 @@ type Named = Pick<StreamEntry, "account" | "stream">;
 /** Most accounts are small, so a run mostly waits for their connections and lists. */
 const accountsAtOnce = 6;
 
-const cutOffHint =
-  "Check the leaf connection of the domain. If it is gone for good, leave it out with --exclude '*@DOMAIN/*'.";
+const cutOffHint = `Check the leaf connection of the domain. If it is gone for good, leave it out with ${Flag.exclude} '*@DOMAIN/*'.`;
 
 /** The accounts that the system account sees. Each is open only while its streams are read. */
 export class SiteAccounts implements AccountsOfRun {
@@ -135,7 +135,7 @@ export class SiteAccounts implements AccountsOfRun {
         "SITE_INCOMPLETE",
         'a backup of all accounts takes the "@" in its name for a domain',
         {
-          hint: "Back it up with a user of its own and without --all-accounts, and leave it out here with --exclude.",
+          hint: `Back it up with a user of its own and without ${Flag.allAccounts}, and leave it out here with ${Flag.exclude}.`,
         },
       );
       return streams.length > 0 ? { account, error: this.#unread(account, streams, error) } : [];

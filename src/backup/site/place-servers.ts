@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { compareNames, type SeenServer, serversText, shareAddress } from "../../jetstream/seen-server.ts";
@@ -174,7 +175,7 @@ async function withNewName(search: Search, name: string, match: Match | undefine
 const mismatch = (site: KnownSite, live: readonly SeenServer[], why: string, found?: KnownSite): RelightError =>
   new RelightError("SITE_MISMATCH", `${serversText(live)} is not site ${site.name}: ${why}`, {
     context: { site: site.name },
-    hint: hintWith`${found ? `Check the address, or say --site ${found.name}. Only "site rename" changes a name` : "Check the address, and the name of the site"}. If ${site.name} has really moved there, say so: ${suggested`relight site move ${site.name}`}`,
+    hint: hintWith`${found ? `Check the address, or say ${Flag.site} ${found.name}. Only "site rename" changes a name` : "Check the address, and the name of the site"}. If ${site.name} has really moved there, say so: ${suggested`relight site move ${site.name}`}`,
   });
 
 const otherName = (site: KnownSite, live: readonly SeenServer[], name: string): RelightError =>

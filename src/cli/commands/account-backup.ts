@@ -1,10 +1,11 @@
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { localDirectory } from "../options/local-directory.ts";
 import { jsonLinesOption, progressOption } from "../options/shared-options.ts";
-import { parsePositive, parseSize } from "../options/values.ts";
 import type { AccountBackupEvent, BackedUpAccount } from "../output/account-backup-report.ts";
 import { accountBackupRenderer } from "../output/account-backup-report.ts";
 import type { CommandContext } from "../perform-command.ts";
@@ -29,21 +30,17 @@ export function registerAccountBackup(parent: Command): void {
       "Backs up every stream of the account, several at a time, and proves each backup as `relight stream backup` does. A stream\n" +
         "that fails does not stop the others, and keeps its older backup.",
     )
-    .addOption(
-      new Option("--layout <layout>", "a directory for each stream, or the files of the older nats CLI")
-        .choices(["directories", "config"])
-        .default("directories"),
-    )
-    .option("--data", "with --layout config: also the messages, as stream_<S>.tgz")
-    .option("--no-consumers", "leave out the consumers")
-    .option("--check", "let the server check its stores first; can take long without progress")
-    .option("--chunk-size <size>", "size of one message from the server, e.g. 128K", parseSize)
-    .option("--window-size <size>", "how much the server may send ahead, e.g. 4M", parseSize)
-    .option("--parallel <n>", "streams at a time (default 3, and 16 small ones)", parsePositive)
+    .addOption(flagOption("layout"))
+    .addOption(flagOption("data"))
+    .addOption(flagOption("noConsumers"))
+    .addOption(flagOption("check", "let the server check its stores first; can take long without progress"))
+    .addOption(flagOption("chunkSize"))
+    .addOption(flagOption("windowSize", "how much the server may send ahead, e.g. 4M"))
+    .addOption(flagOption("parallel", "streams at a time (default 3, and 16 small ones)"))
     .addOption(progressOption())
     .addOption(jsonLinesOption())
-    .option("-f, --force", "replace existing backups in the directory, each once its new one is proven")
-    .option("--allow-empty", "succeed when the account has no streams, which is an error otherwise")
+    .addOption(flagOption("force", "replace existing backups in the directory, each once its new one is proven"))
+    .addOption(flagOption("allowEmpty"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
@@ -75,7 +72,7 @@ export function registerAccountBackup(parent: Command): void {
 
 function validate(flags: Flags): void {
   if (!flags.data || flags.layout === "config") return;
-  throw new RelightError("USAGE", "--data needs --layout config", {
+  throw new RelightError("USAGE", `${Flag.data} needs ${Flag.layout} config`, {
     hint: "The directories layout always has the data.",
   });
 }

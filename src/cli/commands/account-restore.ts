@@ -1,11 +1,13 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
+import { Flag } from "../../hints/flag.ts";
 import type { AccountBackupEvent, RestoredAccountBackup } from "../../restore/restore-account-backup.ts";
 import { confirmUpdate } from "../confirm.ts";
 import { engineOptions } from "../engine-options.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import { configuredRepository } from "../options/configured-repository.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
 import { accountWords, timesPrinter } from "../options/run-words.ts";
@@ -27,14 +29,11 @@ export function registerAccountRestore(parent: Command): void {
         "Restores an account backup in either layout: a directory for each stream, or the files of the older nats CLI, whose\n" +
           "checksums are verified before anything is changed. Every stream has a result of its own.",
       )
-      .option(
-        "--update-streams",
-        "edit existing streams and consumers in place to match the backup; asks before that deletes anything",
-      ),
+      .addOption(flagOption("updateStreams")),
     {
       one: "a stream",
       all: "the streams",
-      yes: "with --update-streams or --if-exists merge: do what the plan says without asking (see --dry-run)",
+      yes: `with ${Flag.updateStreams} or ${Flag.ifExists} merge: do what the plan says without asking (see ${Flag.dryRun})`,
     },
   )
     .addOption(dryRunOption("verify everything and say what would happen; change nothing"))

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { type Command, Option } from "commander";
+import type { Command, Option } from "commander";
 import type { AgentEnd, AgentEvent } from "../../agent/job-context.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
 import { ExitCode } from "../../errors.ts";
@@ -8,6 +8,7 @@ import type { Context } from "../../system/context.ts";
 import { timeText } from "../../text/text.ts";
 import { agentHost as host } from "../agent-host.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { foundConfiguration } from "../options/own-configuration.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { jsonOption } from "../options/shared-options.ts";
@@ -25,16 +26,18 @@ interface AgentFlags extends ShardFlags {
 const usualFile = "relight.yaml";
 
 const configOption = (): Option =>
-  new Option("--config <file>", "the configuration (default: relight.yaml, here or in ~/.config/relight)").env(
+  flagOption("agentConfig", "the configuration (default: relight.yaml, here or in ~/.config/relight)").env(
     "RELIGHT_CONFIG",
   );
 
 /** The flags with the file that they mean. It says so if that is the one of `relight setup`. */
 function flagsOf(command: Command): AgentFlags {
-  const flags = command.opts<AgentFlags>();
-  const found = flags.config || existsSync(usualFile) ? undefined : foundConfiguration();
+  const { agentConfig: named, ...flags } = command.optsWithGlobals<
+    Omit<AgentFlags, "config"> & { agentConfig?: string }
+  >();
+  const found = named || existsSync(usualFile) ? undefined : foundConfiguration();
   if (found && !flags.json) printMessage(`relight: from ${found}\n`);
-  return { ...flags, config: flags.config || found || usualFile };
+  return { ...flags, config: named || found || usualFile };
 }
 
 export function registerAgent(parent: Command): void {
@@ -47,15 +50,15 @@ export function registerAgent(parent: Command): void {
     )
     .addOption(configOption())
     .addOption(shardOption("back up, follow and drill"))
-    .option("--check", "look for errors in the configuration and try all that it names; change nothing")
+    .addOption(flagOption("check"))
     .addOption(jsonOption("JSON lines, one for each event: schemas/agent-events.json"))
     .addHelpText(
       "after",
       "\nExamples:\n" +
         "  relight agent example > relight.yaml\n" +
-        "  relight agent --config relight.yaml --check\n" +
-        "  relight agent --config relight.yaml\n" +
-        "  relight agent --config relight.yaml --shard 0/4\n" +
+        "  relight agent --agent-config relight.yaml --check\n" +
+        "  relight agent --agent-config relight.yaml\n" +
+        "  relight agent --agent-config relight.yaml --shard 0/4\n" +
         "\nIt runs until Ctrl-C or SIGTERM, and reads its configuration again at SIGHUP. Several agents may run on one repository: one\n" +
         "works for each shard, and the others stand by.\n",
     );
@@ -80,7 +83,7 @@ export function registerAgent(parent: Command): void {
     )
     .addOption(configOption())
     .addOption(jsonOption("one JSON document on stdout: schemas/agent-events.json"))
-    .addHelpText("after", "\nExamples:\n  relight agent test-alarm --config relight.yaml\n")
+    .addHelpText("after", "\nExamples:\n  relight agent test-alarm --agent-config relight.yaml\n")
     .action(async (_: unknown, test: Command) => {
       // `agent` has the same flags, and takes them wherever they stand.
       const { config, json = false } = flagsOf(command);

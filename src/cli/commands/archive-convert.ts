@@ -1,24 +1,18 @@
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import type { ConvertedStream } from "../../archive/edit/convert-account.ts";
 import type { EditOptions } from "../../archive/edit/edit-archive.ts";
 import type { AccountDirectory } from "../../archive/edit/read-account-directory.ts";
 import type { StoredStream } from "../../archive/read-backup.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import type { SalvageReport } from "../../formats/salvage/salvage-report.ts";
+import { Flag } from "../../hints/flag.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import { errorsOf, exitCodeOf } from "../../results/exit-code-of.ts";
 import { isIncomplete } from "../../results/salvage-json.ts";
 import { openOneBackup, salvageExitCode } from "../open-one-backup.ts";
-import {
-  addCutOptions,
-  type CutFlags,
-  cutSpec,
-  refuseEmptyRange,
-  salvageHelp,
-  subjectRule,
-} from "../options/edit-options.ts";
+import { addCutOptions, type CutFlags, cutSpec, refuseEmptyRange } from "../options/edit-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
-import { parsePositive } from "../options/values.ts";
 import type { Converted } from "../output/edit-report.ts";
 import { convertRenderer, readingProgress } from "../output/edit-report.ts";
 import { printMessage } from "../output/print-text.ts";
@@ -30,7 +24,7 @@ import { tool } from "../version.ts";
 
 interface Flags extends CutFlags, ProgressFlags, DryRunFlags {
   readonly to?: "v1" | "v2" | "tgz" | "dir-for-server";
-  readonly rename?: string;
+  readonly as?: string;
   readonly storage?: "file" | "memory";
   readonly consumers: boolean;
   readonly salvage?: boolean;
@@ -46,23 +40,16 @@ export function registerArchiveConvert(parent: Command): void {
         "stream_<name>.tgz, or the format for a given server version. Sequences, times and headers stay the same.\n" +
         "For an account's backup, in either layout, it converts every stream. One that fails does not stop the others.",
     )
-    .addOption(
-      new Option("--to <format>", "v1, v2, tgz, or dir-for-server <version>").choices([
-        "v1",
-        "v2",
-        "tgz",
-        "dir-for-server",
-      ]),
-    )
-    .option("--rename <name>", "give the stream another name; a bucket's subjects are renamed too");
+    .addOption(flagOption("toFormat"))
+    .addOption(flagOption("as"));
   addCutOptions(command)
-    .option("--from-seq <n>", "only messages from this sequence on", parsePositive)
-    .option("--subject-map <from:to>", "rename subjects, e.g. orders.*:archive.$1; may be repeated", subjectRule)
-    .option("--no-consumers", "leave out the consumers")
-    .addOption(new Option("--storage <kind>", "file or memory").choices(["file", "memory"]))
-    .option("--salvage", salvageHelp)
+    .addOption(flagOption("firstSeq"))
+    .addOption(flagOption("subjectMap"))
+    .addOption(flagOption("noConsumers"))
+    .addOption(flagOption("storage"))
+    .addOption(flagOption("salvage"))
     .addOption(dryRunOption("say what would be converted and left out; write nothing"))
-    .option("-f, --force", "replace an existing backup in the directory")
+    .addOption(flagOption("force"))
     .addOption(progressOption("no progress bar"))
     .addOption(jsonOption())
     .addHelpText(
@@ -70,7 +57,7 @@ export function registerArchiveConvert(parent: Command): void {
       "\nExamples:\n" +
         "  relight archive convert ./orders ./orders-v1 --to v1\n" +
         "  relight archive convert ./orders ./for-old --to dir-for-server 2.10\n" +
-        "  relight archive convert ./orders ./test --to v1 --rename ORDERS_TEST\n" +
+        "  relight archive convert ./orders ./test --to v1 --as ORDERS_TEST\n" +
         "  relight archive convert ./damaged ./readable --salvage\n" +
         "  relight archive convert ./all ./new --to dir-for-server 2.12 --dry-run\n" +
         "\nExit codes: 0 converted, 1 failed, 3 some streams failed, or a part could not be read with --salvage, 13 damaged.\n",
@@ -130,7 +117,7 @@ function editOptions(
   { version, flags }: Conversion,
 ): Omit<EditOptions, "target"> {
   const { format, serverVersion } = targetFormat(flags, version);
-  const { rename, storage, force } = flags;
+  const { as: rename, storage, force } = flags;
   return {
     spec: { ...cutSpec(flags), consumers: flags.consumers },
     tool,
@@ -152,8 +139,8 @@ async function convertAccountBackup(
   conversion: Conversion,
 ): Promise<Converted> {
   const { input, target, flags } = conversion;
-  if (flags.rename !== undefined) {
-    throw new RelightError("USAGE", `${input} holds the backups of several streams, which --rename cannot name`, {
+  if (flags.as !== undefined) {
+    throw new RelightError("USAGE", `${input} holds the backups of several streams, which ${Flag.as} cannot name`, {
       hint: "Give the directory of one of them.",
     });
   }
@@ -183,12 +170,18 @@ function targetFormat({ to }: Flags, version: string | undefined): TargetFormat 
     const serverVersion =
       version === undefined ? undefined : parseServerVersion(/^v?\d+\.\d+$/.test(version) ? `${version}.0` : version);
     if (!serverVersion) {
-      throw new RelightError("USAGE", "--to dir-for-server needs a server version, for instance 2.10 or 2.14.6");
+      throw new RelightError(
+        "USAGE",
+        `${Flag.toFormat} dir-for-server needs a server version, for instance 2.10 or 2.14.6`,
+      );
     }
     return { serverVersion };
   }
   if (version !== undefined) {
-    throw new RelightError("USAGE", `"${version}" is one argument too many: only --to dir-for-server takes a version`);
+    throw new RelightError(
+      "USAGE",
+      `"${version}" is one argument too many: only ${Flag.toFormat} dir-for-server takes a version`,
+    );
   }
   if (to === "tgz") return { format: "v1" };
   return { format: to };

@@ -2,18 +2,12 @@ import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
 import type { EditSpec } from "../../formats/edit/run-edit.ts";
 import type { SubjectRule } from "../../formats/subjects/subject-map.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { openOneBackup, salvageExitCode } from "../open-one-backup.ts";
-import {
-  addSelectOptions,
-  refuseEmptyRange,
-  type SelectFlags,
-  salvageHelp,
-  selectionOf,
-  subjectRule,
-} from "../options/edit-options.ts";
+import { addSelectOptions, refuseEmptyRange, type SelectFlags, selectionOf } from "../options/edit-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
-import { parsePositive } from "../options/values.ts";
 import type { EditedBackup } from "../output/edit-report.ts";
 import { editRenderer, readingProgress } from "../output/edit-report.ts";
 import { salvageNotes } from "../output/salvage-lines.ts";
@@ -43,19 +37,16 @@ export function registerArchiveEdit(parent: Command): void {
         "not changed. The copy is read back and proven.",
     );
   addSelectOptions(command)
-    .option("--last-per-subject <n>", "keep only the newest n messages of every subject", parsePositive)
-    .option("--kv-compact", "keep the newest value of each key, and no removed keys (KV buckets)")
-    .option("--renumber", "renumber the messages from 1")
-    .option("--subject-map <from:to>", "rename subjects, e.g. orders.*:archive.$1; may be repeated", subjectRule)
-    .option("--no-consumers", "leave out the consumers")
-    .option(
-      "--obfuscate",
-      "replace names and subjects by keyed hashes, and payloads by zeros; the key file goes beside the target",
-    )
-    .option("--obfuscation-key <file>", "use the keys of an earlier key file")
-    .option("--salvage", salvageHelp)
+    .addOption(flagOption("lastPerSubject"))
+    .addOption(flagOption("kvCompact"))
+    .addOption(flagOption("renumber"))
+    .addOption(flagOption("subjectMap"))
+    .addOption(flagOption("noConsumers"))
+    .addOption(flagOption("obfuscate"))
+    .addOption(flagOption("obfuscationKey"))
+    .addOption(flagOption("salvage"))
     .addOption(dryRunOption("say what would be kept, write nothing"))
-    .option("-f, --force", "replace an existing backup in the directory")
+    .addOption(flagOption("force"))
     .addOption(progressOption("no progress bar"))
     .addOption(jsonOption())
     .addHelpText(
@@ -89,7 +80,7 @@ async function edit(
   const { editArchive } = await import("../../archive/edit/edit-archive.ts");
   const { stored, salvage } = context.use(await openOneBackup(context, input, flags.salvage ?? false));
   if (flags.kvCompact && !isBucket(stored.config ?? {})) {
-    throw new RelightError("USAGE", `--kv-compact is for KV buckets, and ${input} is not the backup of one`);
+    throw new RelightError("USAGE", `${Flag.kvCompact} is for KV buckets, and ${input} is not the backup of one`);
   }
   const result = await editArchive(stored, {
     spec: specOf(flags),
@@ -122,13 +113,13 @@ function specOf(flags: Flags): EditSpec {
 function validate(target: string | undefined, flags: Flags): void {
   refuseEmptyRange(selectionOf(flags) ?? {});
   if (target === undefined && !flags.dryRun) {
-    throw new RelightError("USAGE", "name the directory for the edited backup, or pass --dry-run");
+    throw new RelightError("USAGE", `name the directory for the edited backup, or pass ${Flag.dryRun}`);
   }
   if (flags.kvCompact && flags.lastPerSubject !== undefined) {
-    throw new RelightError("USAGE", "--kv-compact and --last-per-subject cannot be used together");
+    throw new RelightError("USAGE", `${Flag.kvCompact} and ${Flag.lastPerSubject} cannot be used together`);
   }
   if (flags.obfuscationKey !== undefined && !flags.obfuscate) {
-    throw new RelightError("USAGE", "--obfuscation-key needs --obfuscate");
+    throw new RelightError("USAGE", `${Flag.obfuscationKey} needs ${Flag.obfuscate}`);
   }
 }
 

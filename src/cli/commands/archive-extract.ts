@@ -1,12 +1,13 @@
-import { type Command, InvalidArgumentError } from "commander";
+import type { Command } from "commander";
 import type { AccountDirectory } from "../../archive/edit/read-account-directory.ts";
 import { RelightError } from "../../errors.ts";
-import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
+import { Flag } from "../../hints/flag.ts";
+import type { ServerVersion } from "../../jetstream/server-version.ts";
 import type { ExtractOptions } from "../../restore/extract/extract-archive.ts";
 import type { ExtractedStream } from "../../restore/extract/extract-streams.ts";
 import { errorsOf, exitCodeOf } from "../../results/exit-code-of.ts";
 import { openOneBackup, salvageExitCode } from "../open-one-backup.ts";
-import { salvageHelp } from "../options/edit-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
 import type { Extracted } from "../output/edit-report.ts";
 import { extractRenderer } from "../output/edit-report.ts";
@@ -18,7 +19,7 @@ import type { DryRunFlags, ProgressFlags } from "../run-command.ts";
 
 interface Flags extends ProgressFlags, DryRunFlags {
   readonly account?: string;
-  readonly name?: string;
+  readonly as?: string;
   readonly forServer?: ServerVersion;
   readonly liftMaxAge?: boolean;
   readonly salvage?: boolean;
@@ -35,11 +36,16 @@ export function registerArchiveExtract(parent: Command): void {
         "stream appears complete or not at all, and nothing is replaced. Stores of clustered servers are refused, as these delete\n" +
         "streams that their cluster does not know.",
     )
-    .option("--account <name>", "account for the stream; in operator mode its public key (default: $G)")
-    .option("--name <name>", "another name for the stream; a bucket's subjects are renamed too")
-    .option("--for-server <version>", "use the store format of this nats-server, e.g. 2.10", parseVersion)
-    .option("--lift-max-age", "extract without max_age, so that the server does not remove old messages when it starts")
-    .option("--salvage", salvageHelp)
+    .addOption(flagOption("account", "account for the stream; in operator mode its public key (default: $G)"))
+    .addOption(flagOption("as"))
+    .addOption(flagOption("forServer"))
+    .addOption(
+      flagOption(
+        "liftMaxAge",
+        "extract without max_age, so that the server does not remove old messages when it starts",
+      ),
+    )
+    .addOption(flagOption("salvage"))
     .addOption(progressOption("no progress bar"))
     .addOption(jsonOption())
     .addOption(dryRunOption("prove the archive and say what would happen; change nothing"))
@@ -78,7 +84,7 @@ async function extract(context: CommandContext<ExtractedStream>, extraction: Ext
   const { extractArchive } = await import("../../restore/extract/extract-archive.ts");
   const { stored, salvage } = context.use(await openOneBackup(context, path, flags.salvage ?? false));
   const notes = salvage && salvageNotes(salvage);
-  const report = await extractArchive(stored, { ...extractOptions(context, extraction), name: flags.name, notes });
+  const report = await extractArchive(stored, { ...extractOptions(context, extraction), name: flags.as, notes });
   return { report, salvage };
 }
 
@@ -106,8 +112,8 @@ async function extractAccountBackup(
   extraction: Extraction,
 ): Promise<Extracted> {
   const { path, flags } = extraction;
-  if (flags.name !== undefined || flags.salvage) {
-    const flag = flags.salvage ? "--salvage takes" : "--name is for";
+  if (flags.as !== undefined || flags.salvage) {
+    const flag = flags.salvage ? `${Flag.salvage} takes` : `${Flag.as} is for`;
     throw new RelightError("USAGE", `${flag} one stream, and ${path} holds the backups of several`, {
       hint: "Give the directory of one of them.",
     });
@@ -123,11 +129,4 @@ async function extractAccountBackup(
     { ...extractOptions(context, extraction), onResult: context.onEvent },
   );
   return { streams: [...unreadable, ...results] };
-}
-
-/** "2.10" means 2.10.0: what that version understands, its later patches understand too. */
-function parseVersion(text: string): ServerVersion {
-  const version = parseServerVersion(/^v?\d+\.\d+$/.test(text) ? `${text}.0` : text);
-  if (!version) throw new InvalidArgumentError("Give a version such as 2.10 or 2.10.26.");
-  return version;
 }

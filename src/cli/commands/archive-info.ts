@@ -6,7 +6,8 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { archiveOverviewJson } from "../../results/archive-json.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import { readOneBackup } from "../open-one-backup.ts";
-import { jsonOption, progressOption, shortJsonOption } from "../options/shared-options.ts";
+import { flagOption } from "../options/flag-option.ts";
+import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { renderOverview } from "../output/archive-overview.ts";
 import { readingProgress } from "../output/edit-report.ts";
 import { printJson, printMessage, printText, writeEach } from "../output/print-text.ts";
@@ -19,9 +20,9 @@ export function registerArchiveInfo(parent: Command): void {
     .description(
       "Reads a stream's backup to its end, and shows its configuration, counts, times, subjects, gaps and consumers.",
     )
-    .option("--subjects", "list every subject, not only the largest")
+    .addOption(flagOption("subjects"))
     .addOption(progressOption())
-    .addOption(shortJsonOption())
+    .addOption(jsonOption())
     .addHelpText(
       "after",
       "\nExamples:\n  relight archive info ./orders\n  relight archive info ./stream_ORDERS.tgz --subjects\n",

@@ -1,11 +1,12 @@
 import type { Command } from "commander";
 import type { MessageSource } from "../../archive/read/message-source.ts";
 import type { SalvageReport } from "../../formats/salvage/salvage-report.ts";
+import { Flag } from "../../hints/flag.ts";
 import { openOneBackup, salvageExitCode } from "../open-one-backup.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
-import { keyHelp, type MessageFlags, wantedValue } from "../options/message-options.ts";
+import { flagOption } from "../options/flag-option.ts";
+import { type MessageFlags, wantedValue } from "../options/message-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
-import { parsePositive } from "../options/values.ts";
 import { messageDetails, messageLine } from "../output/message-lines.ts";
 import type { FoundValue, Listing, ListStyle } from "../output/print-content.ts";
 import { contentOf, listingRenderer, valueRenderer } from "../output/print-content.ts";
@@ -35,7 +36,7 @@ function registerList(parent: Command): void {
     .description(
       "Lists the messages of a backup, the keys of a KV bucket with their revisions, or the objects of an object store.",
     )
-    .option("--messages", "list the messages of a bucket too");
+    .addOption(flagOption("messages"));
   addListOptions(
     addSelectOptions(command),
     "\nExamples:\n  relight archive ls ./orders --subject 'orders.eu.>' --limit 20\n  relight archive ls ./KV_users\n",
@@ -51,7 +52,7 @@ function registerFind(parent: Command): void {
     .description("Shows the messages that pass all filters, with their headers and the beginning of their payloads.");
   addListOptions(
     addSelectOptions(command),
-    "\nExamples:\n  relight archive find ./orders --header Nats-Msg-Id:4711 --payload-match refund\n",
+    `\nExamples:\n  relight archive find ./orders --header Nats-Msg-Id:4711 ${Flag.payloadMatch} refund\n`,
   ).action((path: string, flags: Flags) => printBackup(command, path, flags, { line: messageDetails }));
 }
 
@@ -63,8 +64,8 @@ function registerCat(parent: Command): void {
       "Writes the payload of the message with this sequence to stdout, and nothing else. Of a bucket it also takes the name of a key\n" +
         "or an object.",
     )
-    .option("--key", keyHelp)
-    .option("--salvage", salvageHelp)
+    .addOption(flagOption("isKey"))
+    .addOption(flagOption("salvage", salvageHelp))
     .addOption(jsonOption("the whole message as one JSON document"))
     .addHelpText(
       "after",
@@ -92,9 +93,9 @@ function registerExport(parent: Command): void {
     .description(
       "Writes every message that passes the filters as a line of JSON: seq, time, subject, headers, data (text) or data_base64.",
     )
-    .option("--base64", "every payload as base64")
+    .addOption(flagOption("base64", "every payload as base64"))
     .addOption(jsonOption("has no effect: the output is always JSON lines"))
-    .option("--salvage", salvageHelp);
+    .addOption(flagOption("salvage", salvageHelp));
   addSelectOptions(command)
     .addHelpText(
       "after",
@@ -105,8 +106,8 @@ function registerExport(parent: Command): void {
 
 function addListOptions(command: Command, examples: string): Command {
   return command
-    .option("--limit <n>", "stop after this many messages", parsePositive)
-    .option("--salvage", salvageHelp)
+    .addOption(flagOption("limit"))
+    .addOption(flagOption("salvage", salvageHelp))
     .addOption(jsonOption("JSON lines"))
     .addHelpText("after", examples);
 }

@@ -3,8 +3,10 @@ import type { ApplyStart } from "../../cluster/apply/apply-recovery.ts";
 import type { RecoveryEvent, RecoveryOutcome } from "../../cluster/apply/recovery-request.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { recoveryOutcomeJson } from "../../results/cluster-plan-json.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import {
   addRecoveryOptions,
   openRecoverySources,
@@ -13,7 +15,6 @@ import {
 } from "../options/recovery-options.ts";
 import { dryRunOption, jsonOption, progressOption, yesOption } from "../options/shared-options.ts";
 import { addSiteOptions, usesSite } from "../options/site-options.ts";
-import { durationOption } from "../options/values.ts";
 import { printJson, printMessage, printText, useColor } from "../output/print-text.ts";
 import { suggestForSite } from "../output/suggest.ts";
 import { performCommand } from "../perform-command.ts";
@@ -43,9 +44,9 @@ export function registerClusterApply(parent: Command): void {
   addLedgerOptions(addRecoveryOptions(command), { required: true })
     .addOption(yesOption("do not ask before steps that cannot be undone"))
     .addOption(dryRunOption("show the current plan as `relight cluster plan` does, and do nothing"))
-    .option("--lift-inactive-threshold", "keep restored consumers whose programs are still down")
-    .option("--audit <file>", "file that records what was done (default: beside the ledger)")
-    .addOption(durationOption("--wait <time>", "how long to wait for servers in all", "15m"))
+    .addOption(flagOption("liftInactiveThreshold", "keep restored consumers whose programs are still down"))
+    .addOption(flagOption("audit"))
+    .addOption(flagOption("wait"))
     .addOption(progressOption("log lines instead of a line that is redrawn"))
     .addOption(jsonOption("one JSON document on stdout: schemas/cluster-recovery.json"))
     .addHelpText(
@@ -121,13 +122,13 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
 
 function validate({ dryRun, yes }: ApplyFlags): void {
   if (dryRun) {
-    throw new RelightError("USAGE", "--dry-run makes a new plan, so it cannot be used with a plan file", {
+    throw new RelightError("USAGE", `${Flag.dryRun} makes a new plan, so it cannot be used with a plan file`, {
       hint: "Leave one of them out.",
     });
   }
   if (yes || process.stdin.isTTY) return;
   throw new RelightError("USAGE", "it asks before steps that cannot be undone, and there is no terminal to ask on", {
-    hint: "See what it would do with --dry-run, then pass --yes.",
+    hint: `See what it would do with ${Flag.dryRun}, then pass ${Flag.yes}.`,
   });
 }
 

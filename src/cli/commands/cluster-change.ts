@@ -5,9 +5,11 @@ import type { ChangeOutcome } from "../../cluster/change/change-outcome.ts";
 import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { changeOutcomeJson } from "../../results/cluster-plan-json.ts";
 import { addLedgerOptions } from "../options/connection-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { printJson, printText, useColor } from "../output/print-text.ts";
 import type { CommandContext } from "../perform-command.ts";
@@ -59,10 +61,7 @@ export function addChangeOutputOptions(command: Command): Command {
   command
     .addOption(progressOption("log lines instead of a line that is redrawn"))
     .addOption(jsonOption("one JSON document on stdout: schemas/cluster-change.json"));
-  return addLedgerOptions(command, { required: true }).option(
-    "--audit <file>",
-    "file that records what was done (default: beside the ledger)",
-  );
+  return addLedgerOptions(command, { required: true }).addOption(flagOption("audit"));
 }
 
 /** Checks the flags, connects, makes one change and reports it. */
@@ -74,11 +73,14 @@ export async function performChange<Connection>(
   const asks = asksBefore !== undefined && !flags.yes && !flags.dryRun && flags.force === undefined;
   const validate = (): void => {
     if (flags.force !== undefined && server !== undefined && flags.force !== server) {
-      throw new RelightError("USAGE", `--force must repeat the server's name: ${shellCommand`--force ${server}`}`);
+      throw new RelightError(
+        "USAGE",
+        `${Flag.force} must repeat the server's name: ${shellCommand`--force ${server}`}`,
+      );
     }
     if (!asks || process.stdin.isTTY) return;
     throw new RelightError("USAGE", `it asks before ${asksBefore}, and there is no terminal to ask on`, {
-      hint: "See what it would do with --dry-run, then pass --yes.",
+      hint: `See what it would do with ${Flag.dryRun}, then pass ${Flag.yes}.`,
     });
   };
   const { changeExitCode, renderChange } = await import("../output/change-report.ts");

@@ -1,9 +1,11 @@
 import type { Command } from "commander";
 import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import { ExitCode } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { examinationJson } from "../../results/cluster-status-json.ts";
 import { groupDigits } from "../../text/text.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { addRepositorySource, type BackupSourceFlags, openRecoverySources } from "../options/recovery-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";
@@ -31,9 +33,9 @@ export function registerClusterDoctor(parent: Command): void {
         "It changes nothing in the cluster, and remembers what it saw.\n" +
         "Exit code 0: nothing to fix; 3: critical findings or warnings.",
     )
-    .option("--once", "look only once, without the checks that need two probes")
-    .option("--backups <dir...>", "check these backups too: of accounts or of single streams")
-    .option("--deep", "also read up to 5,000 messages of each stream on every replica: see relight cluster verify")
+    .addOption(flagOption("once", "look only once, without the checks that need two probes"))
+    .addOption(flagOption("backups", "check these backups too: of accounts or of single streams"))
+    .addOption(flagOption("deep"))
     .addOption(jsonOption())
     .addHelpText(
       "after",
@@ -58,7 +60,7 @@ export function registerClusterDoctor(parent: Command): void {
           repository,
           sample: flags.deep ? sample : undefined,
           signal,
-          onWait: (ms) => printMessage(`Looking again in ${Math.ceil(ms / 1000)} s (not with --once).\n`),
+          onWait: (ms) => printMessage(`Looking again in ${Math.ceil(ms / 1000)} s (not with ${Flag.once}).\n`),
           onNotice: printNotice,
           onReading: reportReading,
           onSample: (messages) =>

@@ -1,8 +1,10 @@
 import type { Command } from "commander";
 import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import { ExitCode } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { clusterStatusJson } from "../../results/cluster-status-json.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { jsonOption } from "../options/shared-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";
 import { printJson, printMessage, printNotice, printText, useColor } from "../output/print-text.ts";
@@ -26,8 +28,8 @@ export function registerClusterStatus(parent: Command): void {
         "It changes nothing in the cluster, and remembers what it saw: a later recovery needs that.\n" +
         "Exit code 0: all is well; 3: something is wrong.",
     )
-    .option("--once", "look only once, even when something is wrong")
-    .option("--all", "list healthy streams however many there are")
+    .addOption(flagOption("once"))
+    .addOption(flagOption("all"))
     .addOption(jsonOption("one JSON document on stdout, with the whole cluster state"))
     .addHelpText(
       "after",
@@ -48,7 +50,7 @@ export function registerClusterStatus(parent: Command): void {
           once,
           signal,
           onWait: (ms) =>
-            printMessage(`Something is wrong; looking again in ${Math.ceil(ms / 1000)} s (not with --once).\n`),
+            printMessage(`Something is wrong; looking again in ${Math.ceil(ms / 1000)} s (not with ${Flag.once}).\n`),
           onNotice: printNotice,
         });
       },

@@ -1,11 +1,12 @@
 import type { Command } from "commander";
 import type { VerifiedCluster } from "../../cluster/verify/verify-cluster.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { verifiedClusterJson } from "../../results/verified-cluster-json.ts";
 import { addClusterOptions } from "../options/connection-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";
-import { parsePositive, parseSize, streamNames } from "../options/values.ts";
 import { printJson, printMessage, printNotice, printText, useColor } from "../output/print-text.ts";
 import { performCommand } from "../perform-command.ts";
 import { connectCluster, type ProgressFlags } from "../run-command.ts";
@@ -22,22 +23,20 @@ interface VerifyFlags extends ProgressFlags {
 export function registerClusterVerify(parent: Command): void {
   const command = parent
     .command("verify")
-    .summary("compare the replicas of every stream; --deep reads each of them")
+    .summary(`compare the replicas of every stream; ${Flag.deep} reads each of them`)
     .description(
       "Compares the counters of the replicas of every stream, in two probes 12 s apart. A replica with the right counters can still\n" +
         "be unreadable. --deep therefore reads every replica, compares them message by message, and names the sequences that cannot\n" +
         "be read, are missing or differ. It reads through short-lived consumers in memory; it changes nothing else and moves no leader.",
     )
-    .option("--deep", "read the content of every replica of the account's streams")
-    .option("--stream <names>", "only these streams, by name or ACCOUNT/NAME; may be repeated", streamNames)
-    .option(
-      "--sample <messages>",
-      "with --deep: read only this many messages of each stream, from both ends and random places",
-      parsePositive,
+    .addOption(flagOption("deep", "read the content of every replica of the account's streams"))
+    .addOption(flagOption("stream"))
+    .addOption(flagOption("sample"))
+    .addOption(flagOption("rate"))
+    .addOption(flagOption("all"))
+    .addOption(
+      flagOption("allowEmpty", "succeed when no stream is seen without the system account; exit code 3 otherwise"),
     )
-    .option("--rate <size>", "with --deep: read no more than this per second from all replicas, e.g. 20M", parseSize)
-    .option("--all", "list healthy streams however many there are")
-    .option("--allow-empty", "succeed when no stream is seen without the system account; exit code 3 otherwise")
     .addOption(progressOption())
     .addOption(jsonOption())
     .addHelpText(
@@ -94,7 +93,7 @@ export function registerClusterVerify(parent: Command): void {
 function validate(flags: VerifyFlags): void {
   if (flags.deep) return;
   for (const name of ["sample", "rate"] as const) {
-    if (flags[name] !== undefined) throw new RelightError("USAGE", `--${name} needs --deep`);
+    if (flags[name] !== undefined) throw new RelightError("USAGE", `--${name} needs ${Flag.deep}`);
   }
 }
 

@@ -3,15 +3,16 @@ import type { ClusterSession } from "../../cluster/apply/cluster-session.ts";
 import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import type { WatchEvent, WatchSummary } from "../../cluster/watch/watch-request.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { watchEventJson } from "../../results/watch-event-json.ts";
 import { systemClock } from "../../system/clock.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
 import { timeText } from "../../text/text.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/recovery-options.ts";
 import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";
-import { durationOption } from "../options/values.ts";
 import { printJson, printNotice, printSummary, printText } from "../output/print-text.ts";
 import type { CommandContext } from "../perform-command.ts";
 import { performCommand } from "../perform-command.ts";
@@ -30,7 +31,7 @@ interface WatchFlags extends BackupSourceFlags, ProgressFlags {
 export function registerClusterWatch(parent: Command): void {
   const command = parent
     .command("watch")
-    .summary("show live what the cluster has lost; with --auto replace a dead server")
+    .summary(`show live what the cluster has lost; with ${Flag.auto} replace a dead server`)
     .description(
       "Looks at the cluster every few seconds until it is stopped. On a terminal it shows what `relight cluster status` shows and\n" +
         "what `relight cluster plan` proposes; elsewhere it prints a line for each change. A lost connection does not end it. It\n" +
@@ -39,18 +40,12 @@ export function registerClusterWatch(parent: Command): void {
         "nothing else is wrong, every stream on it has its quorum, another server can take each replica, and a fresh backup has every\n" +
         "stream that was only there. Otherwise it proposes the steps, with the reasons. See docs/cluster-watch.md.",
     )
-    .addOption(durationOption("--interval <time>", "time between two probes", "5s"))
-    .option("--auto", "replace a dead server by itself when all these conditions are met")
-    .addOption(
-      durationOption(
-        "--gone-after <time>",
-        "a server counts as gone when it has been silent and marked offline for this long",
-        "10m",
-      ),
-    )
-    .option("--backups <dir...>", "backups to restore lost streams from; read again while something is wrong");
+    .addOption(flagOption("interval"))
+    .addOption(flagOption("auto"))
+    .addOption(flagOption("goneAfter"))
+    .addOption(flagOption("backups", "backups to restore lost streams from; read again while something is wrong"));
   addLedgerOptions(addRepositorySource(command))
-    .option("--audit <file>", "file that records what was done (default: beside the ledger)")
+    .addOption(flagOption("audit"))
     .addOption(progressOption("print lines on a terminal too, instead of a screen that is redrawn"))
     .addOption(jsonOption("JSON lines, one for each change: schemas/cluster-watch.json"))
     .addHelpText(
@@ -114,13 +109,13 @@ async function watchAsTyped(
   const first = opening.use(await open());
   const sources = await openBackupSources({ signal }, flags, () => first);
   if (auto && !first.system) {
-    throw new RelightError("USAGE", "--auto needs a credential of the system account, to ask the servers", {
-      hint: "Give --system-context, --system-creds, --system-nkey or --system-user.",
+    throw new RelightError("USAGE", `${Flag.auto} needs a credential of the system account, to ask the servers`, {
+      hint: `Give ${Flag.systemContext}, ${Flag.systemCreds}, ${Flag.systemNkey} or ${Flag.systemUser}.`,
     });
   }
   const ledger = await openLedger(flags.ledger, first.system ?? first.account?.connection);
   if (auto && ledger.path === null) {
-    throw new RelightError("USAGE", "--auto needs a cluster, and this server belongs to none");
+    throw new RelightError("USAGE", `${Flag.auto} needs a cluster, and this server belongs to none`);
   }
   tellNewLedger(ledger, printNotice);
   await onEvent({ kind: "begun" });
@@ -144,10 +139,10 @@ async function watchAsTyped(
 
 function validate({ interval, auto, ledger }: WatchFlags): void {
   if (interval < 1_000) {
-    throw new RelightError("USAGE", "--interval must be at least 1s", { hint: "Every probe asks every server." });
+    throw new RelightError("USAGE", `${Flag.interval} must be at least 1s`, { hint: "Every probe asks every server." });
   }
   if (auto && ledger === false) {
-    throw new RelightError("USAGE", "--auto needs a ledger, so it cannot be used with --no-ledger", {
+    throw new RelightError("USAGE", `${Flag.auto} needs a ledger, so it cannot be used with ${Flag.noLedger}`, {
       hint: "Only the ledger knows what a stream with one replica held when its server died.",
     });
   }

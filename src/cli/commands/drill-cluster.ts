@@ -1,7 +1,8 @@
-import { type Command, InvalidArgumentError } from "commander";
+import type { Command } from "commander";
 import type { DrillEvent, DrillReport } from "../../drill/cluster/drill-report.ts";
 import { ExitCode } from "../../errors.ts";
 import { drillReportJson } from "../../results/drill-json.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { printJson, printText, useColor } from "../output/print-text.ts";
 import { performCommand } from "../perform-command.ts";
@@ -23,9 +24,9 @@ export function registerDrillCluster(parent: Command): void {
         "and compares every message and consumer with those before. It changes nothing else, needs no running server, and takes\n" +
         "about a minute. Exit code 0: everything came back; 15: something did not.",
     )
-    .option("--server-version <version>", "version of nats-server, fetched if it is missing (default: 2.15)")
-    .option("--nodes <n>", "3, or 5 to include a stream with five replicas; the spare is added", parseNodes, 3 as const)
-    .option("--keep", "keep the backup, the audit log, and the servers' stores and logs")
+    .addOption(flagOption("serverVersion"))
+    .addOption(flagOption("nodes"))
+    .addOption(flagOption("keep"))
     .addOption(progressOption("has no effect: this command always prints lines"))
     .addOption(jsonOption("one JSON document on stdout, at the end"))
     .addHelpText(
@@ -51,10 +52,4 @@ export function registerDrillCluster(parent: Command): void {
         },
       });
     });
-}
-
-function parseNodes(text: string): 3 | 5 {
-  if (text === "3") return 3;
-  if (text === "5") return 5;
-  throw new InvalidArgumentError("Choose 3 or 5.");
 }

@@ -6,13 +6,14 @@ import { drillHistoryJson, restoreDrillJson } from "../../results/drill-json.ts"
 import { lateShardsJson } from "../../results/repository-json.ts";
 import { countText, groupDigits } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { snapshotName } from "../options/moments.ts";
 import { openRepository } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";
-import { parseSize, streamInRepository } from "../options/values.ts";
+import { streamInRepository } from "../options/values.ts";
 import { printLateShards } from "../output/late-shards.ts";
 import { printJson, printNotice, printText } from "../output/print-text.ts";
 import { renderTable } from "../output/table.ts";
@@ -41,13 +42,11 @@ export function registerDrillRestore(parent: Command): void {
           "disaster, and it proves that they are enough. It never connects to your servers.",
       ),
   )
-    .option("--server-version <version>", "version of nats-server, fetched if it is missing (default: the backup's)")
-    .option("--lift-max-age", "drill a restore with --lift-max-age, which keeps messages that are older than max_age")
-    .option(
-      "--max-space <size>",
-      "disk space that the drill may use, e.g. 10GiB (default: $RELIGHT_DRILL_SPACE)",
-      parseSize,
+    .addOption(flagOption("serverVersion", "version of nats-server, fetched if it is missing (default: the backup's)"))
+    .addOption(
+      flagOption("liftMaxAge", "drill a restore with --lift-max-age, which keeps messages that are older than max_age"),
     )
+    .addOption(flagOption("maxSpace"))
     .addOption(shardOption("drill"))
     .addOption(progressOption("has no effect: this command always prints lines"))
     .addOption(jsonOption("one JSON document on stdout, at the end"))

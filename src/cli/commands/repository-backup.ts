@@ -1,24 +1,26 @@
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import type { FollowEvent } from "../../backup/follow/follower.ts";
 import type { BackupSelection } from "../../backup/repository/account-streams.ts";
 import type { RepositoryBackup } from "../../backup/repository/backup-to-repository.ts";
 import type { BackupPlan } from "../../backup/repository/plan-backup.ts";
 import { ExitCode, isRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { SiteAccess } from "../../jetstream/accounts/site-access.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { exitCodeOfRun } from "../../results/exit-code-of.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import type { AccountSessions } from "../open-session.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { addRepositoryOptions, openWhole, type RepositoryFlags } from "../options/repository-options.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { dryRunOption, jsonLinesOption, progressOption } from "../options/shared-options.ts";
 import { siteNameOf } from "../options/site-choice.ts";
 import { addSiteOptions, checkSiteFlags, type SiteFlags, usesSite } from "../options/site-options.ts";
-import { durationOption, streamNames, streamToBackUp } from "../options/values.ts";
+import { streamToBackUp } from "../options/values.ts";
 import { type FollowedSnapshot, followRenderer } from "../output/follow-report.ts";
 import type { ConnectionOf } from "../output/losses.ts";
-import { printMessage } from "../output/print-text.ts";
+import { printMessage, printWarning } from "../output/print-text.ts";
 import {
   backupPlanRenderer,
   backupRenderer,
@@ -55,31 +57,15 @@ export function registerRepositoryBackup(parent: Command): void {
           "the last backup. It reports streams that are gone, were created anew, went back or lost messages.",
       ),
   )
-    .option("--exclude <stream>", "leave out this stream; may be repeated", streamNames)
+    .addOption(flagOption("exclude"))
     .addOption(shardOption("back up"))
-    .option("--expect-purges <stream>", "do not report purges of this stream as losses; may be repeated", streamNames)
-    .addOption(
-      durationOption(
-        "--compare-within <time>",
-        "compare every stored message with the server, and repack, once in this time; 0: in this run",
-        "7d",
-      ),
-    )
-    .addOption(
-      new Option(
-        "--repack",
-        "write again what is stored beside deleted messages, so that a prune can remove those",
-      ).conflicts(["dryRun", "follow"]),
-    )
-    .option("--fail-until-released", "exit with 16 after earlier losses too, until they are undone or released")
-    .option("--allow-empty", "succeed when the account has no streams, which is an error otherwise")
-    .addOption(
-      new Option("--follow", "keep running, and store new messages every second").conflicts([
-        "dryRun",
-        "failUntilReleased",
-      ]),
-    )
-    .addOption(durationOption("--snapshot-every <time>", "with --follow: the time between snapshots", "5m"))
+    .addOption(flagOption("expectPurges"))
+    .addOption(flagOption("compareWithin"))
+    .addOption(flagOption("repack").conflicts(["dryRun", "follow"]))
+    .addOption(flagOption("failUntilReleased"))
+    .addOption(flagOption("allowEmpty"))
+    .addOption(flagOption("follow").conflicts(["dryRun", "failUntilReleased"]))
+    .addOption(flagOption("snapshotEvery"))
     .addOption(dryRunOption("list the changed streams and estimate the new data; store nothing"))
     .addOption(progressOption())
     .addOption(jsonLinesOption())
@@ -99,8 +85,8 @@ export function registerRepositoryBackup(parent: Command): void {
     const validate = (): void => {
       checkSiteFlags(command, { isWhole: streams.length === 0 });
       if (command.getOptionValueSource("snapshotEvery") !== "cli") return;
-      if (!flags.follow) throw new RelightError("USAGE", "--snapshot-every needs --follow");
-      if (flags.snapshotEvery < 1_000) throw new RelightError("USAGE", "--snapshot-every cannot be less than 1s");
+      if (!flags.follow) throw new RelightError("USAGE", `${Flag.snapshotEvery} needs ${Flag.follow}`);
+      if (flags.snapshotEvery < 1_000) throw new RelightError("USAGE", `${Flag.snapshotEvery} cannot be less than 1s`);
     };
     const { exclude, allowEmpty, expectPurges, shard } = flags;
     const selection = { streams: streams.length > 0 ? streams : undefined, exclude, allowEmpty, expectPurges, shard };
@@ -257,10 +243,9 @@ async function warnOfSlips(
   { present }: Pick<BackupPlan, "present">,
 ): Promise<void> {
   const { nearMisses } = await import("../../source/select-streams.ts");
-  for (const text of nearMisses(shownNames().streamsOf(exclude), present))
-    printMessage(`warning: --exclude: ${text}\n`);
+  for (const text of nearMisses(shownNames().streamsOf(exclude), present)) printWarning(`${Flag.exclude}: ${text}\n`);
   for (const text of nearMisses(shownNames().streamsOf(expectPurges), present))
-    printMessage(`warning: --expect-purges: ${text}\n`);
+    printWarning(`${Flag.expectPurges}: ${text}\n`);
 }
 
 /** The flags of each further account, by its name. */

@@ -5,6 +5,7 @@ import type { StoreReport } from "../../maintenance/check/try-store.ts";
 import { isStoreUrl } from "../../repository/store/store-kinds.ts";
 import { errorJson } from "../../results/error-json.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import {
   addRepositoryOptions,
   examples,
@@ -42,8 +43,8 @@ export function registerRepositoryCheck(parent: Command): void {
           "It reads no messages and changes nothing. To check existing backups, use relight verify.",
       ),
   )
-    .option("--allow-empty", "accept an account without streams")
-    .option("--thorough", "also test the store in depth, and print a report that is fit for a bug")
+    .addOption(flagOption("allowEmpty", "accept an account without streams"))
+    .addOption(flagOption("thorough"))
     .addOption(jsonOption())
     .addHelpText(
       "after",

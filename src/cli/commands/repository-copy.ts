@@ -5,12 +5,12 @@ import { addressForms } from "../../repository/store/store-kinds.ts";
 import { errorsOf, exitCodeOf } from "../../results/exit-code-of.ts";
 import { copiedSnapshotJson } from "../../results/repository-json.ts";
 import { countText, formatBytes } from "../../text/text.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { snapshotName } from "../options/moments.ts";
 import { openSites } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, openWhole, type RepositoryFlags } from "../options/repository-options.ts";
 import { dryRunOption, jsonLinesOption, progressOption } from "../options/shared-options.ts";
 import { addTargetStoreOptions, targetStoreSettings } from "../options/store-options.ts";
-import { collect } from "../options/values.ts";
 import { printJson, printSummary, printText, warnOnce } from "../output/print-text.ts";
 import type { Renderer } from "../output/renderer.ts";
 import { performCommand } from "../perform-command.ts";
@@ -104,11 +104,11 @@ interface TargetFlags {
 
 /** Adds the options that name a second repository and open it. */
 function addTargetOptions(command: Command): Command {
-  command.requiredOption("--to <place>", `the other repository: ${addressForms}`);
+  command.addOption(flagOption("toRepository", `the other repository: ${addressForms}`).makeOptionMandatory());
   return addTargetStoreOptions(command)
-    .option("--to-password-file <file>", "file with its password (default: $RELIGHT_TO_PASSWORD)")
-    .option("--to-password-command <command>", "shell command that prints its password")
-    .option("--to-identity <file>", "file with a secret age key for it; may be repeated", collect);
+    .addOption(flagOption("toPasswordFile"))
+    .addOption(flagOption("toPasswordCommand"))
+    .addOption(flagOption("toIdentity"));
 }
 
 /** Throws what opening it throws: REPOSITORY_NOT_FOUND, WRONG_KEY. */

@@ -5,6 +5,7 @@ import { type BucketEntryJson, bucketEntryJson } from "../../results/message-jso
 import type { StreamWarning, Summary } from "../../results/summary-json.ts";
 import { countText } from "../../text/text.ts";
 import { visibleJson } from "../../text/visible-text.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { snapshotName } from "../options/moments.ts";
 import { openRepository } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
@@ -36,7 +37,7 @@ export function registerRepositoryDiff(parent: Command): void {
         "Shows the streams that differ: how many messages were added and removed, and the changes of settings and consumers. If you name\n" +
           "streams, it also lists the messages, keys or objects that differ.",
       )
-      .option("--messages", "list the messages of a bucket, not its keys or objects")
+      .addOption(flagOption("messages", "list the messages of a bucket, not its keys or objects"))
       .addOption(jsonLinesOption()),
   );
   command.addHelpText(

@@ -9,11 +9,11 @@ import { countText } from "../../text/text.ts";
 import { visibleJson } from "../../text/visible-text.ts";
 import { beginsWithDate } from "../../time/moment.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
-import { parseMoment, snapshotName } from "../options/moments.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { openRepository } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples } from "../options/repository-options.ts";
 import { jsonOption, progressOption } from "../options/shared-options.ts";
-import { parsePositive, streamInRepository } from "../options/values.ts";
+import { streamInRepository } from "../options/values.ts";
 import { messageDetails } from "../output/message-lines.ts";
 import { printNothingFound } from "../output/print-content.ts";
 import { printMessage, terminalWidth, writeStdout } from "../output/print-text.ts";
@@ -37,9 +37,9 @@ export function registerRepositoryFind(parent: Command): void {
       "Shows the messages that pass all filters, with the snapshots that have them. It searches the named streams, or all\n" +
         "streams, in every snapshot. Use --snapshot or --at to search a single moment.",
     )
-    .option("--snapshot <id>", "search only this snapshot", snapshotName)
-    .option("--at <time>", "search only the messages that existed at this time", parseMoment)
-    .option("--limit <n>", "stop after this many messages", parsePositive)
+    .addOption(flagOption("snapshot"))
+    .addOption(flagOption("at", "search only the messages that existed at this time"))
+    .addOption(flagOption("limit"))
     .addOption(progressOption())
     .addOption(jsonOption("JSON lines"));
   addRepositoryOptions(addSelectOptions(command)).addHelpText(

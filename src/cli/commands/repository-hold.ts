@@ -1,5 +1,6 @@
-import { type Command, InvalidArgumentError } from "commander";
+import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { ReleasePlan } from "../../maintenance/release/release-stream.ts";
@@ -8,6 +9,7 @@ import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { releaseJson } from "../../results/repository-json.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import { shownName } from "../../text/visible-text.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { printMoments, snapshotName } from "../options/moments.ts";
 import { openRepository } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
@@ -66,7 +68,7 @@ export function registerRelease(parent: Command): void {
           "deleted, was created anew, went back or lost messages. No other command gives those up.",
       ),
   )
-    .option("--lost <incident>", "release all streams of an incident that relight status names", incidentId)
+    .addOption(flagOption("lostIn"))
     .addOption(dryRunOption("say what would be given up; change nothing"))
     .addOption(jsonOption())
     .addHelpText("after", examples("release 20261218T1736 -r /backups/nats", "release ORDERS --dry-run"));
@@ -77,7 +79,7 @@ export function registerRelease(parent: Command): void {
         : performCommand(command, {
             call: async () => {
               if (wanted === undefined)
-                throw new RelightError("USAGE", "name a snapshot, a stream, or an incident with --lost");
+                throw new RelightError("USAGE", `name a snapshot, a stream, or an incident with ${Flag.lost}`);
               return await release(await openRepository(flags), wanted, dryRun);
             },
             renderer: {
@@ -105,12 +107,6 @@ async function release(
   }
   const { planRelease, releaseStream } = await import("../../maintenance/release/release-stream.ts");
   return await (dryRun ? planRelease(repository, wanted) : releaseStream(repository, wanted, { tool }));
-}
-
-/** A bare --lost would take the next flag, such as --dry-run, for its value. */
-function incidentId(typed: string): string {
-  if (/^\w/.test(typed)) return typed;
-  throw new InvalidArgumentError("It needs the id of an incident, which relight status names.");
 }
 
 function releaseIncident(

@@ -3,6 +3,7 @@ import type { ImportedSet } from "../../backup/import/import-backups.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import { importedSetJson } from "../../results/repository-json.ts";
 import { countText, formatBytes } from "../../text/text.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { openRepository } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { dryRunOption, jsonLinesOption, progressOption } from "../options/shared-options.ts";
@@ -26,7 +27,7 @@ export function registerImport(parent: Command): void {
           "`relight stream backup` and `relight account backup`. Data that several backups share is stored once.",
       ),
   )
-    .option("--account <name>", "account of the streams (default: the only one in the repository, else $G)")
+    .addOption(flagOption("account"))
     .addOption(dryRunOption("say what would be imported; change nothing"))
     .addOption(progressOption())
     .addOption(jsonLinesOption())

@@ -4,6 +4,7 @@ import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { KeyHolder } from "../../repository/packs/keys.ts";
 import { isConfigured } from "../options/configured-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import {
   addRepositoryOptions,
   examples,
@@ -14,9 +15,8 @@ import {
   storeOf,
 } from "../options/repository-options.ts";
 import { dryRunOption, jsonOption } from "../options/shared-options.ts";
-import { collect } from "../options/values.ts";
 import { oldVersionsJson, warnOfOldVersions } from "../output/old-key-versions.ts";
-import { printMessage, printSummary, printText } from "../output/print-text.ts";
+import { printMessage, printSummary, printText, printWarning } from "../output/print-text.ts";
 import { suggest } from "../output/suggest.ts";
 import { renderTable } from "../output/table.ts";
 import { performCommand } from "../perform-command.ts";
@@ -33,9 +33,9 @@ export function registerInit(parent: Command): void {
           "recipient. If both are lost, so are the backups.",
       ),
   )
-    .option("--recipient <key>", "public age key whose owner can open the repository, instead of a password", collect)
-    .option("--no-encryption", "let anybody with access to the store read the messages")
-    .option("--if-missing", "succeed if there is a repository already that the key opens")
+    .addOption(flagOption("recipient"))
+    .addOption(flagOption("noEncryption"))
+    .addOption(flagOption("ifMissing"))
     .addOption(dryRunOption("say whether a repository can be made there; change nothing"))
     .addOption(jsonOption())
     .addHelpText(
@@ -81,7 +81,7 @@ async function init(command: Command, flags: InitFlags): Promise<Initialized> {
   if (flags.dryRun) return { address, id: null, wasThere: false };
   if (flags.encryption) {
     const secret = flags.recipient?.length || isConfigured(command, "identity") ? "secret key" : "password";
-    printMessage(`warning: if the ${secret} is lost, every backup is lost. Keep a copy that survives a disaster.\n`);
+    printWarning(`if the ${secret} is lost, every backup is lost. Keep a copy that survives a disaster.\n`);
   }
   const holder = flags.encryption ? await holderOf(command, flags) : undefined;
   const { config } = await Repository.init(store, holder, () => {
@@ -113,9 +113,9 @@ interface KeyFlags extends RepositoryFlags, DryRunFlags {
 export function registerKey(parent: Command): void {
   const key = parent.command("key").description("manage the keys that open a repository");
   const add = addRepositoryOptions(key.command("add").summary("add a password or an age key to the repository"))
-    .option("--new-password-file <file>", "file with the new key's password (default: ask)")
-    .option("--recipient <key>", "public age key whose owner can open the repository", collect)
-    .option("--write-only", "the new key can write and list backups, but read no messages")
+    .addOption(flagOption("newPasswordFile"))
+    .addOption(flagOption("recipient", "public age key whose owner can open the repository"))
+    .addOption(flagOption("writeOnly"))
     .addOption(dryRunOption("check the new key; add nothing"))
     .addOption(jsonOption());
   add.addHelpText(

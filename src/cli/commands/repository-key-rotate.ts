@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { flagOption } from "../options/flag-option.ts";
 import {
   addRepositoryOptions,
   examples,
@@ -8,7 +9,6 @@ import {
   sameHolder,
 } from "../options/repository-options.ts";
 import { dryRunOption, jsonOption } from "../options/shared-options.ts";
-import { collect } from "../options/values.ts";
 import { oldVersionsJson, warnOfOldVersions } from "../output/old-key-versions.ts";
 import { printSummary, printText } from "../output/print-text.ts";
 import { performCommand } from "../perform-command.ts";
@@ -30,9 +30,9 @@ export function registerKeyRotate(parent: Command): void {
           "still read them. To re-encrypt them, use `relight copy` to another repository, and delete this one.",
       ),
   )
-    .option("--new-password-file <file>", "file with the new password (default: keep the current one)")
-    .option("--recipient <key>", "public age key whose owner can open the repository from now on", collect)
-    .option("--remove-others", "remove all other keys, because they cannot open future backups")
+    .addOption(flagOption("newPasswordFile", "file with the new password (default: keep the current one)"))
+    .addOption(flagOption("recipient", "public age key whose owner can open the repository from now on"))
+    .addOption(flagOption("removeOthers"))
     .addOption(dryRunOption("say which keys would be removed; change nothing"))
     .addOption(jsonOption())
     .addHelpText(

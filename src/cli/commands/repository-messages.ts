@@ -2,12 +2,13 @@ import type { Command } from "commander";
 import type { ContextJson } from "../../results/message-json.ts";
 import type { StreamSource } from "../../source/repository-source.ts";
 import { addSelectOptions, refuseEmptyRange, selectionOf } from "../options/edit-options.ts";
-import { keyHelp, type MessageFlags, wantedValue } from "../options/message-options.ts";
-import { parseMoment, snapshotName } from "../options/moments.ts";
+import { flagOption } from "../options/flag-option.ts";
+import { type MessageFlags, wantedValue } from "../options/message-options.ts";
+import { snapshotName } from "../options/moments.ts";
 import { openRepository } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
-import { parsePositive, streamInRepository } from "../options/values.ts";
+import { streamInRepository } from "../options/values.ts";
 import { messageLine } from "../output/message-lines.ts";
 import type { FoundValue, Listing, ListStyle } from "../output/print-content.ts";
 import { contentOf, listingRenderer, valueRenderer } from "../output/print-content.ts";
@@ -27,8 +28,8 @@ export function registerRepositoryList(parent: Command): void {
       "Lists the messages that streams had at a snapshot or at any moment, the keys of a KV bucket with their revisions, or the\n" +
         "objects of an object store. If you name no stream, it lists the streams.",
     )
-    .option("--messages", "list the messages of a bucket too")
-    .option("--limit <n>", "stop after this many messages of each stream", parsePositive)
+    .addOption(flagOption("messages"))
+    .addOption(flagOption("limit", "stop after this many messages of each stream"))
     .addOption(jsonOption("JSON lines"));
   addRepositoryOptions(addSelectOptions(command)).addHelpText(
     "after",
@@ -64,7 +65,7 @@ export function registerRepositoryExport(parent: Command): void {
       "Writes every message that passes the filters as a line of JSON: stream, seq, time, subject, headers, data (text) or\n" +
         "data_base64. If you name no stream, it exports all streams.",
     )
-    .option("--base64", "encode every payload as base64")
+    .addOption(flagOption("base64"))
     .addOption(jsonOption("has no effect: the output is always JSON lines"));
   addRepositoryOptions(addSelectOptions(command)).addHelpText(
     "after",
@@ -87,8 +88,8 @@ export function registerRepositoryCat(parent: Command): void {
         "Writes the payload of the message with this sequence to stdout, and nothing else. For a bucket, you can also name a key\n" +
           "or an object to get its content at that moment.",
       )
-      .option("--at <time>", "use this time instead of the snapshot's", parseMoment)
-      .option("--key", keyHelp)
+      .addOption(flagOption("at"))
+      .addOption(flagOption("isKey"))
       .addOption(jsonOption("the whole message as one JSON document")),
   );
   command.addHelpText(
@@ -123,7 +124,7 @@ const addSnapshotArguments = (command: Command): Command =>
   command
     .argument("<snapshot>", "", snapshotName)
     .argument("[streams...]", "", streamInRepository)
-    .option("--at <time>", "use this time instead of the snapshot's", parseMoment);
+    .addOption(flagOption("at"));
 
 /** Prints messages of streams at one moment, with the stream's name above them if there can be several. */
 export function printStreams(

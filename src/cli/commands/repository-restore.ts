@@ -1,6 +1,7 @@
 import { dirname, join, resolve } from "node:path";
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { AccountEvent, RestoredAccount } from "../../restore/repository/restore-account.ts";
 import type { RestoredAccounts, SiteEvent } from "../../restore/repository/restore-all-accounts.ts";
@@ -12,9 +13,9 @@ import { confirm } from "../confirm.ts";
 import { engineOptions } from "../engine-options.ts";
 import { collectSooner, keepHeapSmall } from "../keep-heap-small.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
-import { salvageHelp } from "../options/edit-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { localDirectory } from "../options/local-directory.ts";
-import { parseMoment, snapshotName } from "../options/moments.ts";
+import { snapshotName } from "../options/moments.ts";
 import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../options/one-stream-options.ts";
 import { openRepository } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
@@ -62,29 +63,20 @@ export function registerRepositoryRestore(parent: Command): void {
               "last backup of each stream. With --at, new messages are exact to that time. Deletions and\n" +
               "consumers are those of the backup before it, and a warning names what may differ.",
           )
-          .option("--at <time>", "use this time instead of the snapshot's, e.g. '10m ago' or 14:02", parseMoment),
+          .addOption(flagOption("at", "use this time instead of the snapshot's, e.g. '10m ago' or 14:02")),
       ),
       {
         one: "a stream",
         all: "the streams",
         safety: "the current one",
-        yes: "with --if-exists merge or --all-accounts: do not ask",
+        yes: `with ${Flag.ifExists} merge or ${Flag.allAccounts}: do not ask`,
       },
     ),
   )
-    .addOption(
-      new Option("--safety-snapshot", "keep a replaced stream as a held snapshot, not as a directory").conflicts(
-        "safetyDir",
-      ),
-    )
-    .addOption(
-      new Option("--lost [incident]", "only the streams with an open loss, or those of one incident").conflicts([
-        "at",
-        "shard",
-      ]),
-    )
+    .addOption(flagOption("safetySnapshot").conflicts("safetyDir"))
+    .addOption(flagOption("lost").conflicts(["at", "shard"]))
     .addOption(toSiteOption())
-    .option("--salvage", salvageHelp)
+    .addOption(flagOption("salvage"))
     .addOption(dryRunOption("say what would happen; change nothing"))
     .addHelpText(
       "after",
@@ -94,7 +86,7 @@ export function registerRepositoryRestore(parent: Command): void {
         "  relight restore latest --all-accounts --system-creds sys.creds \\\n    --signing-keys keys\n" +
         "  relight restore '10m ago' ORDERS --as ORDERS_BEFORE\n" +
         "  relight restore latest ORDERS --at 2026-12-18T03:10:00Z --as ORDERS_CHECK\n" +
-        "  relight restore latest ORDERS --until-seq 4711 --subject 'eu.>' --as EU\n" +
+        "  relight restore latest ORDERS --last-seq 4711 --subject 'eu.>' --as EU\n" +
         "  relight restore latest --shard 0/4\n" +
         "\nExit codes: as relight stream restore, and 10 no repository, 12 wrong password. After 1, 11, 14 and 130,\n" +
         "run a shard again. After 3, it has restored all that it can.\n",
@@ -124,10 +116,10 @@ export function registerRepositoryRestore(parent: Command): void {
 
 function checkFlags(command: Command, { shard, lost, ifExists }: Flags): void {
   if (lost && (command.args[0] !== "latest" || ifExists !== "merge"))
-    throw new RelightError("USAGE", "--lost needs the snapshot `latest`, and --if-exists merge");
+    throw new RelightError("USAGE", `${Flag.lost} needs the snapshot \`latest\`, and ${Flag.ifExists} merge`);
   checkSiteRestoreFlags(command);
   if (shard || ["restoreId", "waitForShards"].every((name) => command.getOptionValueSource(name) !== "cli")) return;
-  throw new RelightError("USAGE", "--restore-id and --wait-for-shards need --shard");
+  throw new RelightError("USAGE", `${Flag.restoreId} and ${Flag.waitForShards} need ${Flag.shard}`);
 }
 
 /** The arguments of `relight restore`. */
@@ -237,7 +229,7 @@ async function restoreAll(
 async function confirmSite(signal: AbortSignal): Promise<boolean> {
   if (process.stdin.isTTY) return await confirm([], signal);
   throw new RelightError("USAGE", "the restore of a site asks first, and there is no terminal; nothing was changed", {
-    hint: "Run it again with --yes.",
+    hint: `Run it again with ${Flag.yes}.`,
   });
 }
 
@@ -253,9 +245,9 @@ export function registerExportDirectory(parent: Command): void {
         "Writes each stream into <dir>/<stream>. `nats stream restore` and all `relight archive` commands can read it.",
       ),
   )
-    .option("--at <time>", "use this time instead of the snapshot's", parseMoment)
-    .option("-f, --force", "replace existing backups of these streams in the directory")
-    .option("--salvage", salvageHelp)
+    .addOption(flagOption("at"))
+    .addOption(flagOption("force", "replace existing backups of these streams in the directory"))
+    .addOption(flagOption("salvage"))
     .addOption(dryRunOption("say what would be written; write nothing"))
     .addOption(progressOption())
     .addOption(jsonOption());

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -10,13 +11,13 @@ import { errorJson } from "../../results/error-json.ts";
 import type { Summary } from "../../results/summary-json.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import { ambiguousUnit, durationWords } from "../../time/duration.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { snapshotName } from "../options/moments.ts";
 import { openRepository, openSites } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
 import { typedOptions } from "../options/typed-options.ts";
-import { durationOption, parsePositive } from "../options/values.ts";
-import { printMessage, printSummary, printText, reportError } from "../output/print-text.ts";
+import { printMessage, printSummary, printText, printWarning, reportError } from "../output/print-text.ts";
 import type { Renderer } from "../output/renderer.ts";
 import { printSiteHeading } from "../output/site-notices.ts";
 import { renderTable } from "../output/table.ts";
@@ -48,19 +49,13 @@ export function registerForget(parent: Command): void {
           "longer exists. Run `relight prune` to free the space.",
       ),
   )
-    .option("--keep-last <n>", "keep the last n snapshots", parsePositive)
-    .option(
-      "--keep-hourly <n>",
-      "keep the newest snapshot per hour, for the last n hours with snapshots",
-      parsePositive,
-    )
-    .option("--keep-daily <n>", "the same for days, in UTC", parsePositive)
-    .option("--keep-weekly <n>", "the same for weeks", parsePositive)
-    .option("--keep-monthly <n>", "the same for months", parsePositive)
-    .addOption(durationOption("--keep-within <time>", "keep all snapshots up to this age, e.g. 48h, 30d or 6mo"))
-    .addOption(
-      durationOption("--keep-moments <time>", "keep every moment of followed streams up to this age (default: 2d)"),
-    )
+    .addOption(flagOption("keepLast"))
+    .addOption(flagOption("keepHourly"))
+    .addOption(flagOption("keepDaily"))
+    .addOption(flagOption("keepWeekly"))
+    .addOption(flagOption("keepMonthly"))
+    .addOption(flagOption("keepWithin"))
+    .addOption(flagOption("keepMoments"))
     .addOption(dryRunOption("say what would be deleted; change nothing"))
     .addOption(jsonOption())
     .addHelpText(
@@ -128,10 +123,10 @@ async function explainKeepWithin(
   ms: number,
   { dryRun, json }: DryRunFlags,
 ): Promise<void> {
-  const typed = typedOptions().findLast(({ option }) => option.long === "--keep-within")?.value ?? "";
+  const typed = typedOptions().findLast(({ option }) => option.long === Flag.keepWithin)?.value ?? "";
   const slip = ambiguousUnit(typed);
   if (slip?.unit !== "m") return void onEvent({ keepsMs: ms });
-  const warning = `warning: --keep-within ${typed} means ${durationWords(ms)}, as m is minutes and not months; ${slip.advice}`;
+  const warning = `warning: ${Flag.keepWithin} ${typed} means ${durationWords(ms)}, as m is minutes and not months; ${slip.advice}`;
   if (dryRun || json || !process.stdin.isTTY || !process.stderr.isTTY) {
     printMessage(`${warning}\n`);
     return;
@@ -146,9 +141,10 @@ function validatePolicy(
 ): void {
   const rules = [keepLast, keepHourly, keepDaily, keepWeekly, keepMonthly, keepWithin];
   const hasRule = rules.some((rule) => rule !== undefined);
-  if (hasRule && named.length > 0) throw new RelightError("USAGE", "name snapshots or give --keep options, not both");
+  if (hasRule && named.length > 0)
+    throw new RelightError("USAGE", `name snapshots or give ${Flag.keep} options, not both`);
   if (hasRule || named.length > 0) return;
-  throw new RelightError("USAGE", "no --keep option is given", {
+  throw new RelightError("USAGE", `no ${Flag.keep} option is given`, {
     hint: hintWith`For example: ${suggested`relight forget --keep-within 48h --keep-daily 14 --keep-monthly 12`}`,
   });
 }
@@ -167,7 +163,7 @@ export function registerPrune(parent: Command): void {
           "marks it. A prune after the grace period deletes it.",
       ),
   )
-    .addOption(durationOption("--grace <time>", "time between the two steps", "24h"))
+    .addOption(flagOption("grace"))
     .addOption(dryRunOption("say what would be deleted; change nothing"))
     .addOption(progressOption())
     .addOption(jsonOption());
@@ -195,7 +191,7 @@ export function registerPrune(parent: Command): void {
 function pruneRenderer(dryRun: boolean): Renderer<PruneResult> {
   const size = ({ packs, bytes }: PruneResult["kept"]): string => `${countText(packs, "pack")}, ${formatBytes(bytes)}`;
   const warn = (text: string | undefined): void => {
-    if (text) printMessage(`warning: ${text}\n`);
+    if (text) printWarning(`${text}\n`);
   };
   return {
     text: ({ kept, deleted, noted, locked, renewedLocks, lockWarning }) => {

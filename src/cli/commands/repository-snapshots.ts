@@ -1,9 +1,11 @@
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { OfSite } from "../../repository/repository.ts";
 import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { lateShards } from "../../repository/runs/late-shards.ts";
-import { isSnapshotName, parseMoment, snapshotName } from "../options/moments.ts";
+import { flagOption } from "../options/flag-option.ts";
+import { isSnapshotName, snapshotName } from "../options/moments.ts";
 import { openSites } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
@@ -53,7 +55,7 @@ export function registerShow(parent: Command): void {
     .command("show")
     .argument("[snapshot]", "default: latest", snapshotName)
     .summary("list the streams of a snapshot, or of `latest`")
-    .option("--at <time>", "use this time instead of the snapshot's", parseMoment);
+    .addOption(flagOption("at"));
   const command = addRepositoryOptions(addShowSiteOptions(show)).addOption(jsonOption());
   command.addHelpText(
     "after",
@@ -108,7 +110,8 @@ function showStreams(command: Command, snapshot: string, { at, ...flags }: ShowS
           if (isLatest) printLateShards(await lateShards(repository));
           else if (!at) await printShardOnly(repository, snapshot);
         }
-        if (shown.length > 1) printMessage("Each site has its own backups. To choose one, add --site and its name.\n");
+        if (shown.length > 1)
+          printMessage(`Each site has its own backups. To choose one, add ${Flag.site} and its name.\n`);
       },
     },
   });

@@ -2,10 +2,10 @@ import type { Command } from "commander";
 import type { RepositoryStats } from "../../maintenance/inspect/repository-stats.ts";
 import { statsJson } from "../../results/repository-json.ts";
 import { countText, formatBytes, groupDigits, shortCommaList, timeText } from "../../text/text.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { openRepository } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
-import { parsePositive } from "../options/values.ts";
 import { printSummary, printText } from "../output/print-text.ts";
 import { renderSections } from "../output/stream-details.ts";
 import { renderTable } from "../output/table.ts";
@@ -24,7 +24,7 @@ export function registerRepositoryStats(parent: Command): void {
         "Shows the original and stored size of the snapshots, the repository's growth, the space that a prune would free, the\n" +
           "largest streams, and how many deleted messages are still stored. The messages themselves are not read.",
       )
-      .option("--limit <n>", "show this many streams", parsePositive, 10)
+      .addOption(flagOption("limit", "show this many streams").default(10))
       .addOption(jsonOption("one JSON document on stdout, with all streams")),
   );
   command.addHelpText("after", examples("stats -r /backups/nats"));

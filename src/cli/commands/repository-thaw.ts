@@ -1,7 +1,8 @@
-import { type Command, InvalidArgumentError } from "commander";
+import type { Command } from "commander";
 import { ignoring } from "../../errors.ts";
 import type { ObjectCount } from "../../repository/verify/archived-objects.ts";
 import { countText, formatBytes } from "../../text/text.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { snapshotName } from "../options/moments.ts";
 import { openRepository } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags, storeOf } from "../options/repository-options.ts";
@@ -29,7 +30,7 @@ export function registerThaw(parent: Command): void {
         snapshotName,
       ),
   )
-    .option("--days <number>", "how long the objects stay readable", parseDays, 7)
+    .addOption(flagOption("days"))
     .addOption(dryRunOption("say how much would be thawed; change nothing"))
     .addOption(progressOption())
     .addOption(jsonOption())
@@ -68,8 +69,3 @@ export function registerThaw(parent: Command): void {
 }
 
 const sizeOf = ({ objects, bytes }: ObjectCount): string => `${countText(objects, "object")}, ${formatBytes(bytes)}`;
-
-function parseDays(text: string): number {
-  if (/^[1-9]\d{0,3}$/.test(text)) return Number(text);
-  throw new InvalidArgumentError(`"${text}" is not a number of days, such as 7.`);
-}

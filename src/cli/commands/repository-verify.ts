@@ -1,17 +1,18 @@
 import type { Command } from "commander";
 import { noBackupsOf } from "../../backup/site/first-backup.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { LiveStream } from "../../maintenance/verify/compare-live.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { lateShards } from "../../repository/runs/late-shards.ts";
 import { overlaps } from "../../repository/snapshots/shard-cover.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { openSites } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { type ShardFlags, shardOption } from "../options/shard-option.ts";
 import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { addSiteOptions, checkSiteFlags, usesSite } from "../options/site-options.ts";
-import { streamNames } from "../options/values.ts";
 import { printLateShards } from "../output/late-shards.ts";
 import { shownNames } from "../output/shown-names.ts";
 import type { Verification, VerifyEvent } from "../output/verify-report.ts";
@@ -37,13 +38,10 @@ export function registerRepositoryVerify(parent: Command): void {
           "also compares the last backups with the running streams, and the next backup repairs what differs.",
       ),
   )
-    .option("--read-data", "read all messages, and compare them with what was stored")
-    .option("--subset <percent>", "like --read-data, for a random share of the data, e.g. 5%", parsePercent)
-    .option(
-      "--against-live",
-      "compare the last backups with the running streams; add --read-data to compare all messages",
-    )
-    .option("--exclude <stream>", "with --against-live: leave out this stream; may be repeated", streamNames)
+    .addOption(flagOption("readData"))
+    .addOption(flagOption("subset"))
+    .addOption(flagOption("againstLive"))
+    .addOption(flagOption("exclude", "with --against-live: leave out this stream; may be repeated"))
     .addOption(shardOption("verify"))
     .addOption(progressOption())
     .addOption(jsonOption())
@@ -67,7 +65,7 @@ export function registerRepositoryVerify(parent: Command): void {
 
 function validate(command: Command, { exclude, againstLive }: Flags): void {
   if (againstLive) checkSiteFlags(command, { isWhole: true });
-  if (exclude && !againstLive) throw new RelightError("USAGE", "--exclude needs --against-live");
+  if (exclude && !againstLive) throw new RelightError("USAGE", `${Flag.exclude} needs ${Flag.againstLive}`);
 }
 
 async function verify(context: CommandContext<VerifyEvent>, flags: Flags): Promise<Verification> {
@@ -139,10 +137,4 @@ function exitCodeOf({ verified: { damages, unavailable = [] }, late, live }: Ver
   if (has("diverged")) return ExitCode.diverged;
   if (unavailable.length > 0) return ExitCode.unreachable;
   return has("unproven") || late.some(({ isOverdue }) => isOverdue) ? ExitCode.incomplete : ExitCode.ok;
-}
-
-function parsePercent(text: string): number {
-  const percent = /^\d+(?:\.\d+)?%?$/.test(text) ? Number.parseFloat(text) : Number.NaN;
-  if (percent > 0 && percent <= 100) return percent / 100;
-  throw new RelightError("USAGE", `--subset "${text}" is not a percentage such as 5%`);
 }

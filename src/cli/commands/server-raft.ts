@@ -2,11 +2,12 @@ import type { NatsConnection } from "@nats-io/nats-core";
 import type { Command } from "commander";
 import type { ClusterSession } from "../../cluster/apply/cluster-session.ts";
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { addClusterOptions } from "../options/connection-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { addRepositorySource, type BackupSourceFlags, openBackupSources } from "../options/recovery-options.ts";
 import { dryRunOption, yesOption } from "../options/shared-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";
-import { streamNames } from "../options/values.ts";
 import { tool } from "../version.ts";
 import { addChangeOutputOptions, type ChangeFlags, performChange } from "./cluster-change.ts";
 
@@ -31,14 +32,10 @@ export function registerServerRaft(parent: Command): void {
         "other server can take a replica. Afterwards it waits until every group that the server was in is complete again. To\n" +
         "recover everything that was lost with a server, use relight cluster apply.",
     )
-    .option("--backups <dir...>", "backups to restore lost streams from: of accounts or of single streams")
-    .option(
-      "--release <stream...>",
-      "accept the loss of these streams: ACCOUNT/STREAM, or ACCOUNT/* for all",
-      streamNames,
-    )
-    .option("--without-spare", "remove the server even if streams have fewer replicas then")
-    .option("-f, --force <server>", "remove the server in spite of all reasons against it; repeat its name")
+    .addOption(flagOption("backups"))
+    .addOption(flagOption("release"))
+    .addOption(flagOption("withoutSpare", "remove the server even if streams have fewer replicas then"))
+    .addOption(flagOption("forceServer", "remove the server in spite of all reasons against it; repeat its name"))
     .addOption(yesOption())
     .addOption(dryRunOption("say what would happen to its streams and what is against it; change nothing"));
   addChangeOutputOptions(addRepositorySource(command)).addHelpText(
@@ -73,6 +70,6 @@ export function registerServerRaft(parent: Command): void {
 function systemOf({ system }: ClusterSession): NatsConnection {
   if (system) return system;
   throw new RelightError("USAGE", "only the system account may remove a server, and no credential of it was given", {
-    hint: "Give --system-context, --system-creds, --system-nkey or --system-user.",
+    hint: `Give ${Flag.systemContext}, ${Flag.systemCreds}, ${Flag.systemNkey} or ${Flag.systemUser}.`,
   });
 }

@@ -2,6 +2,7 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import { addConnectionOptions, givenConnection } from "../options/connection-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { ownConfiguration } from "../options/own-configuration.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
@@ -11,7 +12,6 @@ import { performCommand } from "../perform-command.ts";
 interface Flags extends RepositoryFlags {
   readonly yes?: boolean;
   readonly dryRun?: boolean;
-  readonly config?: string;
   readonly slack?: string;
   readonly alertmanager?: string;
   readonly webhook?: string;
@@ -27,22 +27,22 @@ export function registerSetup(parent: Command): void {
         "repository, its password and the agent's file, backs up, runs a drill and sends a test alarm. A second run only\n" +
         "checks, and no file is ever overwritten.",
     )
-    .option("-y, --yes", "ask nothing, and take the answers from the flags")
-    .option("--slack <url>", "send alarms to this webhook of Slack or Mattermost")
-    .option("--alertmanager <url>", "send alarms to this Alertmanager")
-    .option("--webhook <url>", "send alarms to this address, as JSON")
-    .option("--alarm-command <command>", "give each alarm to this shell command")
-    .option("--config <file>", "the file to write (default: ~/.config/relight/relight.yaml)");
+    .addOption(flagOption("yes", "ask nothing, and take the answers from the flags"))
+    .addOption(flagOption("slack"))
+    .addOption(flagOption("alertmanager"))
+    .addOption(flagOption("webhook"))
+    .addOption(flagOption("alarmCommand"))
+    .addOption(flagOption("agentConfig", "the file to write (default: ~/.config/relight/relight.yaml)"));
   addRepositoryOptions(command)
     .addOption(dryRunOption("try the answers; write nothing"))
     .addOption(progressOption())
     .addOption(jsonOption())
     .addHelpText("after", examples("setup", "setup --yes -s nats://nats:4222 -r s3://backups/nats"));
   addConnectionOptions(command).action(
-    ({ yes, dryRun = false, config, slack, alertmanager, webhook, alarmCommand, ...flags }: Flags) => {
+    ({ yes, dryRun = false, slack, alertmanager, webhook, alarmCommand, ...flags }: Flags) => {
       const usualFile = resolve(process.env.RELIGHT_CONFIG || ownConfiguration());
       const request = {
-        file: resolve(config ?? command.optsWithGlobals<{ agentConfig?: string }>().agentConfig ?? usualFile),
+        file: resolve(command.optsWithGlobals<{ agentConfig?: string }>().agentConfig ?? usualFile),
         dryRun,
         connection: givenConnection(command),
         repository: { ...flags, repository: flags.repository ?? process.env.RELIGHT_REPOSITORY },

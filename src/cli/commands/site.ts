@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { serversText } from "../../jetstream/seen-server.ts";
@@ -8,10 +9,11 @@ import type { SiteRow } from "../../maintenance/sites/list-sites.ts";
 import { countText, formatBytes, groupDigits, nameList } from "../../text/text.ts";
 import { confirm } from "../confirm.ts";
 import { addConnectionOptions, systemFlags } from "../options/connection-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { addRepositoryOptions, examples, openWhole, type RepositoryFlags } from "../options/repository-options.ts";
 import { dryRunOption, jsonOption, yesOption } from "../options/shared-options.ts";
-import { parseSiteName } from "../options/site-choice.ts";
 import { addSiteOptions, checkSiteFlags, usesSite } from "../options/site-options.ts";
+import { parseSiteName } from "../options/values.ts";
 import { printSummary, printText, warnOnce } from "../output/print-text.ts";
 import { printQuestions, questionsJson } from "../output/site-notices.ts";
 import { suggest } from "../output/suggest.ts";
@@ -115,11 +117,7 @@ function registerMove(parent: Command): void {
           "no stream.",
       ),
   )
-    .option(
-      "--to <site>",
-      "the servers that were backed up as this other site, without connecting to them",
-      parseSiteName,
-    )
+    .addOption(flagOption("toOtherSite"))
     .addOption(yesOption())
     .addOption(dryRunOption("say what would happen; change nothing"))
     .addOption(jsonOption())
@@ -244,7 +242,7 @@ async function ask(lines: readonly string[], { yes }: Flags, signal: AbortSignal
   if (yes) return;
   if (!process.stdin.isTTY) {
     throw new RelightError("USAGE", `${lines.join(" ")} There is no terminal to ask, so nothing was changed`, {
-      hint: "If you are sure, run it again with --yes.",
+      hint: `If you are sure, run it again with ${Flag.yes}.`,
     });
   }
   if (!(await confirm(lines, signal))) throw new RelightError("CANCELLED", "nothing was changed");

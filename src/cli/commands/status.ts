@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { ExitCode, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { incidentText } from "../../maintenance/overview/incident-text.ts";
@@ -153,7 +154,7 @@ function printStatus({ at, headline, shards, alarms }: Status): void {
   for (const one of others.slice(0, mostShown))
     printText(`\n${one.fault.state === "wrong" ? "Wrong" : "Due"}: ${details(one)}`);
   if (others.length > mostShown)
-    printText(`\nAnd ${countText(others.length - mostShown, "more problem")}, which --json lists.\n`);
+    printText(`\nAnd ${countText(others.length - mostShown, "more problem")}, which ${Flag.json} lists.\n`);
   if (shards.length > 0) printText("\n");
   for (const { shard, isRunning, host, seenAt, streams } of shards) {
     const last = seenAt === null ? "has never run" : `not running since ${timeText(seenAt)}`;

@@ -4,9 +4,10 @@ import type { StreamBackupResult } from "../../backup/stream/backup-stream.ts";
 import { ExitCode } from "../../errors.ts";
 import { byBucketName } from "../../jetstream/by-bucket-name.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { localDirectory } from "../options/local-directory.ts";
 import { jsonLinesOption, progressOption } from "../options/shared-options.ts";
-import { parseSize, streamName } from "../options/values.ts";
+import { streamName } from "../options/values.ts";
 import { backupEvents, renderBackup } from "../output/backup-report.ts";
 import { printSummary, printText } from "../output/print-text.ts";
 import { performCommand } from "../perform-command.ts";
@@ -32,17 +33,13 @@ export function registerStreamBackup(parent: Command): void {
         "archive is decoded to its end, every checksum is verified, and the sequences are compared with the stream's. The\n" +
         "directory appears only when all of that has passed.",
     )
-    .option("--no-consumers", "leave out the consumers")
-    .option("--check", "let the server check its store first; can take long without progress")
-    .option("--chunk-size <size>", "size of one message from the server, e.g. 128K", parseSize)
-    .option(
-      "--window-size <size>",
-      "how much the server may send ahead, e.g. 4M (nats-server 2.12.5 and newer)",
-      parseSize,
-    )
+    .addOption(flagOption("noConsumers"))
+    .addOption(flagOption("check", "let the server check its store first; can take long without progress"))
+    .addOption(flagOption("chunkSize"))
+    .addOption(flagOption("windowSize"))
     .addOption(progressOption())
     .addOption(jsonLinesOption())
-    .option("-f, --force", "replace an existing backup in the directory once the new one is proven")
+    .addOption(flagOption("force", "replace an existing backup in the directory once the new one is proven"))
     .addHelpText(
       "after",
       "\nExamples:\n" +

@@ -5,6 +5,7 @@ import { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { shownName } from "../../text/visible-text.ts";
 import { addConnectionOptions, addSystemOptions } from "../options/connection-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { dryRunOption, yesOption } from "../options/shared-options.ts";
 import { tool } from "../version.ts";
 import { addChangeOutputOptions, type ChangeFlags, performChange } from "./cluster-change.ts";
@@ -40,7 +41,7 @@ function registerPeerRemove(parent: Command): void {
         "that the quorum needs. It also refuses while no other server can take the replica, while the stream is being changed, and\n" +
         "when its replicas differ. Afterwards it waits until all replicas are current.",
     )
-    .option("--force <server>", "remove the replica in spite of all reasons against it; repeat the server's name")
+    .addOption(flagOption("forceServer"))
     .addOption(yesOption());
   addChangeOptions(command).addHelpText(
     "after",
@@ -64,7 +65,7 @@ function registerStepDown(parent: Command): void {
       "Makes the leader of a stream step down, and waits until another replica is the leader. It needs no credential of the system\n" +
         "account. With nats-server 2.11 and newer you can choose the new leader.",
     )
-    .option("--preferred <server>", "the new leader (nats-server 2.11 and newer)");
+    .addOption(flagOption("preferred"));
   addChangeOptions(command).addHelpText(
     "after",
     `\nExamples:\n  relight stream cluster step-down ORDERS\n  relight stream cluster step-down ORDERS --preferred n2\n${exitCodes}`,
@@ -84,7 +85,7 @@ function registerMove(parent: Command): void {
         "replace it; it works for streams with one replica too. The meta leader chooses the new server among those that the\n" +
         "stream's placement allows.",
     )
-    .requiredOption("--from <server>", "the server to move the replica away from");
+    .addOption(flagOption("from").makeOptionMandatory());
   addChangeOptions(command).addHelpText(
     "after",
     `\nExamples:\n  relight stream cluster move AUDIT --from n2 --system-context sys\n${exitCodes}`,

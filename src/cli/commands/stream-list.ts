@@ -6,7 +6,8 @@ import type { Session } from "../../jetstream/session.ts";
 import { unfinishedRestores, unfinishedWithConsumers } from "../../jetstream/unfinished-restore.ts";
 import { formatBytes, groupDigits, shortNameList } from "../../text/text.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
-import { shortJsonOption } from "../options/shared-options.ts";
+import { flagOption } from "../options/flag-option.ts";
+import { jsonOption } from "../options/shared-options.ts";
 import { streamName } from "../options/values.ts";
 import type { Column } from "../output/fit-columns.ts";
 import { printJson, printMessage, printText, writeStdout } from "../output/print-text.ts";
@@ -32,8 +33,8 @@ export function registerStreamList(parent: Command): void {
     .aliases(["list", "l"])
     .summary("list the streams of the account")
     .description("Lists the streams of the account. Exit code 3: some of them do not answer.")
-    .addOption(shortJsonOption())
-    .option("-n, --names", "names only, one a line")
+    .addOption(jsonOption())
+    .addOption(flagOption("names"))
     .addHelpText(
       "after",
       "\nExamples:\n  relight stream ls\n  relight stream ls --context prod --json | jq '.streams[].config.name'\n",
@@ -91,7 +92,7 @@ export function registerStreamInfo(parent: Command): void {
     .aliases(["i", "nfo"])
     .summary("show a stream's configuration and state")
     .description("Shows a stream's configuration, state and replicas.")
-    .addOption(shortJsonOption())
+    .addOption(jsonOption())
     .addHelpText(
       "after",
       "\nExamples:\n  relight stream info ORDERS\n  relight stream info ORDERS --json | jq .config\n",

@@ -39,7 +39,7 @@ export function registerStreamRestore(parent: Command): void {
       "\nExamples:\n" +
         "  relight stream restore ./backups/orders-monday\n" +
         "  relight stream restore ./orders --dry-run\n" +
-        "  relight stream restore ./orders --as ORDERS_CHECK --until-time 2h\n" +
+        "  relight stream restore ./orders --as ORDERS_CHECK --before 2h\n" +
         "  relight stream restore ./orders --replicas 1 --if-exists replace\n" +
         "\nExit codes: 0 restored and verified, 1 failed or refused, 3 some of several streams failed, 13 the archive is\n" +
         "damaged, 14 server unreachable, 130 cancelled.\n",

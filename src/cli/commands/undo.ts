@@ -1,6 +1,7 @@
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import type { AccountSource } from "../../backup/repository/accounts-of-run.ts";
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { shellCommand, suggested } from "../../hints/shell-command.ts";
 import { optionWords } from "../../hints/suggested-commands.ts";
@@ -9,7 +10,7 @@ import type { PendingRestoresOptions } from "../../restore/pending/pending-resto
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import type { StreamsToRestore } from "../open-account.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
-import { parseMoment } from "../options/moments.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
 import { addAppendOptions } from "../options/restore-options.ts";
@@ -24,7 +25,7 @@ import { restoreSites } from "../restore-sites.ts";
 import { withSession } from "../run-command.ts";
 
 interface Flags extends RepositoryFlags {
-  readonly to?: Date;
+  readonly at?: Date;
   readonly key?: readonly string[];
   readonly append?: boolean;
   readonly cancel?: boolean;
@@ -49,26 +50,19 @@ export function registerUndo(parent: Command): void {
           "errors meanwhile, and readers wait. With --append, it publishes the lost messages at the end instead: nothing\n" +
           "is deleted or blocked, and every consumer gets them. That is the default for a work queue that was created again.\n\n" +
           "A bucket or an object store is never deleted or blocked: its old values are written as new revisions. Single keys\n" +
-          "that were overwritten or deleted need --to.",
+          "that were overwritten or deleted need --at.",
       )
-      .option("--to <time>", "bring back what the stream had at this time; a bucket goes back to it", parseMoment)
-      .option(
-        "--key <pattern>",
-        "only these keys or objects, such as 'db.*'; may be repeated",
-        (one, all: readonly string[] = []) => [...all, one],
-      )
-      .option("--lift-max-age", "remove the stream's max_age, so that old messages can come back")
-      .option("--lift-inactive-threshold", "remove the inactive_threshold of durable consumers in a swap")
-      .option(
-        "--safety-dir <dir>",
-        "where to put the safety backup if the repository cannot take it (default with --as-of: the current directory)",
-      )
+      .addOption(flagOption("at", "bring back what the stream had at this time; a bucket goes back to it"))
+      .addOption(flagOption("key"))
+      .addOption(flagOption("liftMaxAge", "remove the stream's max_age, so that old messages can come back"))
+      .addOption(flagOption("liftInactiveThreshold", "remove the inactive_threshold of durable consumers in a swap"))
       .addOption(
-        new Option(
-          "--cancel",
-          "end a killed undo that has not saved the stream yet, and release its consumers",
-        ).conflicts(["to", "key", "append", "liftMaxAge"]),
+        flagOption(
+          "safetyDir",
+          "where to put the safety backup if the repository cannot take it (default with --as-of: the current directory)",
+        ),
       )
+      .addOption(flagOption("cancel").conflicts(["at", "key", "append", "liftMaxAge"]))
       .addOption(toSiteOption())
       .addOption(yesOption())
       .addOption(dryRunOption("show the plan; change nothing"))
@@ -80,8 +74,8 @@ export function registerUndo(parent: Command): void {
       "undo -r /backups/nats",
       "undo ORDERS",
       "undo ORDERS --append",
-      "undo ORDERS --to 2026-12-18T03:10:00Z --dry-run",
-      "undo KV_conf --to 2h --key 'db.*'",
+      "undo ORDERS --at 2026-12-18T03:10:00Z --dry-run",
+      "undo KV_conf --at 2h --key 'db.*'",
     ) +
       "\nExit codes: 0 undone, or nothing to undo, 1 failed or refused, 2 not asked for lack of a terminal, 3 something\n" +
       "was left out, or is wrong with a consumer, a copy or the room, 11 another process merges the stream, 130 cancelled.\n",
@@ -96,15 +90,15 @@ export function registerUndo(parent: Command): void {
   );
 }
 
-function checkFlags(stream: string | undefined, { to, key, cancel }: Flags): void {
-  if (stream === undefined && cancel) throw new RelightError("USAGE", "--cancel needs the name of a stream");
-  if (stream === undefined && to) {
-    throw new RelightError("USAGE", "--to needs the name of a stream", {
-      hint: hintWith`For all streams: ${suggested`relight restore ${to.toISOString()} --if-exists merge`}`,
+function checkFlags(stream: string | undefined, { at, key, cancel }: Flags): void {
+  if (stream === undefined && cancel) throw new RelightError("USAGE", `${Flag.cancel} needs the name of a stream`);
+  if (stream === undefined && at) {
+    throw new RelightError("USAGE", `${Flag.at} needs the name of a stream`, {
+      hint: hintWith`For all streams: ${suggested`relight restore ${at.toISOString()} --if-exists merge`}`,
     });
   }
   if (stream === undefined && key) {
-    throw new RelightError("USAGE", "--key needs the name of a bucket or an object store", {
+    throw new RelightError("USAGE", `${Flag.key} needs the name of a bucket or an object store`, {
       hint: "Give the name of its stream, such as KV_conf or OBJ_files.",
     });
   }
@@ -131,7 +125,7 @@ async function undo(context: CommandContext<UndoEvent>, stream: string | undefin
   const safetyDir = flags.safetyDir ?? (flags.asOf ? process.cwd() : undefined);
   const pending = stream && safetyDir ? pendingIn(safetyDir, command, stream) : undefined;
   const restores = async (): Promise<StreamsToRestore> => {
-    return { repository: (await open()).repository, snapshot: "latest", at: flags.to, streams: [stream ?? ""] };
+    return { repository: (await open()).repository, snapshot: "latest", at: flags.at, streams: [stream ?? ""] };
   };
   return await withSession<UndoResult>(context, { pending, restores }, async (connected) => {
     const { repository, route } = await open(connected.session);
@@ -144,11 +138,11 @@ async function undo(context: CommandContext<UndoEvent>, stream: string | undefin
 
 /** The notes of an undo whose safety backup lies in `directory`. A killed one is finished by the same undo. */
 function pendingIn(directory: string, command: Command, stream: string): PendingRestoresOptions {
-  const { to, key, liftMaxAge, liftInactiveThreshold, safetyDir, site: siteName, toSite } = command.opts<Flags>();
+  const { at, key, liftMaxAge, liftInactiveThreshold, safetyDir, site: siteName, toSite } = command.opts<Flags>();
   const { repository, connection, asOf, site = [] } = whereaboutsOf(command);
   const typed = [
     ...optionWords({
-      to: to?.toISOString(),
+      at: at?.toISOString(),
       key,
       liftMaxAge,
       liftInactiveThreshold,

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { connectionWords, optionWords, repositoryWords } from "../../hints/suggested-commands.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
@@ -9,6 +10,7 @@ import type { listChanges } from "../../web/server/changes/change-log.ts";
 import type { Servers } from "../../web/server/changes/servers.ts";
 import { askSecret } from "../ask-secret.ts";
 import { accountFlags, addClusterOptions, connectionFlags, systemFlags } from "../options/connection-options.ts";
+import { flagOption } from "../options/flag-option.ts";
 import { openRepository } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { jsonOption } from "../options/shared-options.ts";
@@ -35,11 +37,11 @@ export function registerWeb(parent: Command): void {
           "recovery. The agent serves the same page.",
       ),
   )
-    .option("--listen <address>", "where the page is", "127.0.0.1:8421")
-    .option("--sign-in <file>", "let in only the users in this file: see relight web user")
-    .option("--certificate <file>", "speak TLS, with this certificate")
-    .option("--certificate-key <file>", "its key")
-    .option("--behind-proxy <address>", "the address that people use, if a proxy speaks TLS for the page")
+    .addOption(flagOption("listen"))
+    .addOption(flagOption("signIn"))
+    .addOption(flagOption("certificate"))
+    .addOption(flagOption("certificateKey"))
+    .addOption(flagOption("behindProxy"))
     .addOption(jsonOption("JSON lines: the address of the page, and a summary at the end"))
     .addHelpText("after", examples("web -r /backups/nats", "web -r s3://backups/nats --listen 8080"));
   addSiteOptions(addClusterOptions(command)).action(async (flags: Flags) => {
@@ -71,7 +73,7 @@ export function registerWeb(parent: Command): void {
           signingKeys,
           credentialsCommand: /\s/.test(credentialsCommand ?? "") ? undefined : credentialsCommand,
         };
-        const site = allAccounts ? ["--all-accounts", ...further, ...optionWords(ways)] : [];
+        const site = allAccounts ? [Flag.allAccounts, ...further, ...optionWords(ways)] : [];
         const asOf = flags.asOf?.toISOString();
         const servers: Servers = {
           tool,

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { AccountSettings } from "../../agent/configuration/accounts.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { optionWords } from "../../hints/suggested-commands.ts";
 import { nameList } from "../../text/text.ts";
@@ -44,7 +45,7 @@ export async function chooseAccount(command: Command, accounts: readonly Account
   if (failure) throw failure;
   const reached = nameList(asked.map(({ name }) => name ?? ""));
   throw new RelightError("USAGE", `the configuration connects to account ${reached}, and not to ${owner}`, {
-    hint: "Name the connection that the streams are to be restored through, with --context or with --server and its credentials.",
+    hint: `Name the connection that the streams are to be restored through, with ${Flag.context} or with ${Flag.server} and its credentials.`,
   });
 }
 

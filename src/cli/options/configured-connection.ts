@@ -4,6 +4,7 @@ import { withoutUsers } from "../../agent/configuration/accounts.ts";
 import type { ConfigurationText } from "../../agent/configuration/configuration-text.ts";
 import { readConnections } from "../../agent/configuration/for-commands.ts";
 import type { Connections, SiteSettings } from "../../agent/configuration/site.ts";
+import { selectedContext } from "../../jetstream/connection/nats-context.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { commandPath } from "../command-path.ts";
 import { chooseAccount } from "./choose-account.ts";
@@ -131,6 +132,15 @@ export function takeDrillKeys(command: Command, file: ConfigurationText): void {
   if (!site?.allAccounts || accounts.length > 0) return;
   const { systemContext, systemCreds, signingKeys, credentialsCommand } = site;
   setConfigured(command, { systemContext, systemCreds, signingKeys, credentialsCommand });
+}
+
+/** Whether flags, variables and the selected context name no other servers than the file does. */
+export function meansServersOf(command: Command, { accounts, site }: Connections): boolean {
+  const given = givenConnection(command);
+  const meant = { ...given, context: given.context ?? (given.server ? undefined : selectedContext(process.env)) };
+  const isOfFile = (connection: ConnectionFlags): boolean =>
+    (["server", "context"] as const).every((name) => !meant[name] || isSame(name, meant, connection));
+  return [...accounts.map(({ connection }) => connection), site?.connection ?? {}].some(isOfFile);
 }
 
 /** A variable that the file itself refers to replaces nothing. */

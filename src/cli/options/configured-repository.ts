@@ -3,7 +3,7 @@ import { asRelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { openStore } from "../../repository/store/store-kinds.ts";
-import { printMessage } from "../output/print-text.ts";
+import { printWarning } from "../output/print-text.ts";
 import { givenUnlock, type RepositoryFlags } from "./repository-options.ts";
 import { siteNameOf } from "./site-choice.ts";
 import { storeSettingsIn } from "./store-options.ts";
@@ -28,7 +28,7 @@ export async function configuredRepository(command: Command, session: Session): 
     const whole = await Repository.open(store, unlock);
     return whole.ofSite((await identifySite({}, whole, session, { name: siteNameOf(flags), purpose: "restore" })).site);
   } catch (error) {
-    printMessage(`warning: the restore is not recorded in ${address}: ${asRelightError(error).message}\n`);
+    printWarning(`the restore is not recorded in ${address}: ${asRelightError(error).message}\n`);
     return undefined;
   }
 }

@@ -6,7 +6,7 @@ import {
   resolveConnectionSettings,
 } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { addConnectionOptions, connectionFlags } from "./connection-options.ts";
-import { durationOption } from "./values.ts";
+import { flagOption } from "./flag-option.ts";
 
 /** The flags that are set after `relight stream ls <words>`, with the options on the program or on the last command. */
 function flagsOf(words: readonly string[], on: "program" | "command" = "command"): Partial<ConnectionFlags> {
@@ -86,13 +86,13 @@ describe("the connection options of the command line", () => {
 describe("an option that is a duration", () => {
   const parse = (...words: readonly string[]): unknown => {
     const command = new Command("x").exitOverride().configureOutput({ writeErr: () => {} });
-    command.addOption(durationOption("--wait <duration>", "How long", "15s"));
+    command.addOption(flagOption("wait"));
     return command.parse(words, { from: "user" }).opts().wait;
   };
 
   it("is converted to milliseconds", () => {
     assert.equal(parse("--wait", "1m30s"), 90_000);
-    assert.equal(parse(), 15_000);
+    assert.equal(parse(), 900_000);
   });
 
   it("refuses anything else, naming the option", () => {

@@ -7,9 +7,6 @@ export interface MessageFlags extends SelectFlags {
   readonly base64?: boolean;
 }
 
-/** The help of `--key`. */
-export const keyHelp = "the number is the name of a key or object, not a sequence";
-
 /** A number is a sequence, unless the flag --key says that it is a name. */
 export const wantedValue = (text: string, { key = false }: { readonly key?: boolean }): WantedValue =>
   !key && /^[1-9]\d{0,15}$/.test(text) ? { sequence: Number(text) } : { name: text };

@@ -1,9 +1,10 @@
 import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { RestoreOptions } from "../../restore/plan/restore-plan.ts";
 import { readLimited } from "../../system/files/read-limited.ts";
-import { streamName } from "./values.ts";
+import { flagOption } from "./flag-option.ts";
 
 /** The flags of a restore that are for one stream. */
 export interface OneStreamFlags {
@@ -12,13 +13,7 @@ export interface OneStreamFlags {
 }
 
 export function addOneStreamOptions(command: Command): Command {
-  return command
-    .option(
-      "--as <name>",
-      "restore under another name, with all sequences and times; a bucket's subjects are renamed too",
-      streamName,
-    )
-    .option("--config <file>", "restore with this stream configuration (JSON) instead of the backup's");
+  return command.addOption(flagOption("as")).addOption(flagOption("streamConfig"));
 }
 
 /** The flags as a restore takes them. Throws USAGE and FILE_SYSTEM. */
@@ -32,7 +27,7 @@ async function readConfig(path: string): Promise<StreamConfig> {
   const { readEditedJson } = await import("../../formats/json/read-edited-json.ts");
   const { settleConfigValues } = await import("../../formats/directory/config-values.ts");
   const bytes = await readLimited(path, { kind: "a stream's configuration", code: "USAGE" });
-  const name = `--config ${path}`;
+  const name = `${Flag.streamConfig} ${path}`;
   const { value, lines } = readEditedJson(bytes, { name, code: "USAGE", mostValues: 200_000 });
   const document = value as { name?: unknown; config?: StreamConfig; configuration?: unknown } | null;
   if (typeof document?.configuration === "string") {
@@ -43,7 +38,7 @@ async function readConfig(path: string): Promise<StreamConfig> {
   const isAlone = typeof document?.name === "string";
   const config = isAlone ? (document as StreamConfig) : document?.config;
   if (typeof config?.name !== "string") {
-    throw new RelightError("USAGE", `--config ${path} has no stream configuration with a name`, {
+    throw new RelightError("USAGE", `${Flag.streamConfig} ${path} has no stream configuration with a name`, {
       hint: "relight stream info STREAM --json prints one, under config.",
     });
   }

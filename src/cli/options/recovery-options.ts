@@ -1,19 +1,20 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import type { ClusterSession } from "../../cluster/apply/cluster-session.ts";
 import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import type { OperatorWords } from "../../cluster/plan/plan-request.ts";
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { addressForms, isStoreUrl } from "../../repository/store/store-kinds.ts";
 import type { Context } from "../../system/context.ts";
 import type { CommandContext } from "../perform-command.ts";
 import { connectCluster } from "../run-command.ts";
+import { addFlags } from "./flag-option.ts";
 import { enterSite } from "./open-sites.ts";
 import { addRepositoryOptions, openWhole, type RepositoryFlags } from "./repository-options.ts";
 import { siteNameOf } from "./site-choice.ts";
-import { streamNames } from "./values.ts";
 
 /** The flags that give backups to a command for clusters. */
 export interface BackupSourceFlags extends RepositoryFlags {
@@ -27,7 +28,7 @@ interface BackupSources {
 
 /** Adds `-r`, and the options that open a repository. */
 export function addRepositorySource(command: Command): Command {
-  const option = addRepositoryOptions(command).options.find(({ long }) => long === "--repository");
+  const option = addRepositoryOptions(command).options.find(({ long }) => long === Flag.repository);
   if (option) option.description = `use the last backups in this repository: ${addressForms}`;
   return command;
 }
@@ -46,7 +47,7 @@ export async function openBackupSources(
   const [address, second] = new Set([...(named === undefined ? [] : [named]), ...backups.filter(isRepository)]);
   if (second !== undefined) {
     throw new RelightError("USAGE", `only one repository can be used: ${address} or ${second}`, {
-      hint: "Write the other one into a directory with relight export-dir, and pass that with --backups.",
+      hint: `Write the other one into a directory with relight export-dir, and pass that with ${Flag.backups}.`,
     });
   }
   const directories = backups.filter((path) => path !== address);
@@ -90,24 +91,18 @@ export interface RecoveryFlags extends BackupSourceFlags {
 }
 
 export function addRecoveryOptions(command: Command): Command {
-  const options = [
-    ["--gone <server...>", "these servers will not come back: names or peer ids"],
-    ["--backups <dir...>", "backups to restore lost streams from: of accounts or of single streams"],
-    ["--release <stream...>", "accept the loss of these streams: ACCOUNT/STREAM, or ACCOUNT/* for all"],
-    [
-      "--restore <stream...>",
-      "restore these streams (ACCOUNT/STREAM) even if somebody may have deleted them on purpose",
-    ],
-    ["--accept <stream...>", "these streams are right as they are now: deleted, emptied or created again on purpose"],
-    ["--drain <server...>", "empty these running servers, so that they can be replaced"],
-    ["--without-spare", "remove dead servers even if streams have fewer replicas then"],
-  ] as const;
-  for (const [flags, help] of options) {
-    const option = new Option(flags, help);
-    command.addOption(flags.includes("<stream") ? option.argParser(streamNames) : option);
-  }
-  const merge = "restore every stream that has lost messages, as if --restore named it, and keep what it got since";
-  return addRepositorySource(command.addOption(new Option("--if-exists <what>", merge).choices(["merge"])));
+  return addRepositorySource(
+    addFlags(command, [
+      "gone",
+      "backups",
+      "release",
+      "restore",
+      "accept",
+      "drain",
+      "withoutSpare",
+      "ifExistsInCluster",
+    ]),
+  );
 }
 
 export function operatorWords(flags: RecoveryFlags): OperatorWords {

@@ -3,6 +3,7 @@ import { stat } from "node:fs/promises";
 import { promisify } from "node:util";
 import type { Command } from "commander";
 import { isRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { shellCommand, suggested } from "../../hints/shell-command.ts";
 import { writingCommands } from "../../hints/suggested-commands.ts";
@@ -18,11 +19,12 @@ import { readSecretText } from "../../system/files/read-limited.ts";
 import { askSecret } from "../ask-secret.ts";
 import { commandPath } from "../command-path.ts";
 import { printMessage, warnOnce } from "../output/print-text.ts";
-import { parseMoment } from "./moments.ts";
+import { hasOption } from "./configured-options.ts";
+import { connectionHeading } from "./connection-options.ts";
+import { addFlags, flagOption } from "./flag-option.ts";
 import { type SiteChoiceFlags, siteOption } from "./site-choice.ts";
 import { addStoreOptions, storeSettingsIn } from "./store-options.ts";
 import { typedOptions } from "./typed-options.ts";
-import { collect, parseRate } from "./values.ts";
 
 export interface RepositoryFlags extends StoreSettings, SiteChoiceFlags {
   readonly repository?: string | undefined;
@@ -44,21 +46,18 @@ const withoutSite = /^(?:init|show|key .*|site .*)$/;
 
 /** Adds the options that name a repository and open it. */
 export function addRepositoryOptions(command: Command): Command {
-  command.option("-r, --repository <place>", `${addressForms} (default: $RELIGHT_REPOSITORY)`);
+  command.addOption(flagOption("repository", `${addressForms} (default: $RELIGHT_REPOSITORY)`));
   if (!withoutSite.test(commandPath(command))) command.addOption(siteOption());
   if (!writingCommands.includes(commandPath(command))) {
-    command.option(
-      "--as-of <time>",
-      "read a bucket with versions as it was at this time, e.g. before it was emptied",
-      parseMoment,
-    );
+    command.addOption(flagOption("asOf"));
   }
+  if (!hasOption(command, "agentConfig")) addFlags(command, ["agentConfig"], connectionHeading);
   return addStoreOptions(command)
-    .option("--password-file <file>", "file with the repository's password (default: $RELIGHT_PASSWORD)")
-    .option("--password-command <command>", "shell command that prints the password")
-    .option("--identity <file>", "file with a secret age key, instead of a password; may be repeated", collect)
-    .option("--limit-upload <size>", "maximum upload per second, e.g. 10MiB", parseRate)
-    .option("--limit-download <size>", "maximum download per second", parseRate);
+    .addOption(flagOption("passwordFile"))
+    .addOption(flagOption("passwordCommand"))
+    .addOption(flagOption("identity"))
+    .addOption(flagOption("limitUpload"))
+    .addOption(flagOption("limitDownload"));
 }
 
 /** The end of a command's help. */
@@ -134,8 +133,10 @@ const passwordTries = 3;
 
 /** Call it before a question for a repository's password. */
 function explainPasswordFlag(): void {
-  if (!typedOptions().some(({ option }) => option.long === "--password")) return;
-  printMessage("--password is the password of the NATS user. The repository has its own: see --password-file.\n");
+  if (!typedOptions().some(({ option }) => option.long === Flag.password)) return;
+  printMessage(
+    `${Flag.password} is the password of the NATS user. The repository has its own: see ${Flag.passwordFile}.\n`,
+  );
 }
 
 async function unlockOf(
@@ -151,7 +152,7 @@ async function unlockOf(
     return { password: await askSecret(question, variable), isTyped: true };
   }
   throw new RelightError("WRONG_KEY", `${store.address} opens only with an age key`, {
-    hint: "Name the file that has the secret key: --identity <file>",
+    hint: `Name the file that has the secret key: ${Flag.identity} <file>`,
   });
 }
 

@@ -1,5 +1,6 @@
 import { resolve } from "node:path";
 import type { Command, Option } from "commander";
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { type Environment, expandPath } from "../../jetstream/connection/file-reference.ts";
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
@@ -46,7 +47,7 @@ export function restoreCommand(
   environment: Environment = process.env,
   source?: readonly string[],
 ): (from: RestoredFrom, ifExists: string, allFlags: boolean) => string {
-  const hasPassword = environment.NATS_PASSWORD || typed.some(({ option }) => option.long === "--password");
+  const hasPassword = environment.NATS_PASSWORD || typed.some(({ option }) => option.long === Flag.password);
   // A user without a password is a token.
   const hidden = hasPassword ? secret : new Set([...secret, "user"]);
   const isConnection = ({ option }: TypedOption): boolean => option.helpGroupHeading === connectionHeading;
@@ -87,8 +88,8 @@ function fromEnvironment(
   for (const { name, variable } of connectionVariables) {
     if (!hidden.has(name.slice(2))) add(name, environment[variable] || configured[name.slice(2)] || undefined);
   }
-  if (!given.has("context") && !isConfigured(command, "context")) add("--context", selectedContext(environment));
-  if (!given.has("context")) add("--server", "nats://127.0.0.1:4222");
+  if (!given.has("context") && !isConfigured(command, "context")) add(Flag.context, selectedContext(environment));
+  if (!given.has("context")) add(Flag.server, "nats://127.0.0.1:4222");
   return found;
 }
 
@@ -98,7 +99,7 @@ function repositoryOf(
   typed: readonly TypedOption[],
   environment: Environment,
 ): readonly TypedOption[] {
-  const option = command.options.find(({ long }) => long === "--repository");
+  const option = command.options.find(({ long }) => long === Flag.repository);
   if (!option || typed.some((one) => one.option.long === option.long)) return [];
   return [{ option, value: environment.RELIGHT_REPOSITORY || command.getOptionValue("repository") }];
 }
@@ -112,7 +113,7 @@ function wordsOf(
   const long = option.long ?? `${option.short}`;
   if (value === undefined) return [long];
   if (hidden.has(name)) return [long, "..."];
-  if (["at", "untilTime", "asOf"].includes(name)) return [long, fixedTime(value)];
+  if (["at", "before", "untilTime", "asOf"].includes(name)) return [long, fixedTime(value)];
   if (name === "server") return [long, value.replace(/(^|,)([a-z][\w+.-]*:\/\/)?[^,]*@/gi, "$1$2...@")];
   const isFile = files.has(name) || (name === "context" && value.endsWith(".json"));
   return [long, isFile && !/^[a-z][a-z0-9+.-]+:/i.test(value) ? resolve(expandPath(value, environment)) : value];

@@ -1,9 +1,10 @@
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { IfExists, RestoreOptions } from "../../restore/plan/restore-plan.ts";
 import { addCutOptions, type CutFlags, cutSpec, isEmpty } from "./edit-options.ts";
+import { flagOption } from "./flag-option.ts";
 import { jsonLinesOption, progressOption, yesOption } from "./shared-options.ts";
-import { collect, parsePositive } from "./values.ts";
 
 /** The flags that every restore has. */
 export interface RestoreFlags extends CutFlags {
@@ -36,31 +37,23 @@ interface RestoredNames {
 
 /** Adds them. */
 export function addRestoreOptions(command: Command, names: RestoredNames): Command {
-  return addAppendOptions(addCutOptions(command), "with --if-exists merge: ")
-    .addOption(new Option("--storage <kind>", "keep messages in file or memory").choices(["file", "memory"]))
-    .option("--replicas <n>", "number of replicas", parsePositive)
-    .option("--cluster <name>", `place ${names.all} in this cluster`)
-    .option("--tag <tag>", `place ${names.all} on servers with this tag; may be repeated`, collect)
+  return addAppendOptions(addCutOptions(command), `with ${Flag.ifExists} merge: `)
+    .addOption(flagOption("storage"))
+    .addOption(flagOption("replicas"))
+    .addOption(flagOption("cluster"))
+    .addOption(flagOption("tag"))
+    .addOption(flagOption("ifExists"))
     .addOption(
-      new Option(
-        "--if-exists <mode>",
-        `when ${names.one} exists: fail, skip it, merge what it has lost into it, replace it after a safety backup, or restore under another name`,
-      )
-        .choices(["fail", "skip", "merge", "replace", "side-by-side"] satisfies readonly IfExists[])
-        .default("fail"),
-    )
-    .option(
-      "--safety-dir <dir>",
-      `directory for safety backups of replaced streams (default: ${names.safety ?? "beside the backup"})`,
+      flagOption(
+        "safetyDir",
+        `directory for safety backups of replaced streams (default: ${names.safety ?? "beside the backup"})`,
+      ),
     )
     .addOption(yesOption(names.yes ?? "with --if-exists merge: do not ask"))
-    .option("--lift-max-age", "restore without max_age, so that the server does not remove old messages")
-    .option(
-      "--lift-inactive-threshold",
-      "restore durable consumers without inactive_threshold, so that the server does not remove them",
-    )
-    .option("--parallel <n>", "streams to restore at once (default: 8 small or 2 large ones)", parsePositive)
-    .option("--first <pattern>", "bring these streams back before the others; may be repeated", collect)
+    .addOption(flagOption("liftMaxAge"))
+    .addOption(flagOption("liftInactiveThreshold"))
+    .addOption(flagOption("parallel"))
+    .addOption(flagOption("first"))
     .addOption(progressOption())
     .addOption(jsonLinesOption());
 }
@@ -68,13 +61,17 @@ export function addRestoreOptions(command: Command, names: RestoredNames): Comma
 /** Neither flag is the default: the plan chooses then. `when`: what their help begins with. */
 export const addAppendOptions = (command: Command, when = ""): Command =>
   command
-    .option("--append", `${when}publish the lost messages at the end of the stream, and delete nothing`)
-    .option("--no-append", `${when}delete the stream and build it again, also if that renumbers a work queue`);
+    .addOption(flagOption("append", `${when}publish the lost messages at the end of the stream, and delete nothing`))
+    .addOption(
+      flagOption("noAppend", `${when}delete the stream and build it again, also if that renumbers a work queue`),
+    );
 
 /** The flags as a restore takes them. Throws USAGE. */
 export function restoreOptionsOf(flags: RestoreFlags): RestoreOptions {
   if (flags.append !== undefined && flags.ifExists !== "merge") {
-    throw new RelightError("USAGE", "--append and --no-append say how to merge", { hint: "Add --if-exists merge." });
+    throw new RelightError("USAGE", `${Flag.append} and ${Flag.noAppend} say how to merge`, {
+      hint: `Add ${Flag.ifExists} merge.`,
+    });
   }
   const cut = cutSpec(flags);
   return {

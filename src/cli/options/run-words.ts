@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import type { Route } from "../../restore/choose/choose-sites.ts";
 import type { Times } from "../../restore/journal/run-place.ts";
 import type { RunWords } from "../../restore/journal/run-record.ts";
@@ -12,7 +13,7 @@ import { type TypedOption, typedOptions } from "./typed-options.ts";
 // Records and the plans of shards are found by these words, so their form never changes.
 
 const momentOptions = (): readonly TypedOption[] =>
-  typedOptions().filter(({ option }) => option.long === "--at" || option.long === "--until-time");
+  typedOptions().filter(({ option }) => [Flag.at, Flag.before, Flag.untilTime].includes(option.long ?? ""));
 
 /** The words of the command line that may be times, by the names of these times. `snapshot`: as it was typed. */
 const typedTimes = (snapshot?: string): Times => ({
@@ -47,8 +48,8 @@ export function accountWords(
   flags: RestoreFlags & OneStreamFlags,
   snapshot?: string,
 ): RunWords {
-  const { ifExists, replicas, cluster, tag, storage, subject, subjectMap, fromSeq, untilSeq, as, liftMaxAge } = flags;
-  const restored = [ifExists, replicas, cluster, tag, storage, subject, subjectMap, fromSeq, untilSeq, as, liftMaxAge];
+  const { ifExists, replicas, cluster, tag, storage, subject, subjectMap, firstSeq, lastSeq, as, liftMaxAge } = flags;
+  const restored = [ifExists, replicas, cluster, tag, storage, subject, subjectMap, firstSeq, lastSeq, as, liftMaxAge];
   const [typed, moving] = [typedTimes(snapshot), movingTimes(snapshot)];
   const keyWith = (times: Times): string => {
     const fixed = new Map(Object.keys(moving).map((name) => [typed[name], times[name]]));
@@ -65,7 +66,7 @@ export function siteWords(
   streams: readonly string[],
   flags: RestoreFlags & SiteRestoreFlags,
 ): RunWords {
-  const at = typedOptions().find(({ option }) => option.long === "--at")?.value ?? "";
+  const at = typedOptions().find(({ option }) => option.long === Flag.at)?.value ?? "";
   const key = JSON.stringify([[snapshot, at], streams, flags.ifExists, flags.mapAccount]);
   return { keyWith: () => key, times: movingTimes(snapshot) };
 }
@@ -76,9 +77,9 @@ export function shardOf(
   what: readonly unknown[],
   flags: RestoreFlags & OneStreamFlags & RestoreShardFlags,
 ): ShardRequest | undefined {
-  const { shard, ifExists, subject, subjectMap, fromSeq, untilSeq, as } = flags;
+  const { shard, ifExists, subject, subjectMap, firstSeq, lastSeq, as } = flags;
   // A shard keeps its streams when it is run again with other --replicas, or to replace what was in its way.
-  const cut = [ifExists === "side-by-side", subject, subjectMap, fromSeq, untilSeq, as];
+  const cut = [ifExists === "side-by-side", subject, subjectMap, firstSeq, lastSeq, as];
   const words = [snapshot, what, typedTimes(snapshot), ...cut];
   return shard && { ...shard, words, id: flags.restoreId || undefined, waitMs: flags.waitForShards };
 }

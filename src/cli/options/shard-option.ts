@@ -1,23 +1,15 @@
-import { type Command, InvalidArgumentError, Option } from "commander";
-import { mostShards, parseShard, type Shard } from "../../repository/snapshots/shard.ts";
-import { durationOption } from "./values.ts";
+import type { Command, Option } from "commander";
+import { flagDeclarations } from "../../hints/flag.ts";
+import type { Shard } from "../../repository/snapshots/shard.ts";
+import { flagOption } from "./flag-option.ts";
 
 export interface ShardFlags {
   readonly shard?: Shard;
 }
 
 /** `--shard i/n`. `verb` says what the command does with its streams, such as "back up". */
-export function shardOption(verb: string): Option {
-  return new Option("--shard <i/n>", `${verb} only part i of n of the streams; i counts from 0`)
-    .env("RELIGHT_SHARD")
-    .argParser((text) => {
-      const shard = parseShard(text);
-      if (shard || text === "") return shard;
-      throw new InvalidArgumentError(
-        `Write it like 0/4. Four shards are 0/4, 1/4, 2/4 and 3/4, and there can be ${mostShards}.`,
-      );
-    });
-}
+export const shardOption = (verb: string): Option =>
+  flagOption("shard", `${verb} ${flagDeclarations.shard.help}`).env("RELIGHT_SHARD");
 
 export interface RestoreShardFlags extends ShardFlags {
   readonly restoreId?: string;
@@ -27,16 +19,6 @@ export interface RestoreShardFlags extends ShardFlags {
 export function addRestoreShardOptions(command: Command): Command {
   return command
     .addOption(shardOption("restore"))
-    .addOption(
-      new Option("--restore-id <name>", "with --shard: shards with the same name belong to one restore").env(
-        "RELIGHT_RESTORE_ID",
-      ),
-    )
-    .addOption(
-      durationOption(
-        "--wait-for-shards <time>",
-        "with --shard: how long a copy waits while the shard of its origin is not running",
-        "10m",
-      ),
-    );
+    .addOption(flagOption("restoreId").env("RELIGHT_RESTORE_ID"))
+    .addOption(flagOption("waitForShards"));
 }

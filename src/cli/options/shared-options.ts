@@ -1,18 +1,15 @@
-import { Option } from "commander";
+import type { Option } from "commander";
+import { flagOption } from "./flag-option.ts";
 
 /** `--json`. `help` says what the command prints. */
-export const jsonOption = (help = "one JSON document on stdout"): Option => new Option("--json", help);
+export const jsonOption = (help?: string): Option => flagOption("json", help);
 
 /** `--json` of a command that prints its results as they come. */
 export const jsonLinesOption = (): Option => jsonOption("JSON lines on stdout, the last one a summary");
 
-/** `--json` of a command that has `-j` in the `nats` CLI too. */
-export const shortJsonOption = (): Option => new Option("-j, --json", jsonOption().description);
-
-export const progressOption = (help = "log lines instead of a progress bar"): Option =>
-  new Option("--no-progress", help);
+export const progressOption = (help?: string): Option => flagOption("noProgress", help);
 
 /** `help` says what the command tells instead of doing it. */
-export const dryRunOption = (help: string): Option => new Option("--dry-run", help);
+export const dryRunOption = (help?: string): Option => flagOption("dryRun", help);
 
-export const yesOption = (help = "do not ask"): Option => new Option("--yes", help);
+export const yesOption = (help?: string): Option => flagOption("yes", help);

@@ -1,9 +1,11 @@
-import { type Command, InvalidArgumentError, Option } from "commander";
+import type { Command, Option } from "commander";
 import type { Connections } from "../../agent/configuration/site.ts";
 import { RelightError } from "../../errors.ts";
 import { isSiteName } from "../../repository/known-site.ts";
 import { hasOption } from "./configured-options.ts";
 import { connectionFlags } from "./connection-options.ts";
+import { flagOption } from "./flag-option.ts";
+import { siteNameRule } from "./values.ts";
 
 export interface SiteChoiceFlags {
   /** `show` also takes the flag without a name. */
@@ -25,29 +27,15 @@ export interface SiteSigns {
   readonly context?: string | undefined;
 }
 
-const nameRule = `A site's name has letters, digits, ".", "_" and "-", such as prod-eu.`;
+export const siteOption = (): Option => flagOption("site");
 
-export function parseSiteName(name: string): string {
-  if (isSiteName(name)) return name;
-  throw new InvalidArgumentError(nameRule);
-}
-
-export const siteOption = (): Option =>
-  new Option("--site <name>", "which site of the repository is meant (default: $RELIGHT_SITE)").argParser(
-    parseSiteName,
-  );
-
-export const toSiteOption = (): Option =>
-  new Option(
-    "--to-site <name>",
-    "the site of the servers, to change its streams with another site's backups",
-  ).argParser(parseSiteName);
+export const toSiteOption = (): Option => flagOption("toSite");
 
 /** The name that a flag, the environment or the agent's file gives. Throws USAGE. */
 export function siteNameOf({ site, siteSigns }: SiteChoiceFlags): string | undefined {
   const name = typeof site === "string" ? site : process.env.RELIGHT_SITE || siteSigns?.name;
   if (name === undefined || isSiteName(name)) return name;
-  throw new RelightError("USAGE", `RELIGHT_SITE is no name for a site: "${name}"`, { hint: nameRule });
+  throw new RelightError("USAGE", `RELIGHT_SITE is no name for a site: "${name}"`, { hint: siteNameRule });
 }
 
 export function addSiteSigns(command: Command, signs: SiteSigns): void {

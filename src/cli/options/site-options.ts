@@ -1,7 +1,9 @@
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hasOption } from "./configured-options.ts";
 import { addAccountOptions, addSystemOptions, systemFlags } from "./connection-options.ts";
+import { addFlags } from "./flag-option.ts";
 
 export interface SiteFlags {
   readonly allAccounts?: boolean | undefined;
@@ -9,16 +11,10 @@ export interface SiteFlags {
   readonly credentialsCommand?: string | undefined;
 }
 
-const siteOptions = [
-  ["--all-accounts", "Work in every account that the system account sees"],
-  ["--signing-keys <directory>", "Issue a short-lived user for each account, from its key below this directory"],
-  ["--credentials-command <command>", "A command that gets an account as its argument, and prints credentials"],
-] as const;
-
 /** Adds `--all-accounts` and the ways into accounts. Also adds the flags of the system account and of further ones. */
 export function addSiteOptions(command: Command): Command {
   if (!hasOption(command, "accountContext")) addAccountOptions(command);
-  for (const [flags, help] of siteOptions) command.addOption(new Option(flags, help).helpGroup("All accounts:"));
+  addFlags(command, ["allAccounts", "signingKeys", "credentialsCommand"], "All accounts:");
   return hasOption(command, "systemCreds") ? command : addSystemOptions(command);
 }
 
@@ -41,10 +37,10 @@ export const usesSite = (command: Command): boolean => Object.values(siteFlags(c
 export function checkSiteFlags(command: Command, { isWhole = false } = {}): void {
   if (!usesSite(command)) return;
   const { allAccounts, signingKeys } = siteFlags(command);
-  const flag = allAccounts ? "--all-accounts" : signingKeys ? "--signing-keys" : "--credentials-command";
-  if (isWhole && !allAccounts) throw new RelightError("USAGE", `${flag} needs --all-accounts`);
+  const flag = allAccounts ? Flag.allAccounts : signingKeys ? Flag.signingKeys : Flag.credentialsCommand;
+  if (isWhole && !allAccounts) throw new RelightError("USAGE", `${flag} needs ${Flag.allAccounts}`);
   if (Object.values(systemFlags(command)).some(Boolean)) return;
   throw new RelightError("USAGE", `${flag} needs a user of the system account`, {
-    hint: "Add --system-creds with its credentials file, or --system-context.",
+    hint: `Add ${Flag.systemCreds} with its credentials file, or ${Flag.systemContext}.`,
   });
 }

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { Flag } from "../../hints/flag.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import { type StoreSettings, storeOptions, storeSettingsOf } from "../../repository/store/store-kinds.ts";
 
@@ -11,7 +12,7 @@ export function addStoreOptions(command: Command): Command {
 /** The same for a second repository. They begin with `--to-`. */
 export function addTargetStoreOptions(command: Command): Command {
   for (const { words, value, targetHelp } of storeOptions) {
-    if (targetHelp) command.option(`--to-${words.join("-")} <${value}>`, targetHelp);
+    if (targetHelp) command.option(`${Flag.toRepository}-${words.join("-")} <${value}>`, targetHelp);
   }
   return command;
 }

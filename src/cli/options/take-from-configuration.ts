@@ -16,7 +16,7 @@ import { ignoring, isRelightError } from "../../errors.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import { isStoreUrl, storeSettingsOf } from "../../repository/store/store-kinds.ts";
 import { commandPath } from "../command-path.ts";
-import { takeConnection, takeDrillKeys } from "./configured-connection.ts";
+import { meansServersOf, takeConnection, takeDrillKeys } from "./configured-connection.ts";
 import { hasOption, setConfigured } from "./configured-options.ts";
 import type { BackupSourceFlags } from "./recovery-options.ts";
 import { addSiteSigns } from "./site-choice.ts";
@@ -69,10 +69,13 @@ export async function takeFromConfiguration(command: Command, path: string): Pro
 
 /**
  * Whether a command means the file of `relight setup`, which nobody has named: it needs a repository, and is given no
- * other. A command for clusters goes to the servers that a person has chosen.
+ * other. A command for clusters stays with the context that a person has selected, unless the file has the same one.
  */
 export async function meansOwnFile(command: Command, path: string): Promise<boolean> {
-  if (!hasOption(command, "repository") || /^(?:cluster|server) /.test(commandPath(command))) return false;
+  if (/^(?:cluster|server) /.test(commandPath(command))) {
+    const connections = await ConfigurationText.load(path).then(readConnections).catch(ignoring());
+    if (!connections || !meansServersOf(command, connections)) return false;
+  } else if (!hasOption(command, "repository")) return false;
   const named = command.getOptionValue("repository") || process.env.RELIGHT_REPOSITORY;
   if (!named) return true;
   const own = await ConfigurationText.load(path).then(readRepository).catch(ignoring());

@@ -1,4 +1,5 @@
 import type { Command, Option } from "commander";
+import { OtherSpelling } from "./flag-option.ts";
 
 /** An option with its value as it was typed: "2h", and not the time that it means. */
 export interface TypedOption {
@@ -14,7 +15,7 @@ export function recordTypedOptions(commands: readonly Command[]): void {
   for (const command of commands) {
     for (const option of command.options) {
       command.on(`option:${option.name()}`, (value?: string | null) => {
-        typed.push({ option, value: value ?? undefined });
+        typed.push({ option: option instanceof OtherSpelling ? option.meant : option, value: value ?? undefined });
       });
     }
   }

@@ -1,5 +1,6 @@
-import { InvalidArgumentError, Option } from "commander";
+import { InvalidArgumentError } from "commander";
 import { isStreamName } from "../../formats/directory/backup-json.ts";
+import { isSiteName } from "../../repository/known-site.ts";
 import { sizeIn } from "../../text/size.ts";
 import { shownName } from "../../text/visible-text.ts";
 import { ambiguousUnit, dayMs, durationWords, parseWrittenDuration } from "../../time/duration.ts";
@@ -45,20 +46,14 @@ export function collect(value: string, previous: readonly string[] | undefined):
 }
 
 /**
- * An option that takes a duration in Go's syntax ("5s", "1m30s", "500ms"). The command gets milliseconds.
- *
- * @example
- * command.addOption(durationOption("--idle-timeout <duration>", "Longest silence of the server", "15s"));
+ * Parses a duration in Go's syntax ("5s", "1m30s", "500ms") into milliseconds. `usual`: the flag's default, if it has
+ * one. Throws commander's InvalidArgumentError.
  */
-export function durationOption(flags: string, description: string, defaultText?: string): Option {
-  if (defaultText === undefined) return new Option(flags, description).argParser(parseSpan);
-  const usual = parseSpan(defaultText);
-  return new Option(flags, description).default(usual, defaultText).argParser((text) => {
-    const [ms, slip] = [parseSpan(text), ambiguousUnit(text)];
-    // Nobody waits for months where the default is less than a day.
-    if (slip?.unit !== "M" || (usual >= dayMs && slip.count <= 12)) return ms;
-    throw new InvalidArgumentError(`It means ${durationWords(ms)}; ${slip.advice}.`);
-  });
+export function parseDurationFlag(text: string, usual: string | undefined): number {
+  const [ms, slip] = [parseSpan(text), ambiguousUnit(text)];
+  // Nobody waits for months where the default is less than a day.
+  if (usual === undefined || slip?.unit !== "M" || (parseSpan(usual) >= dayMs && slip.count <= 12)) return ms;
+  throw new InvalidArgumentError(`It means ${durationWords(ms)}; ${slip.advice}.`);
 }
 
 function parseSpan(text: string): number {
@@ -103,3 +98,10 @@ export const streamNames = (typed: string, previous: readonly string[] = []): re
   ...previous,
   shownName(typed),
 ];
+
+export const siteNameRule = `A site's name has letters, digits, ".", "_" and "-", such as prod-eu.`;
+
+export function parseSiteName(name: string): string {
+  if (isSiteName(name)) return name;
+  throw new InvalidArgumentError(siteNameRule);
+}

@@ -1,6 +1,7 @@
 import type { Examination } from "../../cluster/doctor/examine.ts";
 import type { Finding, Severity } from "../../cluster/doctor/finding.ts";
 import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
+import { Flag } from "../../hints/flag.ts";
 import { countText } from "../../text/text.ts";
 import { paint } from "./print-text.ts";
 import { readableTimes } from "./step-names.ts";
@@ -41,7 +42,7 @@ function renderFinding({ id, severity, title, evidence, hint }: Finding, color: 
   return [
     `${paint(colors[severity], marks[severity], color)} ${id}: ${title}`,
     ...evidence.slice(0, shownLines).map((line) => `    ${readableTimes(line)}`),
-    ...(rest > 0 ? [`    and ${rest} more (--json has all)`] : []),
+    ...(rest > 0 ? [`    and ${rest} more (${Flag.json} has all)`] : []),
     // An undo needs the connection that was typed here.
     `  Hint: ${id === "D19" ? suggest(hint) : hint}`,
   ];

@@ -1,5 +1,6 @@
 import type { ClusterPlan, Outlook, PlanStep, StepState } from "../../cluster/plan/cluster-plan.ts";
 import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
+import { Flag } from "../../hints/flag.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { shortNameList } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
@@ -92,9 +93,9 @@ function renderStep(step: PlanStep, number: number, plan: ClusterPlan, color: bo
     if (!hints.has(hint)) add("Hint", hint);
     hints.add(hint);
   }
-  if (blockers.length > shownLines) add("Blocked", `by ${blockers.length - shownLines} more (--json has all)`);
+  if (blockers.length > shownLines) add("Blocked", `by ${blockers.length - shownLines} more (${Flag.json} has all)`);
   for (const line of evidence.slice(0, shownLines)) add("Seen", line);
-  if (evidence.length > shownLines) add("Seen", `${evidence.length - shownLines} more (--json has all)`);
+  if (evidence.length > shownLines) add("Seen", `${evidence.length - shownLines} more (${Flag.json} has all)`);
   if (kind !== "ask" && (state === "ready" || state === "waiting")) add("Done when", step.verify.text);
   if (undo !== null) add("Undo", undo);
   else if (irreversible.has(kind)) add("Undo", "not possible");
@@ -174,7 +175,7 @@ class StepGroups {
     if (group.length <= largeGroup || group[shownOfLargeGroup - 1] !== step) return [];
     const rest = group.slice(shownOfLargeGroup);
     const names = shortNameList(rest.map(targetOf));
-    return ["", `   ... and ${rest.length} more like this: ${verbOf(step)} ${names} (--json has all)`];
+    return ["", `   ... and ${rest.length} more like this: ${verbOf(step)} ${names} (${Flag.json} has all)`];
   }
 
   #groupOf(step: PlanStep): readonly PlanStep[] {

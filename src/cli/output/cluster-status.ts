@@ -3,6 +3,7 @@ import { removedHint } from "../../cluster/diagnose/diagnose-server.ts";
 import type { ClusterState, Probe } from "../../cluster/state/cluster-state.ts";
 import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import type { Light } from "../../cluster/state/light.ts";
+import { Flag } from "../../hints/flag.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { countText, formatBytes, groupDigits, nameList } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
@@ -143,7 +144,7 @@ function streams(status: ClusterStatus, { later }: ClusterState, view: StatusVie
   const rest = status.streams.length - listed.length;
   return [
     rows.length === 0 ? "" : markedTable(header, rows, view),
-    rest === 0 ? "" : `${healthyRest(rest, rows.length)} (--all lists them).\n`,
+    rest === 0 ? "" : `${healthyRest(rest, rows.length)} (${Flag.all} lists them).\n`,
   ];
 }
 

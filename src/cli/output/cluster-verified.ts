@@ -9,6 +9,7 @@ import {
   type VerifiedStream,
 } from "../../cluster/verify/verified-stream.ts";
 import type { VerifiedCluster } from "../../cluster/verify/verify-cluster.ts";
+import { Flag } from "../../hints/flag.ts";
 import { countText, groupDigits } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { notSeenLines } from "./cluster-findings.ts";
@@ -36,7 +37,9 @@ export function renderVerified(
   for (const stream of listed) lines.push(...renderStream(stream, view));
   const hidden = streams.length - listed.length;
   if (hidden > 0)
-    lines.push(`and ${countText(hidden, "stream")} more ${hidden === 1 ? "is" : "are"} healthy (--all lists them)`);
+    lines.push(
+      `and ${countText(hidden, "stream")} more ${hidden === 1 ? "is" : "are"} healthy (${Flag.all} lists them)`,
+    );
   if (lines.length > 0) lines.push("");
   for (const stream of streams) {
     const steps = repairSteps(stream, clusterState);
@@ -59,7 +62,7 @@ function conclusion(verdict: Verdict, deep: boolean, streams: readonly VerifiedS
   if (parts.length === 0) return "There are no streams.";
   const summary = parts.join(", ");
   if (deep || verdict === "damaged") return `${summary}.`;
-  return `${summary}. Counters do not prove content: --deep reads it.`;
+  return `${summary}. Counters do not prove content: ${Flag.deep} reads it.`;
 }
 
 function renderStream(stream: VerifiedStream, view: StatusView): readonly string[] {
@@ -104,7 +107,9 @@ function runsText(runs: readonly SequenceRun[]): string {
     return first === last ? groupDigits(first) : `${groupDigits(first)} to ${groupDigits(last)}`;
   });
   const rest =
-    runs.length > shownRanges ? ` and ${countText(runs.length - shownRanges, "more range")} (--json has all)` : "";
+    runs.length > shownRanges
+      ? ` and ${countText(runs.length - shownRanges, "more range")} (${Flag.json} has all)`
+      : "";
   const count = sequencesIn(runs);
   return count === 1
     ? `sequence ${shown.join()}`

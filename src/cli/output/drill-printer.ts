@@ -1,4 +1,5 @@
 import type { DrillEvent, DrillReport, DrillStep, LostReplica } from "../../drill/cluster/drill-report.ts";
+import { Flag } from "../../hints/flag.ts";
 import { countText, formatBytes, groupDigits, nameList } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { Chapters } from "./chapters.ts";
@@ -87,7 +88,7 @@ export class DrillPrinter {
       );
     } else this.#out.line(this.#out.bold(`THE DRILL FAILED, after ${total}: not everything came back as it was.`));
     if (directory !== null) this.#out.line(`Kept: ${directory}`);
-    else if (!passed) this.#out.line("Run it with --keep to look at the servers' stores and logs.");
+    else if (!passed) this.#out.line(`Run it with ${Flag.keep} to look at the servers' stores and logs.`);
   }
 
   #step({ kind, id, why, state, seconds }: DrillStep): void {

@@ -9,7 +9,7 @@ import { followEventJson, followedSnapshotJson } from "../../results/follow-even
 import { runResultJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import { printUndoCommands, printUnexpected } from "./losses.ts";
-import { printJson, printMessage, printSummary, printText } from "./print-text.ts";
+import { printJson, printMessage, printSummary, printText, printWarning } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { suggest } from "./suggest.ts";
 
@@ -37,8 +37,8 @@ export const followRenderer: Renderer<RepositoryBackup, FollowEvent | FollowedSn
 
 function printSnapshot({ snapshot, results, clockWarning, repack }: RepositoryBackup): void {
   const { id, addedBytes, unexpected } = snapshot;
-  for (const warning of repackWarnings(repack)) printMessage(`warning: ${warning}\n`);
-  if (clockWarning !== undefined) printMessage(`warning: ${clockWarning}\n`);
+  for (const warning of repackWarnings(repack)) printWarning(`${warning}\n`);
+  if (clockWarning !== undefined) printWarning(`${clockWarning}\n`);
   printUnexpected(unexpected, (one) => (one.stream === "*" ? one.account : keyOf(one)));
   printUndoCommands(unexpected.filter(isLoss), undefined);
   const stored = results.filter(({ status }) => status === "stored").length;

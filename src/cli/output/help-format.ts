@@ -26,3 +26,17 @@ export function wrapProse(text: string, width: number): string {
   });
   return paragraphs.join("\n\n");
 }
+
+const everyday = "setup status backup snapshots restore undo verify agent web cluster drill stream".split(" ");
+
+/** The first page of the help, with only the commands that most people need. */
+export const firstPageFormat: HelpConfiguration = {
+  ...helpFormat,
+  formatHelp: (program, help) => {
+    const all = help.visibleCommands(program);
+    const shown = everyday.flatMap((name) => all.find((command) => command.name() === name) ?? []);
+    help.visibleCommands = () => shown;
+    help.groupItems = (_all, visible) => new Map([[visible === shown ? "Everyday commands:" : "Options:", visible]]);
+    return `${Help.prototype.formatHelp.call(help, program, help)}\nFor ${all.length - shown.length} more commands: relight help --all\n`;
+  },
+};

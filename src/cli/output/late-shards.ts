@@ -7,7 +7,7 @@ import { type Shard, shardText } from "../../repository/snapshots/shard.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
 import type { ShardJson } from "../../results/summary-json.ts";
 import { countText, shortNameList } from "../../text/text.ts";
-import { printMessage } from "./print-text.ts";
+import { printMessage, printWarning } from "./print-text.ts";
 import { suggest } from "./suggest.ts";
 
 const mostShown = 5;
@@ -19,9 +19,8 @@ export const ofShard = (shard: Shard | undefined): string => (shard ? `shard ${s
 export function printLateShards(late: readonly LateShard[], { withHint = true } = {}): void {
   const [first] = late;
   if (first === undefined) return;
-  for (const one of late.slice(0, mostShown)) printMessage(`warning: ${lateShardText(one)}\n`);
-  if (late.length > mostShown)
-    printMessage(`warning: the same for ${countText(late.length - mostShown, "more shard")}\n`);
+  for (const one of late.slice(0, mostShown)) printWarning(`${lateShardText(one)}\n`);
+  if (late.length > mostShown) printWarning(`the same for ${countText(late.length - mostShown, "more shard")}\n`);
   const command = suggested`relight backup --shard ${shardText(first.shard)}`;
   if (withHint) printMessage(suggest(hintWith`Run each shard that is not running now, such as: ${command}\n`));
 }

@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
@@ -23,7 +24,7 @@ export function printUnexpected(unexpected: readonly Unexpected[], nameOf: (one:
     // Failures may each have a cause of their own.
     const rest = code !== "failed" && alike.length > mostShown ? alike.splice(1) : [];
     for (const one of alike) printText(`${code === "failed" ? "FAILED" : "NOTE  "}  ${nameOf(one)}: ${one.text}\n`);
-    if (rest.length > 0) printText(`        Likewise ${shortNameList(rest.map(nameOf))}, which --json lists.\n`);
+    if (rest.length > 0) printText(`        Likewise ${shortNameList(rest.map(nameOf))}, which ${Flag.json} lists.\n`);
   }
 }
 
@@ -77,7 +78,7 @@ export function printUnreleasedLosses(losses: readonly UnreleasedLoss[], connect
 /** Prints the newest restores. */
 export function printRestores(restores: readonly RestoreRecord[]): void {
   const earlier = restores.length - mostShown;
-  if (earlier > 0) printText(`RESTORE ${countText(earlier, "earlier one")}, which --json lists\n`);
+  if (earlier > 0) printText(`RESTORE ${countText(earlier, "earlier one")}, which ${Flag.json} lists\n`);
   for (const one of restores.slice(-mostShown)) {
     const safety = one.safety ? `; the stream as it was before is in ${one.safety}` : "";
     printText(`RESTORE ${keyOf(one)} at ${timeText(one.at)}: ${restoreText(one)}${safety}\n`);

@@ -1,5 +1,5 @@
 import type { OldVersions } from "../../maintenance/rotate-keys.ts";
-import { printMessage } from "./print-text.ts";
+import { printWarning } from "./print-text.ts";
 
 /** `opened`: a sentence that says what the removed keys can read. */
 export function warnOfOldVersions(ids: OldVersions, opened: string): void {
@@ -8,7 +8,7 @@ export function warnOfOldVersions(ids: OldVersions, opened: string): void {
     ? `the bucket keeps old versions of ${ids.map((id) => `keys/${id}`).join(", ")}`
     : "this user cannot see whether the bucket keeps old versions in keys/";
   const cure = "Delete those versions with the store's own tools, once no lock keeps them.";
-  printMessage(`warning: ${kept}. Whoever may read those can still use a removed key. ${opened} ${cure}\n`);
+  printWarning(`${kept}. Whoever may read those can still use a removed key. ${opened} ${cure}\n`);
 }
 
 export const oldVersionsJson = (ids: OldVersions): OldVersions | undefined => (ids?.length === 0 ? undefined : ids);

@@ -14,21 +14,51 @@ import { shownNames } from "./shown-names.ts";
 import { suggest } from "./suggest.ts";
 import { wrapText } from "./wrap-text.ts";
 
+/** With `--quiet`: the text that waits for the exit code. */
+let held: (readonly [NodeJS.WriteStream, string])[] | undefined;
+
+/** From now on, text for people waits until it is released or dropped. Warnings, JSON and other data do not. */
+export function holdText(): void {
+  held ??= [];
+}
+
+export const isHoldingText = (): boolean => held !== undefined;
+
+export function dropHeldText(): void {
+  held = undefined;
+}
+
+export function releaseText(): void {
+  for (const [stream, text] of held ?? []) stream.write(text);
+  dropHeldText();
+}
+
+function write(stream: NodeJS.WriteStream, text: string, { mayWait = true } = {}): void {
+  const shown = terminalText(shownNames().inText(text), terminalWidth(stream));
+  if (held && mayWait) held.push([stream, shown]);
+  else stream.write(shown);
+}
+
 /** Writes text to stdout, wrapped at words on a terminal. */
 export function printText(text: string): void {
-  process.stdout.write(terminalText(shownNames().inText(text), terminalWidth()));
+  write(process.stdout, text);
 }
 
 /** Writes text to stderr, wrapped at words on a terminal. */
 export function printMessage(text: string): void {
-  process.stderr.write(terminalText(shownNames().inText(text), terminalWidth(process.stderr)));
+  write(process.stderr, text);
+}
+
+/** Writes a warning to stderr, also with `--quiet`. `text` ends with a line break. */
+export function printWarning(text: string): void {
+  write(process.stderr, `warning: ${text}`, { mayWait: false });
 }
 
 const warned = new Set<string>();
 
 /** For a warning about something that a command may open several times. */
 export function warnOnce(text: string): void {
-  if (!warned.has(text)) printMessage(`warning: ${text}\n`);
+  if (!warned.has(text)) printWarning(`${text}\n`);
   warned.add(text);
 }
 
@@ -51,7 +81,7 @@ export const warningsOf = (stream: string, texts: readonly string[]): readonly S
 
 /** Writes to stderr, because stdout holds the messages. */
 export function printWarnings(warnings: readonly StreamWarning[]): void {
-  for (const { stream, text } of warnings) printMessage(`warning: ${stream}: ${text}\n`);
+  for (const { stream, text } of warnings) printWarning(`${stream}: ${text}\n`);
 }
 
 /** Prints an error and its hint to stderr, and returns the exit code. */

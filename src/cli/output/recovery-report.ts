@@ -1,6 +1,7 @@
 import { type RecoveryOutcome, warningMark } from "../../cluster/apply/recovery-request.ts";
 import { recoveryPlaces } from "../../cluster/ledger/find-ledger-path.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { timeText } from "../../text/text.ts";
 import { paint } from "./print-text.ts";
@@ -77,8 +78,8 @@ export function withAccounts(words: readonly string[], accounts: readonly string
   const kept = words.filter((word, index) => {
     if (released.has(word)) return false;
     const next = words.slice(index + 1).find((one) => !released.has(one));
-    return word !== "--release" || (next !== undefined && !next.startsWith("--"));
+    return word !== Flag.release || (next !== undefined && !next.startsWith("--"));
   });
-  const added = accounts.map((account) => `--account-context <context of account ${account}>`);
+  const added = accounts.map((account) => `${Flag.accountContext} <context of account ${account}>`);
   return [shellCommand`relight ${{ typed: kept }}`, ...added].join(" ");
 }

@@ -2,6 +2,7 @@ import type { RepositoryBackup } from "../../backup/repository/backup-to-reposit
 import type { BackupPlan } from "../../backup/repository/plan-backup.ts";
 import { repackWarnings } from "../../backup/repository/repack-warnings.ts";
 import type { StreamInRun } from "../../backup/repository/store-account.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
@@ -13,7 +14,7 @@ import { formatSeconds } from "../../time/duration.ts";
 import { ofShard } from "./late-shards.ts";
 import type { ConnectionOf } from "./losses.ts";
 import { printUndoCommands, printUnexpected, printUnreleasedLosses } from "./losses.ts";
-import { printJson, printMessage, printSummary, printText } from "./print-text.ts";
+import { printJson, printSummary, printText, printWarning } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { shownNames } from "./shown-names.ts";
 import { printSiteNotices, questionsJson, type SiteNotices } from "./site-notices.ts";
@@ -125,7 +126,9 @@ function printRepack({ repack: { packs, bytes, left, kept } }: RepositoryBackup,
       .slice(0, mostKept)
       .map((one) => suggest(hintWith`  ${suggested`relight release ${keyOf(one)} --dry-run`}\n`));
     const more =
-      kept.length > mostKept ? `  and ${countText(kept.length - mostKept, "more stream")}, which --json lists\n` : "";
+      kept.length > mostKept
+        ? `  and ${countText(kept.length - mostKept, "more stream")}, which ${Flag.json} lists\n`
+        : "";
     printText(
       `Kept backups may hold deleted messages of any stream, until they are released:\n${commands.join("")}${more}`,
     );
@@ -137,9 +140,9 @@ function printRepack({ repack: { packs, bytes, left, kept } }: RepositoryBackup,
 }
 
 function printBackupWarnings({ clockWarning, archiveWarning, repack }: RepositoryBackup): void {
-  if (clockWarning !== undefined) printMessage(`warning: ${clockWarning}\n`);
-  if (archiveWarning !== undefined) printMessage(`warning: ${suggest(archiveWarning)}\n`);
-  for (const warning of repackWarnings(repack)) printMessage(`warning: ${warning}\n`);
+  if (clockWarning !== undefined) printWarning(`${clockWarning}\n`);
+  if (archiveWarning !== undefined) printWarning(`${suggest(archiveWarning)}\n`);
+  for (const warning of repackWarnings(repack)) printWarning(`${warning}\n`);
 }
 
 /** `withHints`: each hint is printed once, after all failures. */

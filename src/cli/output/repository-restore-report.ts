@@ -1,4 +1,5 @@
 import { ExitCode } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { AccountEvent, RestoredAccount } from "../../restore/repository/restore-account.ts";
 import type { RestoredAccounts, SiteEvent } from "../../restore/repository/restore-all-accounts.ts";
 import type { ShardEnd } from "../../restore/shards/restore-shard.ts";
@@ -83,14 +84,17 @@ export function siteRenderer(printTimes: PrintTimes, dryRun: boolean): Renderer<
         const refused = countText(restored.plan.streams.filter(({ action }) => action === "refuse").length, "stream");
         printNotice({
           text: "the site cannot hold it all, so nothing was changed",
-          hint: `Follow the hints above. To restore all but ${refused} now, pass --what-fits.`,
+          hint: `Follow the hints above. To restore all but ${refused} now, pass ${Flag.whatFits}.`,
         });
       }
       printEnd(restored, dryRun);
     },
     json: (restored, exitCode) => {
       printLateShards(restored.late, { withHint: false });
-      printSummary("restore --all-accounts", exitCode, { ...restoredSiteJson(restored, dryRun), ...endJson(restored) });
+      printSummary("restore --all-accounts", exitCode, {
+        ...restoredSiteJson(restored, dryRun),
+        ...endJson(restored),
+      });
     },
   };
 }

@@ -11,7 +11,7 @@ import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { countText, formatBytes, groupDigits, timeText } from "../../text/text.ts";
 import { jsonEvents } from "./json-events.ts";
 import { printGone } from "./left-out.ts";
-import { printJson, printMessage, printText } from "./print-text.ts";
+import { printJson, printMessage, printText, printWarning } from "./print-text.ts";
 import type { Renderer, Screen } from "./renderer.ts";
 import { printRestoreResult } from "./restore-report.ts";
 
@@ -87,7 +87,7 @@ export function printRunNotice(event: Notice, printTimes: PrintTimes): void {
   if (event.kind === "recorded") printRecorded(event, printTimes);
   else if (event.kind === "joined") printJoined(event, printTimes);
   else if (event.kind === "awaits") printMessage(`Waiting until shard ${event.shard} has restored ${event.origin}.\n`);
-  else printMessage(`warning: ${event.warning}\n`);
+  else printWarning(`${event.warning}\n`);
 }
 
 function printRecorded({ times, continues, finished }: RecordEvent, printTimes: PrintTimes): void {

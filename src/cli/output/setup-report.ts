@@ -52,7 +52,7 @@ function toKeep({ settings: { file, repository } }: FinishedSetup): readonly str
 }
 
 function toRun({ settings: { file, repository }, unit, values, environment }: FinishedSetup): readonly string[] {
-  const agent = `  ${shellCommand`relight agent --config ${file}`}`;
+  const agent = `  ${shellCommand`relight agent --agent-config ${file}`}`;
   if (!unit || process.platform !== "linux")
     return ["Further backups and all alarms need the agent. Keep this running:", agent];
   const variables = `A service lacks this shell's variables. Put those of the store and of a proxy into ${environment} first.`;

@@ -1,12 +1,13 @@
 import type { NewSite } from "../../backup/site/first-backup.ts";
 import { newSiteHint, newSiteText } from "../../backup/site/first-backup.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { type OpenQuestion, questionHint, questionText } from "../../repository/sites/site-questions.ts";
 import type { Route } from "../../restore/choose/choose-sites.ts";
 import type { QuestionsJson, RouteJson } from "../../results/summary-json.ts";
 import { shortNameList } from "../../text/text.ts";
-import { printMessage, printText } from "./print-text.ts";
+import { printMessage, printText, printWarning } from "./print-text.ts";
 import { suggest, suggestSite } from "./suggest.ts";
 
 /** What a backup says about its site. */
@@ -29,7 +30,7 @@ export function printSiteNotices({ news, questions, moved }: SiteNotices): void 
 
 export function printQuestions(questions: readonly OpenQuestion[]): void {
   for (const question of questions) {
-    printMessage(`warning: ${questionText(question)}.\n  ${suggest(questionHint(question))}\n`);
+    printWarning(`${questionText(question)}.\n  ${suggest(questionHint(question))}\n`);
   }
 }
 
@@ -37,7 +38,7 @@ export function printQuestions(questions: readonly OpenQuestion[]): void {
 export function printClaims(questions: readonly OpenQuestion[]): void {
   for (const { asker, other } of questions.filter(({ kind }) => kind === "claim")) {
     const hint = hintWith`The backups of the second are in site ${asker.name}. See: ${suggested`relight site ls`}`;
-    printMessage(`warning: there are two claims to site ${other?.name}. ${suggest(hint)}\n`);
+    printWarning(`there are two claims to site ${other?.name}. ${suggest(hint)}\n`);
   }
 }
 
@@ -54,9 +55,10 @@ export const questionsJson = (questions: readonly OpenQuestion[]): QuestionsJson
         })),
 });
 
-export function printRoute({ from, to, servers, isAcross, others }: Route): void {
-  printMessage(`From site ${from} to ${isAcross ? `site ${to}` : "the same site"}: ${servers}.\n`);
-  if (others.length > 0) printMessage(`The backups of ${shortNameList(others)} are used only with --site.\n`);
+export function printRoute({ from, to, servers, isAcross, isOnlySite, others }: Route): void {
+  if (isOnlySite) printMessage(`Connected to ${servers}.\n`);
+  else printMessage(`From site ${from} to ${isAcross ? `site ${to}` : "the same site"}: ${servers}.\n`);
+  if (others.length > 0) printMessage(`The backups of ${shortNameList(others)} are used only with ${Flag.site}.\n`);
 }
 
 /** Begins the part of one site in the output of a command that covers several. */

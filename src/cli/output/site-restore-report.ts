@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import type { RestoredSite } from "../../restore/site/restored-site.ts";
 import {
   type DomainRoom,
@@ -99,7 +100,7 @@ function accountTable({ streams }: SitePlan, isWhole: boolean): string {
   const accounts = [...Map.groupBy(streams.filter(isSent), ({ name, stream }) => name.slice(0, -stream.length - 1))];
   if (accounts.length === 0) return "";
   if (accounts.length > shown.accounts && !isWhole)
-    return `--dry-run lists the ${groupDigits(accounts.length)} accounts with streams.\n`;
+    return `${Flag.dryRun} lists the ${groupDigits(accounts.length)} accounts with streams.\n`;
   const rows = accounts
     .sort(([a], [b]) => a.localeCompare(b))
     .map(([name, own]) => [
@@ -161,5 +162,5 @@ function itemsText(findings: readonly Finding[]): string {
     return `  ${shortCommaList(about)}: ${text}\n${isTold ? "" : `    hint: ${suggest(hint)}\n`}`;
   });
   const more = findings.length - shown.findings;
-  return items.join("") + (more > 0 ? `  and ${groupDigits(more)} more, which --json lists\n` : "");
+  return items.join("") + (more > 0 ? `  and ${groupDigits(more)} more, which ${Flag.json} lists\n` : "");
 }

@@ -1,4 +1,5 @@
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
+import { Flag } from "../../hints/flag.ts";
 
 type NamedStep = Pick<PlanStep, "id" | "kind" | "target">;
 
@@ -22,15 +23,23 @@ export function readableTimes(text: string): string {
 
 /** The decisions that blockers ask an operator for, by the blockers' codes, with the flag that gives each. */
 const decisions: readonly (readonly [codes: RegExp, flag: string, effect: string])[] = [
-  [/^(r1-uncovered|last-copy|survivor-.*|survivors-differ|no-copy)$/, "--backups <dir>", "restore from this backup"],
-  [/^(r1-uncovered|last-copy|survivor-.*|survivors-differ|no-copy)$/, "--release ACCOUNT/STREAM", "accept the loss"],
-  [/^add-node$/, "--without-spare", "accept fewer replicas"],
-  [/^inventory-unseen$/, "--account-context <name>", "look into a further account"],
-  [/^inventory-unseen$/, "--account-creds <file>", "the same, with a credentials file"],
-  [/^inventory-unseen$/, "--release 'ACCOUNT/*'", "accept the loss of all its streams"],
-  [/^(may-come-back|meta-quorum)$/, "--gone <server>", "the server will not come back"],
-  [/^(on-purpose|written-since)$/, "--restore ACCOUNT/STREAM", "restore the stream"],
-  [/^(on-purpose|written-since)$/, "--accept ACCOUNT/STREAM", "the stream is right as it is"],
+  [
+    /^(r1-uncovered|last-copy|survivor-.*|survivors-differ|no-copy)$/,
+    `${Flag.backups} <dir>`,
+    "restore from this backup",
+  ],
+  [
+    /^(r1-uncovered|last-copy|survivor-.*|survivors-differ|no-copy)$/,
+    `${Flag.release} ACCOUNT/STREAM`,
+    "accept the loss",
+  ],
+  [/^add-node$/, Flag.withoutSpare, "accept fewer replicas"],
+  [/^inventory-unseen$/, `${Flag.accountContext} <name>`, "look into a further account"],
+  [/^inventory-unseen$/, `${Flag.accountCreds} <file>`, "the same, with a credentials file"],
+  [/^inventory-unseen$/, `${Flag.release} 'ACCOUNT/*'`, "accept the loss of all its streams"],
+  [/^(may-come-back|meta-quorum)$/, `${Flag.gone} <server>`, "the server will not come back"],
+  [/^(on-purpose|written-since)$/, `${Flag.restore} ACCOUNT/STREAM`, "restore the stream"],
+  [/^(on-purpose|written-since)$/, `${Flag.accept} ACCOUNT/STREAM`, "the stream is right as it is"],
 ];
 
 /** The flags that give the decisions these blockers ask for. */

@@ -5,7 +5,7 @@ import type { StreamEntryJson } from "../../results/repository-json.ts";
 import { restoreRecordJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { groupDigits } from "../../text/text.ts";
-import { printMessage, printSummary, printText } from "./print-text.ts";
+import { printSummary, printText, printWarning } from "./print-text.ts";
 import { shownNames } from "./shown-names.ts";
 import { renderTable } from "./table.ts";
 
@@ -51,7 +51,7 @@ export function printEntriesJson(command: "show" | "ls", sites: readonly ShownSt
 
 export function warnOfOtherTimes(states: readonly StreamState[]): void {
   if (states.some(({ until }) => until !== undefined)) {
-    printMessage("warning: these numbers are those of each stream's backup, not those of the time that you named\n");
+    printWarning("these numbers are those of each stream's backup, not those of the time that you named\n");
   }
 }
 

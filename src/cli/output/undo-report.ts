@@ -1,5 +1,6 @@
 import type { FailedAccount } from "../../backup/repository/named-accounts.ts";
 import type { ExitCode, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { Route } from "../../restore/choose/choose-sites.ts";
@@ -32,7 +33,7 @@ export interface ListedAccidents {
   readonly exitCode: ExitCode;
 }
 
-/** An undo with `--to` that may bring back what this one did not. */
+/** An undo with `--at` that may bring back what this one did not. */
 export interface NextTry {
   /** A sentence without its end. */
   readonly why: string;
@@ -112,21 +113,21 @@ function printListed({ streams }: ListedAccidents): void {
   if (shown === streams) return;
   const more = countText(streams.length - shown.length, "more stream");
   const command = suggested`relight restore latest --if-exists merge`;
-  printText(suggest(hintWith`${more} have lost data, which --json lists. For all of them:\n  ${command}\n`));
+  printText(suggest(hintWith`${more} have lost data, which ${Flag.json} lists. For all of them:\n  ${command}\n`));
 }
 
 function printUndone(undone: UndoneStream): void {
   printEarlier(undone);
   if (!undone.nextTry) return;
   const { why, to, keys = [] } = undone.nextTry;
-  const typed = keys.flatMap((key) => ["--key", key]);
-  printText(suggest(hintWith`${why}:\n  ${suggested`relight undo ${undone.name} --to ${to} ${{ typed }}`}\n`));
+  const typed = keys.flatMap((key) => [Flag.key, key]);
+  printText(suggest(hintWith`${why}:\n  ${suggested`relight undo ${undone.name} --at ${to} ${{ typed }}`}\n`));
 }
 
 function printEarlier({ name, accidents }: StreamAccidents): void {
   for (const one of accidents.slice(1)) {
     printText(
-      suggest(hintWith`Earlier, ${accidentText(one)}.\n  ${suggested`relight undo ${name} --to ${one.backup}`}\n`),
+      suggest(hintWith`Earlier, ${accidentText(one)}.\n  ${suggested`relight undo ${name} --at ${one.backup}`}\n`),
     );
   }
 }

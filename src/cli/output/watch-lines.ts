@@ -1,5 +1,6 @@
 import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
 import type { WatchedChange } from "../../cluster/watch/watched-things.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { Clock } from "../../system/clock.ts";
 import { systemClock } from "../../system/clock.ts";
 import { countText } from "../../text/text.ts";
@@ -46,7 +47,7 @@ export class WatchLines {
       case "back":
         return [`ok    the cluster can be seen again, after ${formatSeconds(event.seconds)}`];
       case "acting":
-        return ["ACTS  replacing the server by itself: all conditions of --auto are met"];
+        return [`ACTS  replacing the server by itself: all conditions of ${Flag.auto} are met`];
       case "recovery":
         return this.#recovery(event.event);
       case "acted":

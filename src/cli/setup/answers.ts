@@ -2,6 +2,7 @@ import { resolve } from "node:path";
 import { stringify } from "yaml";
 import { type AgentSettings, readSettings } from "../../agent/configuration/settings.ts";
 import { isRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { optionWords } from "../../hints/suggested-commands.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
@@ -30,7 +31,7 @@ export function serverKeys(flags: ConnectionFlags): Keys {
   const { context, server, user, password, token, jwt, seed, inboxPrefix, jsApiPrefix } = flags;
   const [other] = optionWords({ jwt, seed, inboxPrefix, jsApiPrefix });
   if (other) {
-    const hint = "Save it in a context of the nats CLI, and pass that with --context.";
+    const hint = `Save it in a context of the nats CLI, and pass that with ${Flag.context}.`;
     throw new RelightError("USAGE", `the agent's file has no key for ${other}`, { hint });
   }
   return {

@@ -6,6 +6,7 @@ import { type AgentSettings, loadSettings } from "../../agent/configuration/sett
 import type { Tried } from "../../agent/try-receivers.ts";
 import { trySettings } from "../../agent/try-settings.ts";
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hasBackups, readSites } from "../../repository/sites/site-list.ts";
 import { isStoreUrl } from "../../repository/store/store-kinds.ts";
 import { writePrivate } from "../../system/files/write-private.ts";
@@ -78,6 +79,6 @@ function refuseOtherAnswers({ file, connection, repository, alarms }: SetupReque
   }).find(([, isThere]) => !isThere);
   if (!lacks) return;
   throw new RelightError("USAGE", `${file} does not name this ${lacks[0]}; nothing was changed`, {
-    hint: "Edit that file. For a second agent, name a file in another directory with --config.",
+    hint: `Edit that file. For a second agent, name a file in another directory with ${Flag.agentConfig}.`,
   });
 }

@@ -34,7 +34,7 @@ export function unitText(file: string): string {
       process.env[name] ? `Environment=${inUnit(`${name}=${process.env[name]}`)}` : [],
     ),
     `EnvironmentFile=-${serviceFiles(file).environment.replaceAll("%", "%%")}`,
-    `ExecStart=${program.map(inUnit).join(" ")} agent --config ${inUnit(file).replaceAll("$", "$$$$")}`,
+    `ExecStart=${program.map(inUnit).join(" ")} agent --agent-config ${inUnit(file).replaceAll("$", "$$$$")}`,
     "ExecReload=/bin/sh -c 'kill -HUP $MAINPID'",
     "Restart=always",
     "RestartSec=10",

@@ -4,6 +4,7 @@ import { userOf } from "../../agent/agent-logins.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { receiverChecks } from "../../agent/try-receivers.ts";
 import { ignoring, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { OpenAccounts } from "../../jetstream/accounts/open-accounts.ts";
 import { checkAccounts } from "../../maintenance/check/check-accounts.ts";
 import { namesKey, notEncrypted } from "../../repository/not-encrypted.ts";
@@ -68,13 +69,13 @@ async function choosePassword({ passwordFile, ask }: PasswordSources, existing: 
   const inFile = existsSync(passwordFile) ? (await givenUnlock({ passwordFile }))?.password : undefined;
   if (inVariable && inFile && seenPassword(inVariable) !== seenPassword(inFile)) {
     throw new RelightError("USAGE", `RELIGHT_PASSWORD and ${passwordFile} hold different passwords`, {
-      hint: "Unset the variable, or choose another directory with --config.",
+      hint: `Unset the variable, or choose another directory with ${Flag.agentConfig}.`,
     });
   }
   const password = inFile ?? inVariable ?? (existing ? await ask?.() : strongPassword());
   if (password !== undefined) return password;
   throw new RelightError("WRONG_KEY", `${existing} has a repository already, which needs its password`, {
-    hint: "Pass --password-file, or name an empty place.",
+    hint: `Pass ${Flag.passwordFile}, or name an empty place.`,
   });
 }
 

@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { checkLedger, type LedgerChoice, openLedger } from "../ledger/open-ledger.ts";
 import { observeCluster } from "../observe/observe-cluster.ts";
 import type { Probe } from "../state/cluster-state.ts";
@@ -47,13 +48,13 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
   const { words, accept } = withKeys(request, session);
   if (!system) {
     throw new RelightError("USAGE", "a recovery needs a credential of the system account, to ask the servers", {
-      hint: "Give --system-context, --system-creds, --system-nkey or --system-user.",
+      hint: `Give ${Flag.systemContext}, ${Flag.systemCreds}, ${Flag.systemNkey} or ${Flag.systemUser}.`,
     });
   }
   const { path: ledger, before } = await openLedger(request.ledger, system, request.repository);
   if (ledger === null) {
     throw new RelightError("USAGE", "this server belongs to no cluster, so it has no ledger", {
-      hint: "If you still want to recover something here, name a ledger with --ledger.",
+      hint: `If you still want to recover something here, name a ledger with ${Flag.ledger}.`,
     });
   }
   const probe = await observeCluster({ ...observersOf(session), signal, clock });

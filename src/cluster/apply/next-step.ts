@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { shortTextList } from "../../text/text.ts";
 import { removedHint } from "../diagnose/diagnose-server.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
@@ -128,7 +129,7 @@ function whyNot({ id, kind, target }: PlanStep, allowances: Allowances): Omit<Le
     return {
       account: target.account,
       text: `${id} was not begun: it needs a credential of account ${target.account}`,
-      hint: `Run the command again and add a credential of account ${target.account}: --account-context <context> or --account-creds <file>.`,
+      hint: `Run the command again and add a credential of account ${target.account}: ${Flag.accountContext} <context> or ${Flag.accountCreds} <file>.`,
     };
   }
   return null;

@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { streamMeant } from "../../text/bucket-names.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
@@ -46,7 +47,7 @@ const planStepDown: PlanVerb<"step-down"> = (view, stream, change, block) => {
   if (change.preferred !== null) {
     preferred = memberOf(view, stream, change.preferred).server;
     if (!view.rules.preferredLeader) {
-      const hint = "Leave --preferred out, and repeat until the wanted server leads.";
+      const hint = `Leave ${Flag.preferred} out, and repeat until the wanted server leads.`;
       block("version", "servers before 2.11 do not let you choose the next leader", hint);
     } else if (preferred === leader) {
       block("leads-already", `${preferred} already leads`, "There is nothing to do.");
@@ -207,8 +208,7 @@ function checkAnyChange(view: View, stream: StreamHealth, change: StreamChange, 
   }
   if (change.verb === "step-down") return;
   if (!isKnown(view.request.clusterState.later.sight.system)) {
-    const hint =
-      "Give a credential of the system account: --system-context, --system-creds, --system-nkey or --system-user.";
+    const hint = `Give a credential of the system account: ${Flag.systemContext}, ${Flag.systemCreds}, ${Flag.systemNkey} or ${Flag.systemUser}.`;
     block("no-sight", "without the servers' own answers nobody knows which server can take the replica", hint);
   } else if (view.meta.kind !== "led" && view.hold.length === 0) {
     block(

@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { Context } from "../../system/context.ts";
 import { FileLock } from "../../system/files/file-lock.ts";
@@ -132,7 +133,9 @@ export async function removeServer(
     left.length === 0 && removal.lost.length === 0 ? "all its streams" : "its streams that have other replicas";
   // A lost stream with a backup is still to be restored. One without was released.
   const released = left.length === 0 && removal.lost.length > 0;
-  const given = released ? `; the data of ${shortNameList(removal.lost)} is lost, as you accepted with --release` : "";
+  const given = released
+    ? `; the data of ${shortNameList(removal.lost)} is lost, as you accepted with ${Flag.release}`
+    : "";
   const summary = `${server.name} was removed, and ${whole} are whole${given}; verified after ${record.seconds.toFixed(1)} s.`;
   return outcome("done", summary, { record, left, audit });
 }

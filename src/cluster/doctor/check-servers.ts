@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { isKnown, knownOr } from "../state/known.ts";
 import { versionHazards } from "../state/version-hazards.ts";
 import { type Check, finding } from "./finding.ts";
@@ -86,7 +87,7 @@ export const checkLoad: Check = {
       evidence: later.servers.flatMap(({ name, jetstream }) =>
         isKnown(jetstream) && jetstream.haAssets > many ? [`${name}: ${jetstream.haAssets}`] : [],
       ),
-      hint: "Spread them over more servers, or give consumers that do not need more one replica. Use a long --gone-after.",
+      hint: `Spread them over more servers, or give consumers that do not need more one replica. Use a long ${Flag.goneAfter}.`,
     }),
 };
 

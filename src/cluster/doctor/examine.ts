@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import { isKnown } from "../state/known.ts";
 import { checkAccounts } from "./check-accounts.ts";
@@ -77,14 +78,14 @@ export function examine(
 const reasons: Readonly<Record<Need, string>> = {
   "system-account": "needs a credential of the system account",
   "two-looks": "needs two probes, some seconds apart",
-  ledger: "needs the ledger of an earlier run, so it works from the second run on, and not with --no-ledger",
-  backups: "needs the backups: --backups <dir>",
-  content: "needs every replica to be read: --deep",
+  ledger: `needs the ledger of an earlier run, so it works from the second run on, and not with ${Flag.noLedger}`,
+  backups: `needs the backups: ${Flag.backups} <dir>`,
+  content: `needs every replica to be read: ${Flag.deep}`,
   monitoring: "needs the servers to report where they listen",
 };
 
 /** Ledgers are found by the name of the cluster, and a standalone server has none. */
-const standaloneLedger = "needs the ledger of an earlier run, which a standalone server has only with --ledger <file>";
+const standaloneLedger = `needs the ledger of an earlier run, which a standalone server has only with ${Flag.ledger} <file>`;
 
 function lacks({ earlier, later }: ClusterState, background: Background, need: Need): boolean {
   switch (need) {

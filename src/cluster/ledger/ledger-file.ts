@@ -2,6 +2,7 @@ import { readFile, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { RelightError } from "../../errors.ts";
 import { jsonIn } from "../../formats/json/server-json.ts";
+import { Flag } from "../../hints/flag.ts";
 import { FileLock } from "../../system/files/file-lock.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { makeDirectory } from "../../system/files/make-directory.ts";
@@ -98,7 +99,7 @@ export function refuseForeignLedger(
     );
     if (!shared) {
       throw new RelightError("USAGE", `${path} is the ledger of another cluster, with the servers ${names(servers)}`, {
-        hint: `This cluster has the servers ${names(seen)}. Give each cluster its own ledger with --ledger. The file was not changed.`,
+        hint: `This cluster has the servers ${names(seen)}. Give each cluster its own ledger with ${Flag.ledger}. The file was not changed.`,
       });
     }
   }
@@ -117,9 +118,9 @@ export function refuseForeignLedger(
     `${path} has ${both.length} streams with the names of this cluster's, but none was created at the same time`,
     {
       hint:
-        "If it belongs to another cluster of the same name, give this cluster its own ledger: --ledger <file>. If this cluster lost " +
+        `If it belongs to another cluster of the same name, give this cluster its own ledger: ${Flag.ledger} <file>. If this cluster lost ` +
         "all streams and they were created again, keep the ledger and every backup, and give cluster plan or apply " +
-        "--if-exists merge. The file was not changed.",
+        `${Flag.ifExists} merge. The file was not changed.`,
     },
   );
 }

@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { groupDigits, timeText } from "../../text/text.ts";
 import { spanText } from "../../time/duration.ts";
@@ -188,7 +189,7 @@ export function lossBlocker(view: View, account: string, name: string): Blocker 
     code: "r1-uncovered",
     text: `every replica would be lost: ${coverage.text}`,
     hint:
-      `Bring the server back with its disk, or give a backup that reaches that far (--backups, -r). If you can lose what is missing, ` +
+      `Bring the server back with its disk, or give a backup that reaches that far (${Flag.backups}, -r). If you can lose what is missing, ` +
       `release the stream by its name (${shellCommand`--release ${key}`}).${mirror}`,
   };
 }

@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { timings } from "../../jetstream/timings.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
@@ -73,7 +74,7 @@ export function findLostStreams(view: View): readonly LostStream[] {
       block(
         "may-come-back",
         `${silent.join(", ")} may still have a copy of ${key}`,
-        "Start it with its disk first, or pass --gone if it will not come back.",
+        `Start it with its disk first, or pass ${Flag.gone} if it will not come back.`,
       );
     }
     const messages = health?.state?.messages ?? 0;
@@ -117,7 +118,7 @@ export function findLostStreams(view: View): readonly LostStream[] {
 const writtenSince = (key: string): Blocker => ({
   code: "written-since",
   text: `${key} has new messages that arrived since`,
-  hint: `To merge them with the backup, pass ${shellCommand`--restore ${key}`} or --if-exists merge.`,
+  hint: `To merge them with the backup, pass ${shellCommand`--restore ${key}`} or ${Flag.ifExists} merge.`,
 });
 
 /**

@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { groupDigits, shortCommaList } from "../../text/text.ts";
 import { spanText } from "../../time/duration.ts";
 import type { ServerHealth } from "../diagnose/server-health.ts";
@@ -107,7 +108,7 @@ export class MissingServers {
       const accept =
         goOn.length === 0
           ? lost.size === streams.size
-            ? `${add}. Or delete by hand what is left of the stream, and restore it elsewhere: relight stream restore <backup> --tag or --cluster.`
+            ? `${add}. Or delete by hand what is left of the stream, and restore it elsewhere: relight stream restore <backup> --tag or ${Flag.cluster}.`
             : `${add}, or change the placement.`
           : `${add}, or change the placement, or accept fewer replicas${waiting.size > 0 ? ` of ${shortCommaList(goOn)}` : ""}.`;
       return makeStep({

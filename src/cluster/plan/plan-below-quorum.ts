@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, oneMetaLeader, verifications, waitStep } from "./make-step.ts";
@@ -31,7 +32,7 @@ export function planBelowQuorum(view: View, stream: StreamHealth): QuorumRescue 
     const text = `${key} is below its quorum, and ${waiting.join(", ")} may still come back`;
     return {
       steps: [],
-      blockers: [{ code: "may-come-back", text, hint: "Start it, or pass --gone if it will not come back." }],
+      blockers: [{ code: "may-come-back", text, hint: `Start it, or pass ${Flag.gone} if it will not come back.` }],
     };
   }
   const without = emptied(stream);

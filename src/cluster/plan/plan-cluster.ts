@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { shortNameList, timeText } from "../../text/text.ts";
 import type { Probe } from "../state/cluster-state.ts";
@@ -85,7 +86,7 @@ function unopenedSteps({ request }: View): readonly PlanStep[] {
 }
 
 const sightHints: Partial<Record<UnknownReason, string>> = {
-  "no-system-credential": "Give a credential of the system account (--system-creds, --system-user, ...).",
+  "no-system-credential": `Give a credential of the system account (${Flag.systemCreds}, ${Flag.systemUser}, ...).`,
   refused: "This credential belongs to another account. Give one of the system account.",
   forbidden: "Allow this user to publish to $SYS.REQ.SERVER.>",
 };

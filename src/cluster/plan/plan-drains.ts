@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { candidates } from "./candidates.ts";
 import type { PlanStep } from "./cluster-plan.ts";
@@ -16,7 +17,7 @@ export function planDrains(view: View, missingServers: MissingServers): readonly
   for (const word of view.request.words.drain) {
     const server = [...view.servers.values()].find(({ name, peer }) => name === word || peer === word);
     if (server?.kind !== "alive" || !server.member) {
-      const why = `--drain names ${word}, which is not a running member of the cluster`;
+      const why = `${Flag.drain} names ${word}, which is not a running member of the cluster`;
       steps.push(ask(`drain:${word}`, why, "Only a running server can give its replicas to others."));
       continue;
     }

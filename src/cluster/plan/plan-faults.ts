@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { nameList, shortNameList } from "../../text/text.ts";
 import { removedHint } from "../diagnose/diagnose-server.ts";
@@ -86,7 +87,7 @@ function unplaced(view: View, { key, account, name, movedFrom }: StreamHealth): 
   const silent = away.map((server) => server.name).join(", ");
   const hint =
     away.length > 0
-      ? `It may be on ${silent}. Start that server with its disk, or pass --gone if it will not come back.`
+      ? `It may be on ${silent}. Start that server with its disk, or pass ${Flag.gone} if it will not come back.`
       : movedFrom.length > 0
         ? `It was last seen on ${movedFrom.join(", ")}. Read the log there: the data may still be on that disk.`
         : "Give a credential of its account, and look at its configuration. Delete the stream if nobody needs it.";

@@ -1,4 +1,5 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
+import { Flag } from "../../hints/flag.ts";
 import { originsFirst } from "../../jetstream/origins-first.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { streamKey } from "../state/ledger.ts";
@@ -58,8 +59,8 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
       const pending = view.memory.get(key)?.owed ?? null;
       const hint =
         pending === null
-          ? "Bring back a disk that has it, give a backup (--backups, -r), or release it by its name (--release). If it is gone on purpose, accept that (--accept)."
-          : `Give the backup again that was in ${pending.backup} (--backups). If you do not want it any more, accept what is there (--accept).`;
+          ? `Bring back a disk that has it, give a backup (${Flag.backups}, -r), or release it by its name (${Flag.release}). If it is gone on purpose, accept that (${Flag.accept}).`
+          : `Give the backup again that was in ${pending.backup} (${Flag.backups}). If you do not want it any more, accept what is there (${Flag.accept}).`;
       // A release gives up only what no backup has, never the backup itself.
       const blocked =
         coverage.released && pending === null

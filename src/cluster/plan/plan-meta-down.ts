@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { quorumOf } from "../state/quorum.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { condition, makeStep, verifications, waitStep } from "./make-step.ts";
@@ -38,7 +39,7 @@ export function planMetaDown(view: View): readonly PlanStep[] {
             {
               code: "meta-quorum",
               text: `members that do not answer: ${names([...others, ...gone]) || `${missing} of unknown names`}${off}`,
-              hint: "Start them. Pass --gone for each one that will never come back, but only if the network is not cut.",
+              hint: `Start them. Pass ${Flag.gone} for each one that will never come back, but only if the network is not cut.`,
             },
           ]
         : [],

@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { isMeant } from "../state/peer-id.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { verifications, waitStep } from "./make-step.ts";
@@ -19,8 +20,8 @@ export function planSilent(view: View): readonly PlanStep[] {
     const since = silentSince === null ? "for an unknown time" : `since ${silentSince}`;
     const last =
       goneAt === null
-        ? "pass --gone if it will not"
-        : `it counts as gone on ${goneAt} if the cluster calls it offline by then (${thresholds.goneAfterMs / 1000} s), or at once with --gone`;
+        ? `pass ${Flag.gone} if it will not`
+        : `it counts as gone on ${goneAt} if the cluster calls it offline by then (${thresholds.goneAfterMs / 1000} s), or at once with ${Flag.gone}`;
     steps.push(
       waitStep({
         id: `server:${name}`,
@@ -46,7 +47,7 @@ export function planSilent(view: View): readonly PlanStep[] {
     } else if (server.kind === "alive" || server.kind === "starting" || server.kind === "disabled") {
       const hint = "Empty it first, or stop it. Removing a running server loses what only this server has.";
       steps.push(
-        ask(`answers:${server.name}`, `--gone names ${server.name}, but that server answers`, hint, {
+        ask(`answers:${server.name}`, `${Flag.gone} names ${server.name}, but that server answers`, hint, {
           target: {
             server: server.name,
             peer: server.peer,

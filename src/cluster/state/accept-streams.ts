@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { nameList } from "../../text/text.ts";
 import type { Probe } from "./cluster-state.ts";
 import { isKnown } from "./known.ts";
@@ -26,7 +27,7 @@ export function acceptStreams(
   const isSaved = (key: string): boolean => inBackups.includes(key.slice(key.indexOf("/") + 1));
   const unknown = keys.filter((key) => !known.includes(key) && !there.has(key) && !isSaved(key));
   if (unknown.length > 0) {
-    throw new RelightError("USAGE", `--accept: no stream ${nameList(unknown)} is known in this cluster`, {
+    throw new RelightError("USAGE", `${Flag.accept}: no stream ${nameList(unknown)} is known in this cluster`, {
       hint: "Name streams as the plan does: ACCOUNT/STREAM.",
     });
   }

@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import type { ObservedStream, Probe } from "./cluster-state.ts";
 import { isKnown, isUnknown, type Unknown, type UnknownReason } from "./known.ts";
 
@@ -13,12 +14,12 @@ export interface BlindSpot {
 }
 
 const hints: Readonly<Record<UnknownReason, string>> = {
-  "no-system-credential": "give a credential of the system account: --system-creds, --system-user or --system-context",
-  "no-account-credential": "also give a credential of that account: --account-context or --account-creds",
+  "no-system-credential": `give a credential of the system account: ${Flag.systemCreds}, ${Flag.systemUser} or ${Flag.systemContext}`,
+  "no-account-credential": `also give a credential of that account: ${Flag.accountContext} or ${Flag.accountCreds}`,
   "no-answer": "look again in half a minute",
   "not-told": "look again in half a minute",
   forbidden: "allow this user to publish to the subject",
-  refused: "use a user of the system account for --system-creds, --system-user or --system-context",
+  refused: `use a user of the system account for ${Flag.systemCreds}, ${Flag.systemUser} or ${Flag.systemContext}`,
 };
 
 /** Why the user may not see a stream's consumers; empty: it may. */

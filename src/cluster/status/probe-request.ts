@@ -1,4 +1,5 @@
 import { isRelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { connectedAs, connectedAsText } from "../../jetstream/connected-as.ts";
 import type { Context } from "../../system/context.ts";
 import type { ClusterSession } from "../apply/cluster-session.ts";
@@ -43,7 +44,7 @@ export async function tellNoStreams(
   const sessions = [...(session ? [session] : []), ...others];
   for (const one of sessions) {
     const text = `no streams were seen: ${connectedAsText(await connectedAs(one.api))}`;
-    const hint = one === sessions.at(-1) ? "Check the credentials, the context and --js-domain." : undefined;
+    const hint = one === sessions.at(-1) ? `Check the credentials, the context and ${Flag.jsDomain}.` : undefined;
     notify({ text, hint });
   }
   return true;

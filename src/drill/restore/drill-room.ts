@@ -1,5 +1,6 @@
 import { statfs } from "node:fs/promises";
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { sizeIn } from "../../text/size.ts";
@@ -46,7 +47,7 @@ export function checkRoom(
   };
   const space = `up to ${formatBytes(bytes)} in ${directory}`;
   if (bytes > budget) {
-    const hint = "Allow more with --max-space, RELIGHT_DRILL_SPACE, or `space` below `drill` in the agent's file.";
+    const hint = `Allow more with ${Flag.maxSpace}, RELIGHT_DRILL_SPACE, or \`space\` below \`drill\` in the agent's file.`;
     refuse(`${space}, but may use only ${formatBytes(budget)}`, hint);
   }
   if (bytes > free) refuse(`${space}, which has ${formatBytes(free)}`, "Set TMPDIR to a directory with more space.");

@@ -1,4 +1,5 @@
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { systemClock } from "../../system/clock.ts";
 import { countText } from "../../text/text.ts";
@@ -25,6 +26,6 @@ export class MessageAges {
   notes(): readonly string[] {
     if (this.#expired === 0) return [];
     const share = `${this.#expired} of its ${countText(this.#all, "message")}`;
-    return [`a restore loses ${share}, which are older than max_age; --lift-max-age keeps them`];
+    return [`a restore loses ${share}, which are older than max_age; ${Flag.liftMaxAge} keeps them`];
   }
 }

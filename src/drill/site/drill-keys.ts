@@ -1,5 +1,6 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { Flag } from "../../hints/flag.ts";
 import type { SiteAccessOptions } from "../../jetstream/accounts/site-access.ts";
 import type { ConnectionSettings } from "../../jetstream/connection/connection-settings.ts";
 import { resolveConnectionSettings } from "../../jetstream/connection/resolve-connection-settings.ts";
@@ -89,8 +90,10 @@ export async function makeDrillKeys(
       preload: { [system.id]: systemJwt, ...Object.fromEntries([...made.values()].map(({ id, jwt }) => [id, jwt])) },
     },
     unproven: [
-      ...(hasKeys ? [] : ["that your keys open the accounts: the drill used a key of its own; pass --signing-keys"]),
-      ...(given.system ? [] : ["that you have a user of the system account: pass --system-creds"]),
+      ...(hasKeys
+        ? []
+        : [`that your keys open the accounts: the drill used a key of its own; pass ${Flag.signingKeys}`]),
+      ...(given.system ? [] : [`that you have a user of the system account: pass ${Flag.systemCreds}`]),
       ...(leaves.length > 0 ? ["that your leaf nodes connect: the drill used users of its own for that"] : []),
       ...(made.size > 0
         ? [`that the users, limits and imports of ${names} come back: they are in a leaf node's file`]

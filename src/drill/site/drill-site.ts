@@ -2,6 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { SiteAccess, type SiteAccessOptions } from "../../jetstream/accounts/site-access.ts";
 import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
 import { reportOf } from "../../maintenance/overview/facts.ts";
@@ -41,7 +42,7 @@ export async function drillSite(repository: Repository, options: SiteDrillOption
     const site = await readSiteRecord(repository);
     if (site === undefined) {
       throw new RelightError("USAGE", "the repository has no backup of all accounts, so it cannot bring a site back", {
-        hint: "Pass --all-accounts to relight backup first. To drill only the streams, leave it out here.",
+        hint: `Pass ${Flag.allAccounts} to relight backup first. To drill only the streams, leave it out here.`,
       });
     }
     const selected = await selectSite(repository, options);

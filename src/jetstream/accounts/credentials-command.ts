@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { RelightError } from "../../errors.ts";
 import { jsonIn } from "../../formats/json/server-json.ts";
+import { Flag } from "../../hints/flag.ts";
 import { isRepeatable } from "../../hints/shell-command.ts";
 import { type Context, clockOf, throwIfCancelled } from "../../system/context.ts";
 import type { Credentials } from "../connection/connection-settings.ts";
@@ -13,7 +14,7 @@ export interface CredentialsRequest {
   readonly purpose: Purpose;
 }
 
-const origin = "--credentials-command";
+const origin = Flag.credentialsCommand;
 const longestMs = 60_000;
 const mostBytes = 1024 * 1024;
 

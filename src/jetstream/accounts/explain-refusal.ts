@@ -1,9 +1,9 @@
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { calloutOf, claimsOf, isExpiredJwt } from "./account-jwt.ts";
 import { splitIdentity } from "./site.ts";
 
-export const calloutHint =
-  "The account has an auth callout, which decides where its users land. Give a user that it puts into the account, with --account-creds, --account-context or --credentials-command.";
+export const calloutHint = `The account has an auth callout, which decides where its users land. Give a user that it puts into the account, with ${Flag.accountCreds}, ${Flag.accountContext} or ${Flag.credentialsCommand}.`;
 
 /** A server gives no reason for what it does with a user, but the account's JWT often does. Pure. */
 export function explainRefusal(

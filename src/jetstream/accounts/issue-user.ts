@@ -1,4 +1,5 @@
 import { Algorithms, type ClaimsData, createUser, encode, type KeyPair } from "@nats-io/jwt";
+import { Flag } from "../../hints/flag.ts";
 import { advisorySubjects } from "../advisory-subjects.ts";
 import type { Credentials } from "../connection/connection-settings.ts";
 import { nativeKey } from "../connection/native-key.ts";
@@ -83,6 +84,6 @@ export async function issueUser(
     exp: Math.floor((now + lifetimeMs) / 1_000),
   };
   const jwt = await signUser({ account, key }, claims, rights);
-  const origin = "--signing-keys";
+  const origin = Flag.signingKeys;
   return { kind: "jwt", jwt: { value: jwt, origin }, seed: { value: Buffer.from(user.getSeed()).toString(), origin } };
 }

@@ -1,5 +1,6 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { isRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { Context } from "../../system/context.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
 import { landingOf } from "../account-guard.ts";
@@ -79,7 +80,7 @@ export async function logInAsSystem(
     () => told,
     async (to) => (await connectGuarded(to, { signal })).connection,
   ).catch((error: unknown) => {
-    const hint = "Check --system-creds, --system-nkey, --system-user and --system-password, or --system-context.";
+    const hint = `Check ${Flag.systemCreds}, ${Flag.systemNkey}, ${Flag.systemUser} and ${Flag.systemPassword}, or ${Flag.systemContext}.`;
     throw namingUser(error, "the system account's user", hint);
   });
 }

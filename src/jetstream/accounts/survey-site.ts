@@ -1,4 +1,5 @@
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { claimsOf } from "./account-jwt.ts";
 import { isAccountKey } from "./account-key.ts";
@@ -61,7 +62,7 @@ export async function surveySite(link: SystemLink): Promise<SiteSurvey> {
 
 const notSystem = (): RelightError =>
   new RelightError("PERMISSION_DENIED", "no server answers this user on the system account", {
-    hint: "Give a user of the system account to --system-creds, --system-context or --system-user.",
+    hint: `Give a user of the system account to ${Flag.systemCreds}, ${Flag.systemContext} or ${Flag.systemUser}.`,
   });
 
 interface Pong {

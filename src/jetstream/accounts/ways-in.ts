@@ -1,4 +1,5 @@
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { Clock } from "../../system/clock.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import type { ConnectionSettings, Credentials } from "../connection/connection-settings.ts";
@@ -39,8 +40,7 @@ interface Candidate {
   readonly owner?: Owner;
 }
 
-const configuredHint =
-  "Add a user of the account with --account-context, or use --credentials-command. An auth callout must put that user into the account.";
+const configuredHint = `Add a user of the account with ${Flag.accountContext}, or use ${Flag.credentialsCommand}. An auth callout must put that user into the account.`;
 
 /** The ways to get a user of an account. */
 export class WaysIn {

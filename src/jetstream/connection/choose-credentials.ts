@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { Credentials } from "./connection-settings.ts";
 import type { Sourced } from "./file-reference.ts";
 import type { ServerAddress } from "./server-url.ts";
@@ -34,7 +35,7 @@ export function chooseCredentials(
       return;
     }
     throw new RelightError("USAGE", message, {
-      hint: "Give one kind of credentials; --no-context leaves out those of the context.",
+      hint: `Give one kind of credentials; ${Flag.noContext} leaves out those of the context.`,
     });
   };
 

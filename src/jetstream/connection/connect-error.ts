@@ -1,6 +1,7 @@
 import { isIP, type Socket, connect as tcpDial } from "node:net";
 import { connect as tlsDial } from "node:tls";
 import { RelightError, type RelightErrorOptions } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { systemClock } from "../../system/clock.ts";
 import { formatDuration } from "../../time/duration.ts";
@@ -96,7 +97,7 @@ function operatorHint(settings: ConnectionSettings, { jwt }: LoadedCredentials):
   const isIssued = settings.credentials.kind === "issued";
   const check = isIssued
     ? "Check that the account has not expired and still has this key, and that the clocks agree."
-    : "Check --creds or the context, and the auth callout if the account has one.";
+    : `Check ${Flag.creds} or the context, and the auth callout if the account has one.`;
   const command = isIssued
     ? shellCommand`relight restore latest --all-accounts`
     : shellCommand`relight restore latest --all-accounts --system-creds <file> --signing-keys <directory>`;
@@ -108,7 +109,7 @@ function clientCertificate(settings: ConnectionSettings): Diagnosis {
   return {
     code: "AUTH_FAILED",
     reason: given ? "the server does not accept the client certificate" : "the server wants a client certificate",
-    hint: "Check --tlscert and --tlskey.",
+    hint: `Check ${Flag.tlscert} and ${Flag.tlskey}.`,
   };
 }
 
@@ -126,18 +127,18 @@ function diagnoseSystemError(root: RootError, server: ServerAddress, settings: C
   if (/CERT|SELF_SIGNED|UNABLE_TO_VERIFY|UNABLE_TO_GET_ISSUER/.test(code)) {
     const hint = isWebSocket(server)
       ? "Start Relight with NODE_EXTRA_CA_CERTS=<file of the certificate authority>."
-      : "Give the certificate authority with --tlsca.";
+      : `Give the certificate authority with ${Flag.tlsca}.`;
     return unreached(`the server's certificate is not trusted: ${message}`, hint);
   }
   if (code === "ERR_SSL_WRONG_VERSION_NUMBER" || code === "ERR_SSL_PACKET_LENGTH_TOO_LONG") {
-    const hint = isWebSocket(server) ? "Use ws:// if plain text is meant" : "Leave --tlsfirst off";
+    const hint = isWebSocket(server) ? "Use ws:// if plain text is meant" : `Leave ${Flag.tlsfirst} off`;
     return unreached("the server does not begin with TLS", `${hint}, or check the port.`);
   }
   if (root.name === "TimeoutError" || code === "ETIMEDOUT") {
     const plain = !isWebSocket(server) && !settings.tls.handshakeFirst;
     return unreached(
       `no answer within ${formatDuration(settings.timeoutMs)}`,
-      `Check the address and --timeout${plain ? ", and --tlsfirst if the server begins with TLS" : ""}.`,
+      `Check the address and ${Flag.timeout}${plain ? `, and ${Flag.tlsfirst} if the server begins with TLS` : ""}.`,
     );
   }
   switch (code) {
@@ -151,7 +152,7 @@ function diagnoseSystemError(root: RootError, server: ServerAddress, settings: C
       return unreached(
         "the server closed the connection",
         ...(settings.tls.handshakeFirst
-          ? ["Check the address, and --tlscert if the server wants a client certificate."]
+          ? [`Check the address, and ${Flag.tlscert} if the server wants a client certificate.`]
           : []),
       );
   }

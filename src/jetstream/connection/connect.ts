@@ -1,6 +1,7 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
 import type { Context } from "../../system/context.ts";
+import { logRequest } from "../../system/request-log.ts";
 import { AccountGuard } from "../account-guard.ts";
 import type { Witness } from "../landing.ts";
 import { openSession, type Session } from "../session.ts";
@@ -14,7 +15,9 @@ import type { Dialling } from "./dialling.ts";
 import type { Environment } from "./file-reference.ts";
 import { type LoadedCredentials, loadCredentials } from "./load-credentials.ts";
 import { loadTls } from "./load-tls.ts";
+import { loggingRequests } from "./log-requests.ts";
 import { renewingCredentials } from "./renew-credentials.ts";
+import type { ServerAddress } from "./server-url.ts";
 import { orAnnouncedServers } from "./with-announced-servers.ts";
 
 /** Its signal cancels the attempt with CANCELLED, and has no effect once connected. */
@@ -55,7 +58,14 @@ export async function connectPrepared(dialling: Dialling): Promise<NatsConnectio
   for (const server of shuffled(settings.servers)) {
     throwIfCancelled(signal);
     try {
-      return await orCancelled(dial(server, dialling), signal, (late) => late.close());
+      const peer = peerOf(server);
+      const connecting = logRequest(
+        peer,
+        "connect",
+        () => dial(server, dialling),
+        ({ info }) => `nats-server ${info?.version}`,
+      );
+      return loggingRequests(await orCancelled(connecting, signal, (late) => late.close()), peer);
     } catch (error) {
       if (error instanceof RelightError) throw error;
       failures.push({ server, error });
@@ -187,7 +197,9 @@ export async function openSettingsSession(settings: ConnectionSettings, options:
 async function dedicate(dialling: Dialling): Promise<Wire> {
   for (const server of shuffled(dialling.settings.servers)) {
     const wire = await dialWire(server, dialling);
-    if (wire) return wire;
+    if (wire) return loggingRequests(wire, peerOf(server));
   }
   return connectPrepared(dialling);
 }
+
+const peerOf = ({ host, port }: ServerAddress): string => `${host}:${port}`;

@@ -8,6 +8,7 @@ import {
 } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
 import { jsonIn } from "../../formats/json/server-json.ts";
+import { noteToken } from "../used-tokens.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
 import { type Environment, readReference, readSecret, type Sourced } from "./file-reference.ts";
 import { nativeKey } from "./native-key.ts";
@@ -76,7 +77,7 @@ export async function loadCredentials(
       break;
     }
   }
-  if (settings.token) plain.push(tokenAuthenticator(await readSecret(settings.token, "the token", environment)));
+  if (settings.token) plain.push(byToken(await readSecret(settings.token, "the token", environment)));
 
   return {
     authenticate(nonce, userInfo) {
@@ -98,7 +99,7 @@ function signing(jwt: string, seed: Uint8Array): Authenticator {
 }
 
 function ofUserInfo(userInfo: UserInfo): Authenticator {
-  if (userInfo.kind === "token") return tokenAuthenticator(userInfo.token);
+  if (userInfo.kind === "token") return byToken(userInfo.token);
   return usernamePasswordAuthenticator(userInfo.user, userInfo.password);
 }
 
@@ -143,4 +144,9 @@ const invalid = (what: string, from: Sourced<string>, why: string): RelightError
 function described(what: string, from: Sourced<string>): string {
   const shown = what.endsWith("file") && !from.value.startsWith("data:") ? ` ${from.value}` : "";
   return `${what}${shown} (${from.origin})`;
+}
+
+function byToken(token: string): ReturnType<typeof tokenAuthenticator> {
+  noteToken(token);
+  return tokenAuthenticator(token);
 }

@@ -2,6 +2,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { basename, join } from "node:path";
 import { RelightError } from "../../errors.ts";
 import { readEditedJson } from "../../formats/json/read-edited-json.ts";
+import { Flag } from "../../hints/flag.ts";
 import { readLimitedSync } from "../../system/files/read-limited.ts";
 import { requirePath } from "../../system/files/require-path.ts";
 import { type Environment, fileProblem, homeDirectory } from "./file-reference.ts";
@@ -40,7 +41,7 @@ const textFields = [
  * Fields that change how the CLI connects and that Relight does not support. Ignoring them could reach another server.
  */
 const unsupported: Readonly<Record<string, string>> = {
-  nsc: "it takes its credentials from the nsc tool; write them to a file with `nsc generate creds` and use --creds",
+  nsc: `it takes its credentials from the nsc tool; write them to a file with \`nsc generate creds\` and use ${Flag.creds}`,
   windows_cert_store: "it takes its certificates from the Windows certificate store; use cert, key and ca files",
 };
 

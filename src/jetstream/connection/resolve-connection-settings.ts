@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { requireDuration } from "../../time/duration.ts";
 import { chooseCredentials } from "./choose-credentials.ts";
 import type { ConnectionSettings, TlsSettings } from "./connection-settings.ts";
@@ -118,23 +119,23 @@ type Given = (flag: FlagName) => Sourced<string> | undefined;
 type InContext = (field: TextField) => Sourced<string> | undefined;
 
 const names: Readonly<Record<FlagName, { readonly option: string; readonly variable?: string }>> = {
-  server: { option: "--server", variable: "NATS_URL" },
-  user: { option: "--user", variable: "NATS_USER" },
-  password: { option: "--password", variable: "NATS_PASSWORD" },
-  token: { option: "--token", variable: "NATS_TOKEN" },
-  creds: { option: "--creds", variable: "NATS_CREDS" },
-  nkey: { option: "--nkey", variable: "NATS_NKEY" },
-  jwt: { option: "--jwt", variable: "NATS_JWT" },
-  seed: { option: "--seed", variable: "NATS_SEED" },
-  tlscert: { option: "--tlscert", variable: "NATS_CERT" },
-  tlskey: { option: "--tlskey", variable: "NATS_KEY" },
-  tlsca: { option: "--tlsca", variable: "NATS_CA" },
-  timeout: { option: "--timeout", variable: "NATS_TIMEOUT" },
-  socksProxy: { option: "--socks-proxy", variable: "NATS_SOCKS_PROXY" },
-  jsApiPrefix: { option: "--js-api-prefix" },
-  jsDomain: { option: "--js-domain" },
-  inboxPrefix: { option: "--inbox-prefix" },
-  connectionName: { option: "--connection-name" },
+  server: { option: Flag.server, variable: "NATS_URL" },
+  user: { option: Flag.user, variable: "NATS_USER" },
+  password: { option: Flag.password, variable: "NATS_PASSWORD" },
+  token: { option: Flag.token, variable: "NATS_TOKEN" },
+  creds: { option: Flag.creds, variable: "NATS_CREDS" },
+  nkey: { option: Flag.nkey, variable: "NATS_NKEY" },
+  jwt: { option: Flag.jwt, variable: "NATS_JWT" },
+  seed: { option: Flag.seed, variable: "NATS_SEED" },
+  tlscert: { option: Flag.tlscert, variable: "NATS_CERT" },
+  tlskey: { option: Flag.tlskey, variable: "NATS_KEY" },
+  tlsca: { option: Flag.tlsca, variable: "NATS_CA" },
+  timeout: { option: Flag.timeout, variable: "NATS_TIMEOUT" },
+  socksProxy: { option: Flag.socksProxy, variable: "NATS_SOCKS_PROXY" },
+  jsApiPrefix: { option: Flag.jsApiPrefix },
+  jsDomain: { option: Flag.jsDomain },
+  inboxPrefix: { option: Flag.inboxPrefix },
+  connectionName: { option: Flag.connectionName },
 };
 
 function findContext(flags: ConnectionFlags, environment: Environment): NatsContext | undefined {
@@ -149,7 +150,7 @@ function findContext(flags: ConnectionFlags, environment: Environment): NatsCont
     if (!(error instanceof RelightError)) throw error;
     throw new RelightError("CONTEXT_INVALID", `the selected context cannot be used: ${error.message}`, {
       cause: error,
-      hint: "Select another with `nats context select`, name one with --context, or use --no-context.",
+      hint: `Select another with \`nats context select\`, name one with ${Flag.context}, or use ${Flag.noContext}.`,
     });
   }
 }
@@ -184,7 +185,7 @@ function resolveTls(
   const ca = given("tlsca") ?? inContext("ca");
   const alone = cert && !key ? cert : key && !cert ? key : undefined;
   if (alone) {
-    const [has, lacks] = cert ? ["certificate", "key (--tlskey)"] : ["key", "certificate (--tlscert)"];
+    const [has, lacks] = cert ? ["certificate", `key (${Flag.tlskey})`] : ["key", `certificate (${Flag.tlscert})`];
     throw new RelightError("USAGE", `there is a TLS ${has} (${alone.origin}) without its ${lacks}`);
   }
   return {
@@ -209,7 +210,7 @@ function resolveTimeout(timeout: Sourced<string> = { value: defaultTimeout, orig
 function refuseProxy(proxy: Sourced<string> | undefined): void {
   if (proxy === undefined || ["none", "NONE", "-"].includes(proxy.value)) return;
   throw new RelightError("USAGE", `${proxy.origin} asks for a SOCKS proxy, which Relight does not support`, {
-    hint: "Use a tunnel, or switch the proxy off with --socks-proxy none.",
+    hint: `Use a tunnel, or switch the proxy off with ${Flag.socksProxy} none.`,
   });
 }
 

@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { chooseCredentials } from "./choose-credentials.ts";
 import type { ConnectionSettings } from "./connection-settings.ts";
 import type { Environment, Sourced } from "./file-reference.ts";
@@ -28,14 +29,14 @@ export function resolveSystemSettings(
   const { systemCreds, systemNkey, systemUser, systemPassword, systemContext } = flags;
   if (!systemCreds && !systemNkey && !systemUser && !systemPassword && !systemContext) return undefined;
   if (systemUser && !systemPassword) {
-    throw new RelightError("USAGE", "--system-user needs --system-password", {
-      hint: "A context keeps the password out of the list of processes: --system-context.",
+    throw new RelightError("USAGE", `${Flag.systemUser} needs ${Flag.systemPassword}`, {
+      hint: `A context keeps the password out of the list of processes: ${Flag.systemContext}.`,
     });
   }
   const typed = [systemCreds, systemNkey, systemUser].filter(Boolean).length;
   if (systemContext && typed === 0 && !systemPassword) return settingsOfContext(systemContext, ordinary, environment);
   if (systemContext) {
-    throw new RelightError("USAGE", "--system-context brings its own credentials", {
+    throw new RelightError("USAGE", `${Flag.systemContext} brings its own credentials`, {
       hint: "Give it alone, or give the credentials alone.",
     });
   }
@@ -44,10 +45,10 @@ export function resolveSystemSettings(
     value ? { value, origin: option } : undefined;
   const credentials = chooseCredentials(
     {
-      user: given("--system-user", systemUser),
-      password: given("--system-password", systemPassword),
-      creds: given("--system-creds", systemCreds),
-      nkey: given("--system-nkey", systemNkey),
+      user: given(Flag.systemUser, systemUser),
+      password: given(Flag.systemPassword, systemPassword),
+      creds: given(Flag.systemCreds, systemCreds),
+      nkey: given(Flag.systemNkey, systemNkey),
     },
     servers,
     () => {},
@@ -89,7 +90,7 @@ export function resolveAccountSettings(
   return [
     ...accountContext.map((context) => settingsOfContext(context, ordinary, environment)),
     ...accountCreds.map((file): ConnectionSettings => {
-      const credentials = { kind: "creds", file: { value: file, origin: "--account-creds" } } as const;
+      const credentials = { kind: "creds", file: { value: file, origin: Flag.accountCreds } } as const;
       return { ...rest, servers, credentials, warnings: [] };
     }),
   ];

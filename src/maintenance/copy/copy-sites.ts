@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { compareNames, serversText, shareProcess } from "../../jetstream/seen-server.ts";
@@ -142,7 +143,7 @@ const movedAway = (copy: KnownSite, original: KnownSite, target: Repository): Re
 /** For a copy that has stored a site under another name, because the target has a site of that name. Pure. */
 export const otherNameText = ({ site }: Repository, { site: copy, store }: Repository): string | undefined =>
   site && copy?.name === `${site.name}-${copy?.number}`
-    ? `${store.address} has another site called ${site.name}, so these backups are site ${copy.name} there. Restore them with --site ${copy.name}`
+    ? `${store.address} has another site called ${site.name}, so these backups are site ${copy.name} there. Restore them with ${Flag.site} ${copy.name}`
     : undefined;
 
 /** Pure. */

@@ -1,5 +1,6 @@
 import { defaultCompareWithinMs } from "../../backup/repository/due-slice.ts";
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { defaultMomentsMs, planExpiry } from "../../repository/log/expire-log.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { earlierClock, type ForgetPolicy, planForget } from "../../repository/retention/forget.ts";
@@ -59,7 +60,7 @@ const defaultNoteAfterBytes = 128 * 1024 * 1024;
 export async function copySnapshots(source: Repository, target: Repository, options: CopyOptions): Promise<CopyResult> {
   if (source.config.id === target.config.id) {
     throw new RelightError("USAGE", `${source.store.address} and ${target.store.address} are the same repository`, {
-      hint: "Make another one with relight init, and name it with --to.",
+      hint: `Make another one with relight init, and name it with ${Flag.toRepository}.`,
     });
   }
   if (!options.dryRun) await copyCorrections(source, target);

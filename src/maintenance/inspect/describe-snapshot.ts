@@ -1,4 +1,5 @@
 import { ignoring, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
@@ -50,7 +51,7 @@ export async function describeSite(
   const site = await siteAt(repository, wanted);
   if (site) return { site, entries };
   throw new RelightError("USAGE", "the repository has no record of the site", {
-    hint: "Only a backup with --all-accounts makes one.",
+    hint: `Only a backup with ${Flag.allAccounts} makes one.`,
   });
 }
 

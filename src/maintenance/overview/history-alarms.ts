@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { type UnreleasedLoss, unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -68,7 +69,7 @@ const hintOf = (key: string): string =>
 
 function incidentHint({ id, kind, streams }: Incident, isWholeSite: boolean): string {
   // A purge is often meant, so a person has to see that plan.
-  const typed = [...(kind === "gone" ? ["--yes"] : []), ...(isWholeSite ? ["--all-accounts"] : [])];
+  const typed = [...(kind === "gone" ? [Flag.yes] : []), ...(isWholeSite ? [Flag.allAccounts] : [])];
   const what =
     kind === "gone" ? "were lost together, as when a server returns with an empty disk" : "lost messages together";
   const command = shellCommand`relight restore latest --lost ${id} --if-exists merge ${{ typed }}`;

@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { strictestLossMs } from "../../repository/reports/targets.ts";
 import { type LateShard, lateShardText } from "../../repository/runs/late-shards.ts";
@@ -71,7 +72,7 @@ const ofCommand = (late: LateShard): Alarm => ({
   kind: "no-shard",
   ...general,
   text: lateShardText(late),
-  hint: `Read the log of its last run. Then repeat its backup, with --shard ${shardText(late.shard)}.`,
+  hint: `Read the log of its last run. Then repeat its backup, with ${Flag.shard} ${shardText(late.shard)}.`,
 });
 
 function ofShards(

@@ -6,6 +6,7 @@ import { SiteMatcher } from "../../backup/site/match-site.ts";
 import { leavingOthers } from "../../backup/site/stays.ts";
 import { restoresFrom, takeServers } from "../../backup/site/take-servers.ts";
 import { ignoring, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { type SeenServer, serversText } from "../../jetstream/seen-server.ts";
 import { currentServers, isStillThere, type KnownSite, type Stay } from "../../repository/known-site.ts";
 import { listLog } from "../../repository/log/log-names.ts";
@@ -86,7 +87,7 @@ async function planMove(
   const servers = to instanceof LiveSite ? to.servers : currentServers(to);
   if (servers.length === 0 || (!(to instanceof LiveSite) && to.ended)) {
     throw new RelightError("USAGE", "those servers are not known any more", {
-      hint: "Leave out --to, and connect to them.",
+      hint: `Leave out ${Flag.toOtherSite}, and connect to them.`,
     });
   }
   const matcher = to instanceof LiveSite ? new SiteMatcher(context, repository, to) : undefined;

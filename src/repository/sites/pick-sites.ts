@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { shareAddress } from "../../jetstream/seen-server.ts";
@@ -108,5 +109,5 @@ export async function pickSite(
 export const unclearSite = (message: string, sites: readonly KnownSite[]): RelightError =>
   new RelightError("SITE_UNCLEAR", message, {
     context: { sites: sites.map(({ name }) => name) },
-    hint: hintWith`Add --site and a name, such as --site ${sites[0]?.name ?? "prod"}. To see the sites: ${suggested`relight site ls`}`,
+    hint: hintWith`Add ${Flag.site} and a name, such as ${Flag.site} ${sites[0]?.name ?? "prod"}. To see the sites: ${suggested`relight site ls`}`,
   });

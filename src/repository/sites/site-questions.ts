@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { type Hint, hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { serversText } from "../../jetstream/seen-server.ts";
@@ -78,7 +79,7 @@ function answersTo({ kind, asker, other, displacedAt, name = "" }: OpenQuestion)
     return hintWith`Write "site: ${asker.name}" into that file, or correct its address, and restart the agent. If ${name} no longer needs that agent, stop it and run: ${keep}`;
   }
   if (other === undefined) {
-    return hintWith`If it is a site of its own: ${keep}. If it has replaced another one, give that site's name to relight site move, with --to ${asker.name}.`;
+    return hintWith`If it is a site of its own: ${keep}. If it has replaced another one, give that site's name to relight site move, with ${Flag.toOtherSite} ${asker.name}.`;
   }
   const move = suggested`relight site move ${other.name} --to ${asker.name}`;
   const effect = displacedAt ? " (this sets the first's snapshots aside)" : "";

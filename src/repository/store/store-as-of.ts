@@ -1,4 +1,5 @@
 import { ignoring, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { currentDate } from "../../system/context.ts";
 import { type ObjectVersion, objectMissing, type Store } from "./store.ts";
@@ -12,7 +13,7 @@ export function storeAsOf(store: Store, time: Date): Store {
   const { address, history, archive } = store;
   const keepsNone = (): RelightError =>
     new RelightError("USAGE", `${address} keeps no versions, so it cannot be opened as it was`, {
-      hint: "--as-of needs a bucket with versioning. For an earlier state of a stream, name a snapshot or a time.",
+      hint: `${Flag.asOf} needs a bucket with versioning. For an earlier state of a stream, name a snapshot or a time.`,
     });
   /** The past does not change, so each folder is listed once. */
   const folders = new Map<string, Promise<ReadonlyMap<string, ObjectVersion>>>();
@@ -38,7 +39,7 @@ export function storeAsOf(store: Store, time: Date): Store {
       "STORE_DENIED",
       `${address} is opened as it was at ${time.toISOString()}, and is read-only`,
       {
-        hint: "Leave out --as-of. To go on with the repository as it was, copy it into a new one with --as-of.",
+        hint: `Leave out ${Flag.asOf}. To go on with the repository as it was, copy it into a new one with ${Flag.asOf}.`,
       },
     );
   };
@@ -72,7 +73,7 @@ export async function emptiedHint(
   { history, asOf }: Pick<Store, "history" | "asOf">,
   prefix: "config" | "keys/" | "snapshots/",
 ): Promise<string | undefined> {
-  if (asOf) return `It was opened as it was at ${asOf.toISOString()}. Try another time for --as-of.`;
+  if (asOf) return `It was opened as it was at ${asOf.toISOString()}. Try another time for ${Flag.asOf}.`;
   // The error that gets this hint matters more than a failure here.
   const versionsOf = async (folder: string): Promise<readonly ObjectVersion[]> =>
     (await history?.list(folder, (own) => own.filter(({ name }) => lasting.test(name))).catch(ignoring())) ?? [];
@@ -86,6 +87,6 @@ export async function emptiedHint(
   const [when, before] = [deleted, written].map((ms) => new Date(ms).toISOString());
   return (
     `Its objects were deleted at ${when}, but the store keeps old versions. ` +
-    `Add this --as-of to a restore, or look at the backups first: ${shellCommand`relight snapshots --as-of ${before}`}`
+    `Add this ${Flag.asOf} to a restore, or look at the backups first: ${shellCommand`relight snapshots --as-of ${before}`}`
   );
 }

@@ -5,6 +5,7 @@ import type { AzureSettings } from "./azure/azure-settings.ts";
 import { diskKind } from "./disk/disk-kind.ts";
 import { gcsKind } from "./gcs/gcs-kind.ts";
 import type { GcsSettings } from "./gcs/gcs-settings.ts";
+import { loggedStore } from "./logged-store.ts";
 import { holdsRepository, respelled, seemsRemote, unclearAddress } from "./other-spellings.ts";
 import { type S3Settings, s3Kind } from "./s3/s3-kind.ts";
 import type { Store } from "./store.ts";
@@ -74,5 +75,5 @@ export async function openStore(address: string, options: StoreSettings & RetryO
     return await openStore(meant.address, { ...options, s3Endpoint: meant.s3Endpoint ?? options.s3Endpoint });
   }
   if (kind === undefined) throw new RelightError("USAGE", `${address}: a repository must be ${addressForms}`);
-  return await kind.open(address, options);
+  return loggedStore(await kind.open(address, options));
 }

@@ -1,6 +1,7 @@
 import type { Message } from "../../formats/message-batches.ts";
 import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
 import { isText } from "../../formats/subjects/subject-text.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
 import { limitOf, overwritesMessages } from "../../jetstream/limit-of.ts";
@@ -11,7 +12,7 @@ import { copyName, type LiveCopy } from "../plan/live-copies.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { fieldOf } from "../publish/acted-upon-headers.ts";
 
-const refusal = (text: string, hint = "A swap brings them back: pass --no-append."): Refusal => ({
+const refusal = (text: string, hint = `A swap brings them back: pass ${Flag.noAppend}.`): Refusal => ({
   code: "append",
   text: `the messages cannot be appended: ${text}`,
   hint,
@@ -19,7 +20,8 @@ const refusal = (text: string, hint = "A swap brings them back: pass --no-append
 
 /** Why no message can be appended to this stream. Pure. */
 export function streamRefusal({ config }: StreamInfo, isBeingSwapped: boolean): Refusal | undefined {
-  if (isBeingSwapped || asideStage(config)) return refusal("a swap has begun", "Finish that: leave out --append.");
+  if (isBeingSwapped || asideStage(config))
+    return refusal("a swap has begun", `Finish that: leave out ${Flag.append}.`);
   if (config.mirror) return refusal("a mirror takes messages only from its origin");
   if (config.sealed) return refusal("the stream is sealed");
   if (!config.subjects?.length) return refusal("the stream has no subjects");
@@ -55,19 +57,19 @@ export function messageChecker(
 export const receiverRefusal = ({ sequence }: Message, { name }: StreamConfig): Refusal =>
   refusal(
     `with its new headers, message ${sequence} would be too large for "${name}", which gets it too`,
-    "Raise max_msg_size there by 500 bytes. Or a swap brings them back: pass --no-append.",
+    `Raise max_msg_size there by 500 bytes. Or a swap brings them back: pass ${Flag.noAppend}.`,
   );
 
 export const lastValueRefusal = ({ name }: StreamConfig): Refusal =>
   refusal(
     `"${name}" gets them too, and keeps one value for each subject, so old ones would replace its live ones`,
-    "A swap brings them back: pass --no-append.",
+    `A swap brings them back: pass ${Flag.noAppend}.`,
   );
 
 export const fullReceiverRefusal = ({ name }: StreamConfig): Refusal =>
   refusal(
     `"${name}" gets them too, has no room for them all, and refuses or drops live messages when it is full`,
-    "Raise its limits. Or a swap brings them back: pass --no-append.",
+    `Raise its limits. Or a swap brings them back: pass ${Flag.noAppend}.`,
   );
 
 /** An interest stream acknowledges such messages, and keeps none. */
@@ -110,7 +112,7 @@ export function copiesAhead(
   { state, created }: StreamInfo,
   { wasCreatedAnew, sourcesBeginAgain }: { readonly wasCreatedAnew: boolean; readonly sourcesBeginAgain: boolean },
 ): Fault[] {
-  const hint = "A swap (--no-append) avoids that. After an append, create the copy again if it needs those messages.";
+  const hint = `A swap (${Flag.noAppend}) avoids that. After an append, create the copy again if it needs those messages.`;
   return copies.flatMap((copy): Fault[] => {
     const { kind, seen, info } = copy;
     if (kind === "source" && wasCreatedAnew && sourcesBeginAgain) return [];

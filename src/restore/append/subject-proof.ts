@@ -1,5 +1,6 @@
 import { ignoring, RelightError } from "../../errors.ts";
 import type { Message } from "../../formats/message-batches.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
@@ -51,5 +52,5 @@ export class SubjectProof {
 export const mapped = (sequence: number, subject: string, where: string): RelightError =>
   new RelightError("RESTORE_FAILED", `the account maps ${subject}, so message ${sequence} was stored ${where}`, {
     context: { isMapped: true },
-    hint: "Delete that message. A swap publishes nothing: pass --no-append.",
+    hint: `Delete that message. A swap publishes nothing: pass ${Flag.noAppend}.`,
   });

@@ -116,6 +116,6 @@ export function checkRemoved(
     ? `"${name}" may have reached ${limit}, and then has removed messages to make room`
     : `"${name}" has reached ${limit}, and has removed messages to make room`;
   const time = String(before.info.ts ?? was.last_ts);
-  const hint = `If it needs them, raise ${limit}. Those that a backup has then come back with: ${shellCommand`relight undo ${name} --to ${time}`}`;
+  const hint = `If it needs them, raise ${limit}. Those that a backup has then come back with: ${shellCommand`relight undo ${name} --at ${time}`}`;
   return { faults: [{ text, hint }] };
 }

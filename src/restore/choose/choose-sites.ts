@@ -2,6 +2,7 @@ import type { AccountSource } from "../../backup/repository/accounts-of-run.ts";
 import { mayHaveMoved } from "../../backup/site/first-backup.ts";
 import { type FoundSite, identifySite, type SiteRequest } from "../../backup/site/identify-site.ts";
 import { ignoring, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { serversText } from "../../jetstream/seen-server.ts";
@@ -37,6 +38,8 @@ export interface Route {
   /** "cluster east at 10.0.0.1:4222". */
   readonly servers: string;
   readonly isAcross: boolean;
+  /** The repository knows no other site, so nobody needs to hear of sites. */
+  readonly isOnlySite: boolean;
   /** The site that the servers were before they became `to`. A restore that began then keeps that name in its record. */
   readonly formerly: string | undefined;
   /** The sites that were passed over only because the servers have backups of their own. */
@@ -104,7 +107,15 @@ export async function chooseSites(
     : questions.find(({ other, displacedAt }) => other?.id === to.id && displacedAt);
   const newer = isById ? undefined : await newerOfPredecessor(repository, sites, from);
   const formerly = sites.findLast(({ successor }) => successor === to.id)?.name;
-  const route = { from: from.name, to: to.name, servers: serversText(found.servers), isAcross, formerly, others };
+  const route = {
+    from: from.name,
+    to: to.name,
+    servers: serversText(found.servers),
+    isAcross,
+    isOnlySite: !isAcross && known.length <= 1,
+    formerly,
+    others,
+  };
   return { repository: repository.ofSite(from, to), route: { ...route, mayBeMove, areNamed, newer, questions, doubt } };
 }
 
@@ -175,7 +186,7 @@ export function acrossSites({ from, to, servers, mayBeMove, doubt }: Route, what
   const message = `${what} is refused: the backups are of site ${from}, and ${servers} is another site`;
   return new RelightError("SITE_MISMATCH", message, {
     context: { site: from, found: to },
-    hint: hintWith`Check the address. To bring messages of ${from} there all the same, add --site ${from} --to-site ${to}.${mayBeMove ? move : ""}`,
+    hint: hintWith`Check the address. To bring messages of ${from} there all the same, add ${Flag.site} ${from} ${Flag.toSite} ${to}.${mayBeMove ? move : ""}`,
   });
 }
 

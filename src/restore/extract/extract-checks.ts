@@ -1,4 +1,5 @@
 import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { isAccountKey } from "../../jetstream/accounts/account-key.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
@@ -42,7 +43,7 @@ const checkAccount: RefusalCheck = ({ account, store }) => {
   const fault = accountFault(account);
   if (fault) {
     const text = `"${account}" is not a valid account: ${fault}`;
-    return [{ code: "account", text, hint: "Pass --account with its exact name." }];
+    return [{ code: "account", text, hint: `Pass ${Flag.account} with its exact name.` }];
   }
   const keys = store.accounts.filter(isAccountKey);
   if (account !== globalAccount || keys.length === 0 || store.accounts.includes(globalAccount)) return [];
@@ -60,14 +61,14 @@ const checkName: RefusalCheck = ({ config, store }) => {
   const fault = streamNameFault(name);
   if (fault) {
     const text = `"${name}" is not a valid stream name: ${fault}`;
-    return [{ code: "name", text, hint: "Pass --name with another one." }];
+    return [{ code: "name", text, hint: `Pass ${Flag.as} with another one.` }];
   }
   if (!store.streams.some((stream) => stream.name === name)) return [];
   return [
     {
       code: "exists",
       text: `Stream "${name}" already exists in ${store.directory}`,
-      hint: "Use another store, or pass --name with another name; the subjects must differ too.",
+      hint: `Use another store, or pass ${Flag.as} with another name; the subjects must differ too.`,
     },
   ];
 };
@@ -100,7 +101,9 @@ const checkSourceFields: RefusalCheck = ({ lostOfSources, options }) =>
 
 const checkFirstStart: WarningCheck = ({ source, store, options }) =>
   !options.version && !store.indexed && !store.encrypted && source.facts.decodedBytes > longToRead
-    ? ["the server reads all messages when it first starts; --for-server with its version avoids that from 2.10 on"]
+    ? [
+        `the server reads all messages when it first starts; ${Flag.forServer} with its version avoids that from 2.10 on`,
+      ]
     : [];
 
 const ages = ({ source, config }: ExtractCase): Findings =>
@@ -141,14 +144,14 @@ function versionNotes({ facts }: ExtractSource, config: StreamConfig, version: S
   if (version) return notes;
   if (messages === 0 && streamLastSequence > 0) {
     notes.push(
-      `the stream is empty and continues after ${streamLastSequence}; for nats-server 2.9, pass --for-server 2.9`,
+      `the stream is empty and continues after ${streamLastSequence}; for nats-server 2.9, pass ${Flag.forServer} 2.9`,
     );
   }
   const late = fieldsNewerThan29(config);
   if (late.length > 0) {
     notes.push(
       `${late.join(", ")} in the configuration: a server that does not know this may not start the stream; ` +
-        "pass --for-server with the version of your server",
+        `pass ${Flag.forServer} with the version of your server`,
     );
   }
   return notes;

@@ -1,6 +1,7 @@
 import { chmod, chown, lstat, mkdir, open, readdir, rename, rm, rmdir } from "node:fs/promises";
 import { basename, dirname, join, relative, sep } from "node:path";
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { partialName, removeDeadLeftovers } from "../../system/files/dead-leftovers.ts";
 import { fileSystemError, syncDirectory } from "../../system/files/staged-directory.ts";
 import { inParallel } from "../../system/in-parallel.ts";
@@ -57,7 +58,7 @@ export class StagedStream implements AsyncDisposable {
       await this.#makeDirectories(streams);
       if (await isThere(this.#target)) {
         throw new RelightError("STREAM_EXISTS", `${this.#target} appeared while the stream was extracted`, {
-          hint: "Check what created it, or extract under another name with --name.",
+          hint: `Check what created it, or extract under another name with ${Flag.as}.`,
         });
       }
       await rename(this.path, this.#target);

@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { streamMatcher } from "../../repository/reports/targets.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { didYouMean } from "../../text/nearest-name.ts";
@@ -19,7 +20,7 @@ export function withFirst(
     const fits = streamMatcher(ofSite?.(pattern) ?? [pattern]);
     if (!streams || streams.some(fits)) return fits;
     const meant = ofSite ? "" : didYouMean(pattern, streams);
-    throw new RelightError("USAGE", `--first ${pattern} fits none of the streams to restore${meant}`, {
+    throw new RelightError("USAGE", `${Flag.first} ${pattern} fits none of the streams to restore${meant}`, {
       hint: `Give the name of a stream, or a pattern such as '${ofSite ? "SHOP/*" : "KV_*"}'.`,
     });
   });

@@ -1,4 +1,5 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { Flag } from "../../hints/flag.ts";
 import { countText } from "../../text/text.ts";
 import type { BucketContents } from "./bucket-contents.ts";
 import type { BucketEntry } from "./bucket-entry.ts";
@@ -38,7 +39,7 @@ export function deletionDoubts(
     0,
   );
   const advice = (ms: number): string =>
-    `pass --to ${new Date(ms).toISOString()}; add --key to keep the later writes of other ${word}s`;
+    `pass ${Flag.at} ${new Date(ms).toISOString()}; add ${Flag.key} to keep the later writes of other ${word}s`;
   const warnings: string[] = [];
   if (stale.length > 0) {
     warnings.push(

@@ -1,4 +1,5 @@
 import { type BucketKind, bucketKind } from "../../archive/read/bucket-content.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { limitOf } from "../../jetstream/limit-of.ts";
 import { formatBytes, shortNameList } from "../../text/text.ts";
@@ -18,7 +19,7 @@ export interface CheckedWrites {
   readonly writes: readonly (BucketEntry | undefined)[];
 }
 
-const underAnotherName = "Restore the backup under another name with --as, and copy what you need.";
+const underAnotherName = `Restore the backup under another name with ${Flag.as}, and copy what you need.`;
 
 /** Why nothing may be written. Pure. */
 export function keysRefusals(checked: CheckedWrites): readonly Refusal[] {
@@ -50,7 +51,7 @@ export function roomRefusals(checked: Pick<CheckedWrites, "kind" | "info" | "wri
   const limit = discard === "new" || checked.writes.length === 0 ? undefined : exceededLimit(checked);
   if (!limit) return [];
   const text = `the writes may exceed ${limit}, and "${name}" would then drop its oldest ${entryWord(checked.kind)}s`;
-  return [{ code: "no-room", text, hint: "Raise the limit, or select less with --key." }];
+  return [{ code: "no-room", text, hint: `Raise the limit, or select less with ${Flag.key}.` }];
 }
 
 /** What a person should know before the writes. Pure. */

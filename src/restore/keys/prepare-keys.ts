@@ -2,6 +2,7 @@ import { type BucketKind, bucketKind } from "../../archive/read/bucket-content.t
 import type { ReadOptions } from "../../archive/read/message-source.ts";
 import { RelightError } from "../../errors.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { maxPayloadOf } from "../../jetstream/link-limit.ts";
@@ -127,7 +128,7 @@ function kindOf(config: StreamConfig): BucketKind {
   const kind = bucketKind(config);
   if (kind) return kind;
   throw new RelightError("USAGE", `"${config.name}" is no bucket with keys or objects`, {
-    hint: "Leave out --key.",
+    hint: `Leave out ${Flag.key}.`,
   });
 }
 

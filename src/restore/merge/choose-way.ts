@@ -1,4 +1,5 @@
 import { hintOf, isRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
@@ -13,7 +14,7 @@ import { spanOf } from "./merge-summary.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 import type { Relatives } from "./relatives.ts";
 
-const appendOffer = "Or pass --append, which deletes nothing and publishes the lost messages at the end.";
+const appendOffer = `Or pass ${Flag.append}, which deletes nothing and publishes the lost messages at the end.`;
 
 /** An acknowledgement names a sequence, so a late one meets the old message that has that sequence now. Pure. */
 function lateAckWarnings({ info: { config }, reported }: LiveHistory): string[] {

@@ -1,4 +1,5 @@
 import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { ifWritable, listReports } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readMergeReports, unfinishedMerges, writeMergeNotes } from "../../repository/restores/merge-notes.ts";
@@ -59,7 +60,7 @@ export async function mergeSafety(
 /** For the first write of a merge. Pure. */
 export function withReadOnlyHint(error: RelightError): RelightError {
   if (!isRelightError(error, "STORE_DENIED", "FILE_SYSTEM")) return error;
-  const hint = "If the repository may only be read, pass --safety-dir with a directory for the safety backup.";
+  const hint = `If the repository may only be read, pass ${Flag.safetyDir} with a directory for the safety backup.`;
   return new RelightError(error.code, `${error.message}; nothing was changed`, {
     cause: error,
     context: error.context,

@@ -1,5 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -174,7 +175,7 @@ function cannotMove({ name, mirror }: StreamConfig, { alignment }: Merge): Relig
   }
   const origin = mirror?.name ?? "";
   const both = shellCommand`relight restore latest ${origin} ${name} --if-exists merge`;
-  const beside = "Restore its backup under another name: --if-exists side-by-side";
+  const beside = `Restore its backup under another name: ${Flag.ifExists} side-by-side`;
   const text = `the mirror "${name}" has other messages under the sequences of its backup, as "${origin}" was created again`;
   return new RelightError("RESTORE_REFUSED", `${text}, and a mirror cannot have other sequences than its origin`, {
     context,

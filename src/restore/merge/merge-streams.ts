@@ -1,4 +1,5 @@
 import { asRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
 import { leftoversOf, originOf } from "../../jetstream/restore-leftovers.ts";
@@ -81,7 +82,7 @@ export class StreamMerges implements Work {
     const { session, context, options, lock } = job;
     if (options.as !== undefined || cut?.subjectRules?.length) {
       throw new RelightError("USAGE", "a merge keeps the name and the subjects of a stream", {
-        hint: "Leave out --as and --subject-map, or --if-exists merge.",
+        hint: `Leave out ${Flag.as} and ${Flag.subjectMap}, or ${Flag.ifExists} merge.`,
       });
     }
     const byStream = await byName(sources, (stream, error) => job.fail(stream, error));

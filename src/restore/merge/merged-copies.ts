@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { History } from "../../source/merge/history.ts";
@@ -43,7 +44,7 @@ export class MergedCopies {
     );
     const streams = [plan.stream, ...new Set(mended.map(({ stream }) => stream))];
     if (mended.length > 0)
-      texts.push(`no message is doubled if ${nameList(streams)} are merged in one run, with --if-exists merge`);
+      texts.push(`no message is doubled if ${nameList(streams)} are merged in one run, with ${Flag.ifExists} merge`);
     return texts.length === 0 ? plan : { ...plan, copies: this.#copies, warnings: [...plan.warnings, ...texts] };
   }
 

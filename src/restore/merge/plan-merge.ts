@@ -2,6 +2,7 @@ import { bucketKind } from "../../archive/read/bucket-content.ts";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { type ConsumerFacts, consumerFacts } from "../../formats/directory/archive-facts.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { asideStage, withoutAside } from "../../jetstream/aside.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
@@ -90,7 +91,7 @@ async function planOnce(
   const halfMade = info && restoreLeftover(info.config);
   if (halfMade && !isClosed && !unfinished) {
     throw new RelightError("RESTORE_REFUSED", leftoverText(halfMade), {
-      hint: "Pass --if-exists replace, once no restore runs.",
+      hint: `Pass ${Flag.ifExists} replace, once no restore runs.`,
     });
   }
   const live = info && !halfMade ? await liveHistory(session, info, signal) : undefined;

@@ -1,4 +1,5 @@
 import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { setAside, withoutAside } from "../../jetstream/aside.ts";
@@ -26,6 +27,6 @@ export function withSuccessorHint(refusal: Refusal, stream: string, last: Backup
   const how =
     last instanceof RepositorySource
       ? shellCommand`relight restore ${last.state.until?.toISOString() ?? last.state.entry.takenAt} ${stream} --as ${as}`
-      : `pass ${shellCommand`--as ${as}`} in place of --if-exists merge`;
+      : `pass ${shellCommand`--as ${as}`} in place of ${Flag.ifExists} merge`;
   return { ...refusal, hint: `Restore its messages beside that stream, without subjects: ${how}` };
 }

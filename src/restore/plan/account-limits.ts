@@ -1,4 +1,5 @@
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { AccountInfo, AccountLimits, StreamConfig } from "../../jetstream/api-types.ts";
 import { formatBytes } from "../../text/text.ts";
 import type { Refusal } from "./restore-plan.ts";
@@ -107,7 +108,7 @@ export function limitRefusals(
       {
         code: "account-tier",
         text: `the account has no JetStream limits for ${replicas} replicas`,
-        hint: `Pass --replicas with one of: ${Object.keys(account.tiers ?? {}).join(", ")}.`,
+        hint: `Pass ${Flag.replicas} with one of: ${Object.keys(account.tiers ?? {}).join(", ")}.`,
       },
     ];
   }
@@ -136,7 +137,7 @@ export function limitRefusals(
       refusals.push({
         code: "account-reservation",
         text: `max_bytes reserves ${mebibytes(reserve)}; ${mebibytes(reserved)} of the account's ${mebibytes(limit)} are reserved already`,
-        hint: "Pass --config with a smaller max_bytes, or raise the account's limit.",
+        hint: `Pass ${Flag.streamConfig} with a smaller max_bytes, or raise the account's limit.`,
       });
     } else if (unpacked > 0 && reserved + reserve + unpacked * factor > limit) {
       refusals.push({
@@ -167,14 +168,14 @@ export function limitRefusals(
     refusals.push({
       code: "account-consumers",
       text: `max_consumers is ${config.max_consumers}, and the account allows a stream ${maxConsumers} at most`,
-      hint: "Pass --config with a smaller max_consumers, or raise the account's limit.",
+      hint: `Pass ${Flag.streamConfig} with a smaller max_consumers, or raise the account's limit.`,
     });
   }
   if (usage.limits.max_bytes_required && (config.max_bytes ?? -1) <= 0) {
     refusals.push({
       code: "account-max-bytes",
       text: "the account requires max_bytes on every stream, and this one has none",
-      hint: "Pass --config with max_bytes.",
+      hint: `Pass ${Flag.streamConfig} with max_bytes.`,
     });
   }
   const perStream = Number(usage.limits[memory ? "memory_max_stream_bytes" : "storage_max_stream_bytes"] ?? -1);
@@ -182,7 +183,7 @@ export function limitRefusals(
     refusals.push({
       code: "account-max-bytes",
       text: `max_bytes is ${config.max_bytes}, and the account allows a stream ${perStream} at most`,
-      hint: "Pass --config with a smaller max_bytes, or raise the account's limit.",
+      hint: `Pass ${Flag.streamConfig} with a smaller max_bytes, or raise the account's limit.`,
     });
   }
   return refusals;

@@ -1,5 +1,6 @@
 import { configWords } from "../../formats/directory/config-values.ts";
 import { SubjectPattern, subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { appliesTo, type ConfigFault, type ConfigRule, type FindConfig } from "./config-rule.ts";
@@ -26,7 +27,7 @@ const rules: readonly ConfigRule[] = [
   {
     broken: ({ max_age }) => between(max_age, 0, hundredMs),
     text: "max_age is less than 100 ms",
-    hint: "Set a longer max_age, or pass --lift-max-age.",
+    hint: `Set a longer max_age, or pass ${Flag.liftMaxAge}.`,
   },
   {
     broken: ({ duplicate_window }) => between(duplicate_window, 0, hundredMs),
@@ -64,7 +65,7 @@ const rules: readonly ConfigRule[] = [
   {
     broken: ({ num_replicas }) => number(num_replicas) > 5,
     text: "it asks for more than 5 replicas",
-    hint: "Pass --replicas with 5 at most.",
+    hint: `Pass ${Flag.replicas} with 5 at most.`,
   },
   {
     broken: ({ subjects }) => (subjects ?? []).some((subject) => !SubjectPattern.isValid(subject)),
@@ -87,7 +88,7 @@ const rules: readonly ConfigRule[] = [
     since: [10, 26],
     broken: ({ subjects, num_replicas }) => (subjects ?? []).includes(">") && number(num_replicas) > 1,
     text: 'a stream with the subject ">" can only have one replica',
-    hint: "Pass --replicas 1, or set narrower subjects.",
+    hint: `Pass ${Flag.replicas} 1, or set narrower subjects.`,
   },
   {
     since: [10, 26],
@@ -179,7 +180,7 @@ const rules: readonly ConfigRule[] = [
     broken: ({ persist_mode, storage, num_replicas, allow_atomic }) =>
       persist_mode === "async" && (storage === "memory" || number(num_replicas) > 1 || set(allow_atomic)),
     text: "persist_mode async needs one replica, file storage and no atomic batches",
-    hint: "Pass --replicas 1 or --storage file, or leave out persist_mode or allow_atomic.",
+    hint: `Pass ${Flag.replicas} 1 or ${Flag.storage} file, or leave out persist_mode or allow_atomic.`,
   },
   {
     broken: ({ max_age, duplicate_window }) => number(max_age) < 0 || number(duplicate_window) < 0,

@@ -1,4 +1,5 @@
 import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { filterStreamConfig } from "../../jetstream/config-fields.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
@@ -23,7 +24,7 @@ export function configRefusals(config: StreamConfig, target: RestoreTarget, hint
     refuse(
       "replicas",
       `the configuration asks for ${config.num_replicas} replicas, and this server is not in a cluster`,
-      "Pass --replicas 1.",
+      `Pass ${Flag.replicas} 1.`,
     );
   }
   for (const { text, hint } of configFaults(config, target.version, (name) => futureConfig(target, name))) {
@@ -55,7 +56,7 @@ export function sourceRefusals(given: StreamConfig, version: ServerVersion): Ref
     {
       code: "source-fields",
       text: `nats-server ${version.text} does not know ${lost.join(", ")}: the stream would copy the wrong messages`,
-      hint: "Pass --config with a mirror or sources that this server understands, or without them.",
+      hint: `Pass ${Flag.streamConfig} with a mirror or sources that this server understands, or without them.`,
     },
   ];
 }

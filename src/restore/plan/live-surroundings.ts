@@ -1,5 +1,6 @@
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { BackupDescription } from "../../source/backup-source.ts";
 import { type LiveContent, sequencesOf } from "./live-content.ts";
@@ -57,7 +58,7 @@ export function withSurroundings(
       ...(live.workers ?? []),
       ...(isReadAhead ? [restart] : []),
       ...copies.map((copy) => copyText(copy, stream, last)),
-      ...(isMirrorAhead ? ["--if-exists merge takes the messages after the backup from a mirror"] : []),
+      ...(isMirrorAhead ? [`${Flag.ifExists} merge takes the messages after the backup from a mirror`] : []),
     ],
     ...(copies.length > 0 && { copies }),
     ...(leaving && { leaving }),

@@ -1,4 +1,5 @@
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { isAtLeast } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
@@ -76,7 +77,7 @@ export function messageRefusals(facts: ArchiveFacts, config: StreamConfig, targe
     refuse(
       "account-max-bytes",
       `${server} can only fill a stream in memory while it has no limits, and the account requires max_bytes`,
-      "Pass --storage file, or restore to nats-server 2.15 or newer.",
+      `Pass ${Flag.storage} file, or restore to nats-server 2.15 or newer.`,
     );
   }
   const gaps = gapsOf(facts);

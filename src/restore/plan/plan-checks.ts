@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Refusal } from "./restore-plan.ts";
 
@@ -26,8 +27,8 @@ export function checkAges(
 ): Findings {
   if (expired === 0 || (config.max_age ?? 0) === 0) return { warnings: [], refusals: [] };
   const text = `max_age would remove ${expired} of ${messages} messages ${when}`;
-  if (expired < messages || mayBeEmpty) return { warnings: [`${text}; --lift-max-age keeps them`], refusals: [] };
-  const hint = "Pass --lift-max-age to keep them, and set max_age again when you have what you need.";
+  if (expired < messages || mayBeEmpty) return { warnings: [`${text}; ${Flag.liftMaxAge} keeps them`], refusals: [] };
+  const hint = `Pass ${Flag.liftMaxAge} to keep them, and set max_age again when you have what you need.`;
   return { warnings: [], refusals: [{ code: "max-age", text: `${text}: the stream would be empty`, hint }] };
 }
 

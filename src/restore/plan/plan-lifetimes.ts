@@ -1,5 +1,6 @@
 import type { ArchiveFacts, ConsumerFacts } from "../../formats/directory/archive-facts.ts";
 import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
 import { spanText } from "../../time/duration.ts";
@@ -48,7 +49,7 @@ export function planLifetimes(
     } else if (limit !== undefined && !inUse.includes(name)) {
       warnings.push(
         `the server deletes consumer "${name}" and its position unless its program uses it within ${spanText(limit / 1e6)} of the restore ` +
-          "(inactive_threshold); --lift-inactive-threshold keeps it",
+          `(inactive_threshold); ${Flag.liftInactiveThreshold} keeps it`,
       );
     }
     const until = Date.parse(String(config.pause_until ?? ""));

@@ -6,6 +6,7 @@ import { renameConsumerFilters } from "../../formats/edit/edit-consumers.ts";
 import type { EditedStream } from "../../formats/edit/stream-editor.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { SubjectMap } from "../../formats/subjects/subject-map.ts";
+import { Flag } from "../../hints/flag.ts";
 import { withCure } from "../../hints/released-field.ts";
 import { withFields } from "../../jetstream/adapt-consumer.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
@@ -182,7 +183,7 @@ function plannedEdit(
   const name = restoreName(original, target, options);
   const renamesBucket = bucketRules(original, name).length > 0;
   if (options.config && renamesBucket) {
-    throw new RelightError("USAGE", "--config cannot be combined with a new name for a bucket");
+    throw new RelightError("USAGE", `${Flag.streamConfig} cannot be combined with a new name for a bucket`);
   }
   const intoMemory =
     facts.format === "v1" && (options.storage ?? options.config?.storage ?? config.storage) === "memory";

@@ -9,6 +9,7 @@ import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { V2Evidence } from "../../formats/archive/v2-evidence.ts";
 import { consumerFacts, factsOfSequences, isoTime } from "../../formats/directory/archive-facts.ts";
 import { type EditedStream, stateOf } from "../../formats/edit/stream-editor.ts";
+import { Flag } from "../../hints/flag.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { drain, type ReadEditedOptions, readEdited } from "../../source/read-edited.ts";
 import type { Context } from "../../system/context.ts";
@@ -139,7 +140,7 @@ function unpublishable({ kernels, rows, count }: EntryBatch, maxPayload: number)
       return {
         code: "max-payload",
         text: `message ${sequence[row]} has to be published again, but it has ${bytes} bytes, and max_payload is ${maxPayload}`,
-        hint: "Pass --storage file, or raise the server's max_payload.",
+        hint: `Pass ${Flag.storage} file, or raise the server's max_payload.`,
       };
     }
     // The client sends subjects as text, so the message would get another subject.
@@ -148,7 +149,7 @@ function unpublishable({ kernels, rows, count }: EntryBatch, maxPayload: number)
     return {
       code: "binary-subject",
       text: `the subject of message ${sequence[row]} is not valid UTF-8, so it cannot be published`,
-      hint: "Restore the stream to file storage (--storage file), which accepts such subjects, or leave these messages out with --subject.",
+      hint: `Restore the stream to file storage (${Flag.storage} file), which accepts such subjects, or leave these messages out with ${Flag.subject}.`,
     };
   }
   return undefined;

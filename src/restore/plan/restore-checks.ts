@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { leftoversOf, leftoverText, type RestoreLeftover, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
@@ -43,7 +44,7 @@ const checkName: RefusalCheck = ({ config, outcome, halfMade, options, existing 
   const { name } = config;
   if (outcome === "skip" && halfMade) {
     return [
-      { code: "half-made", text: leftoverText(halfMade), hint: "Pass --if-exists replace, once no restore runs." },
+      { code: "half-made", text: leftoverText(halfMade), hint: `Pass ${Flag.ifExists} replace, once no restore runs.` },
     ];
   }
   if (outcome === "replace" && options.ifExists === "replace" && existing === undefined) {
@@ -57,14 +58,14 @@ const checkName: RefusalCheck = ({ config, outcome, halfMade, options, existing 
         {
           code: "exists",
           text: `${text}, half-made by a restore that was killed or still runs`,
-          hint: "If no restore runs, pass --if-exists replace, which restores it again after a safety backup of what is there.",
+          hint: `If no restore runs, pass ${Flag.ifExists} replace, which restores it again after a safety backup of what is there.`,
         },
       ]
     : [
         {
           code: "exists",
           text,
-          hint: "Pass --if-exists merge to add what it has lost, --if-exists skip to leave it, --if-exists replace to replace it after a safety backup, or --if-exists side-by-side to restore under another name.",
+          hint: `Pass ${Flag.ifExists} merge to add what it has lost, ${Flag.ifExists} skip to leave it, ${Flag.ifExists} replace to replace it after a safety backup, or ${Flag.ifExists} side-by-side to restore under another name.`,
         },
       ];
 };
@@ -78,7 +79,7 @@ const checkMemory: RefusalCheck = (one) => {
     {
       code: "memory-storage",
       text: "this archive cannot be restored to memory storage: the server would create an empty stream and report success",
-      hint: "Restore to file storage: pass --storage file.",
+      hint: `Restore to file storage: pass ${Flag.storage} file.`,
     },
   ];
 };
@@ -90,9 +91,8 @@ const checkSequences: RefusalCheck = (one) => {
 
 const checkConfig: RefusalCheck = ({ config, target }) =>
   configRefusals(config, target, {
-    config: "Pass --config with a corrected one.",
-    subjects:
-      "Change one of them, pass --config with other subjects, or restore under another name: --if-exists side-by-side, or --as NAME.",
+    config: `Pass ${Flag.streamConfig} with a corrected one.`,
+    subjects: `Change one of them, pass ${Flag.streamConfig} with other subjects, or restore under another name: ${Flag.ifExists} side-by-side, or ${Flag.as} NAME.`,
   });
 
 const checkUnanswered: WarningCheck = ({ target }) =>
@@ -132,7 +132,7 @@ const checkDuplicates: WarningCheck = ({ source, config, route, rules, now }) =>
   return [
     `messages from before the backup are stored twice if they are published again before ${new Date(until).toISOString()}: ` +
       "the restored stream does not know their Nats-Msg-Id (duplicate_window)" +
-      (inMemory ? "; with --storage file it does" : ""),
+      (inMemory ? `; with ${Flag.storage} file it does` : ""),
   ];
 };
 
@@ -147,15 +147,15 @@ const checkSources: WarningCheck = ({ config, target, route, rules, options }) =
     return [
       config.storage === "memory"
         ? "a stream in memory is restored without its position in its sources: it copies everything again from sources with a new " +
-          "creation time, which most restored streams have; pass --storage file, or --config without sources"
+          `creation time, which most restored streams have; pass ${Flag.storage} file, or ${Flag.streamConfig} without sources`
         : "a stream with gaps this large is restored without its position in its sources: it copies everything again from " +
-          "sources with a new creation time; pass --config without sources",
+          `sources with a new creation time; pass ${Flag.streamConfig} without sources`,
     ];
   }
   if (!target.clustered) return [];
   return [
     "in a cluster a restored stream gets a new creation time, and this server version copies everything again from sources with " +
-      "a new one: restore the stream and its sources in one run, or pass --config without sources" +
+      `a new one: restore the stream and its sources in one run, or pass ${Flag.streamConfig} without sources` +
       (Number(config.num_replicas ?? 1) > 1 ? `; ${keepLeader}` : ""),
   ];
 };
@@ -176,7 +176,7 @@ const checkLeftovers: WarningCheck = ({ source, target, options, config }) => {
   const incomplete =
     backedUp &&
     `this backup is incomplete, because it was taken after a restore of "${backedUp.of}" was killed: restore an older one, or ` +
-      "pass --config with the stream's own configuration";
+      `pass ${Flag.streamConfig} with the stream's own configuration`;
   const origins = leftoversOf(target.streams, config.name).filter(({ kind }) => kind === "origin");
   return [...(incomplete ? [incomplete] : []), ...origins.map(leftoverText)];
 };
@@ -238,5 +238,5 @@ export function wayBackRefusals(back: RestorePlan, target: RestoreTarget): reado
 export const noWayBack = (reason: string, hint?: string): Refusal => ({
   code: "no-way-back",
   text: `the existing stream could not be put back if the restore failed: ${reason}`,
-  hint: `${hint ? `${hint} Or restore` : "Restore"} under another name with --as, or back the stream up and delete it yourself.`,
+  hint: `${hint ? `${hint} Or restore` : "Restore"} under another name with ${Flag.as}, or back the stream up and delete it yourself.`,
 });

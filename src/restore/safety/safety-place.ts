@@ -5,6 +5,7 @@ import type { StoredStream } from "../../archive/read-backup.ts";
 import { isSafetyName, safetyName } from "../../archive/safety-name.ts";
 import { RelightError } from "../../errors.ts";
 import { backupJsonName } from "../../formats/directory/backup-json.ts";
+import { Flag } from "../../hints/flag.ts";
 import { type Context, currentDate } from "../../system/context.ts";
 import { fileSystemError } from "../../system/files/file-system-error.ts";
 import { isDirectory, makeDirectory } from "../../system/files/make-directory.ts";
@@ -112,7 +113,7 @@ async function isOneDisk(path: string, parent: string): Promise<boolean> {
 function noPlace(path: string): RelightError {
   return new RelightError("FILE_SYSTEM", `cannot write a safety backup next to ${path}; nothing was touched`, {
     context: { path },
-    hint: "Choose another directory with --safety-dir DIR.",
+    hint: `Choose another directory with ${Flag.safetyDir} DIR.`,
   });
 }
 

@@ -1,4 +1,5 @@
 import { isRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
@@ -107,7 +108,7 @@ export function withMixedVersionsHint(error: unknown, { plan }: PreparedRestore,
   // The answer of a server before 2.15 to a v2 archive.
   const older = /invalid tar header/.test(error.message);
   const hint = older
-    ? `The stream was placed on a server older than ${api.serverVersion.text}: run the command again with --server and one of the older servers.`
-    : "If the servers of the cluster have different versions, run the command again with --server and one of the oldest.";
+    ? `The stream was placed on a server older than ${api.serverVersion.text}: run the command again with ${Flag.server} and one of the older servers.`
+    : `If the servers of the cluster have different versions, run the command again with ${Flag.server} and one of the oldest.`;
   return new RelightError(error.code, error.message, { cause: error, context: error.context, hint });
 }

@@ -1,4 +1,5 @@
 import { ExitCode, isRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
@@ -215,5 +216,5 @@ const isUnwritable = (error: RelightError): boolean =>
 const readOnly = ({ store }: Repository, cause?: RelightError): RelightError =>
   new RelightError("USAGE", `shards keep their plan in ${store.address}, which cannot be written`, {
     cause,
-    hint: "Allow writing to its folder restores/, or restore without --shard.",
+    hint: `Allow writing to its folder restores/, or restore without ${Flag.shard}.`,
   });

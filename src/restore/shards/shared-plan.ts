@@ -1,5 +1,6 @@
 import { createHash, randomBytes } from "node:crypto";
 import { ignoring, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isOtherSite } from "../../jetstream/site-of.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -144,7 +145,7 @@ const readOfPlan = (repository: Repository, name: string): Promise<unknown> =>
     if (!isDamage(cause)) throw cause;
     throw new RelightError("REPOSITORY_DAMAGED", `the plan of this restore cannot be read: ${cause.message}`, {
       cause,
-      hint: "This does not affect the backups. Run all shards again with a new --restore-id, and with --if-exists merge.",
+      hint: `This does not affect the backups. Run all shards again with a new ${Flag.restoreId}, and with ${Flag.ifExists} merge.`,
     });
   });
 

@@ -1,4 +1,5 @@
 import { isRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { creationMark } from "../../jetstream/aside.ts";
 import { leftoversOf, leftoverText, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -26,13 +27,13 @@ export interface Decision {
 const exists: Refusal = {
   code: "exists",
   text: "a stream of this name exists, and it is not the restored backup",
-  hint: "Pass --if-exists merge to bring the backup's messages into it, or --if-exists skip to leave it.",
+  hint: `Pass ${Flag.ifExists} merge to bring the backup's messages into it, or ${Flag.ifExists} skip to leave it.`,
 };
 
 const bareName: Refusal = {
   code: "bare-name",
   text: "the cluster has its name, but no server has the stream",
-  hint: "Unless somebody is restoring it now, pass --if-exists merge.",
+  hint: `Unless somebody is restoring it now, pass ${Flag.ifExists} merge.`,
 };
 
 const silent = (): RelightError =>

@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
@@ -42,8 +43,8 @@ export function findLeftOut(run: SiteRun, planned: Planned): Finding[] {
   const named = lost.size > mostNamed ? ["*/*"] : [...lost].map((key) => names.inText(key)).sort();
   // A pattern may undo other losses too, so a person has to see its plan.
   const typed = [
-    ...accountMap.flatMap((pair) => ["--map-account", pair.join("=")]),
-    ...(lost.size > mostNamed ? [] : ["--yes"]),
+    ...accountMap.flatMap((pair) => [Flag.mapAccount, pair.join("=")]),
+    ...(lost.size > mostNamed ? [] : [Flag.yes]),
   ];
   const merge = shellCommand`relight restore latest ${named} --all-accounts --if-exists merge ${{ typed }}`;
   const deleted = gone.map(keyOf).filter((key) => !lost.has(key));

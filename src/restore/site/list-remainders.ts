@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { SiteComparison } from "./compare-site.ts";
@@ -39,7 +40,7 @@ export function listRemainders({ plan, streams, leftOut }: PlannedSite, end: Sit
       {
         code: "not-restored",
         text: "another stream has its name, and was left as it is",
-        hint: "Pass --if-exists merge to bring the backup's messages into it.",
+        hint: `Pass ${Flag.ifExists} merge to bring the backup's messages into it.`,
       },
     ),
     ...(comparison?.waiting ?? []).map(

@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { isAccountKey } from "../../jetstream/accounts/account-key.ts";
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { accountIdentity, type SiteAccount, splitIdentity } from "../../jetstream/accounts/site.ts";
@@ -33,7 +34,7 @@ export class AccountMap {
       const isKnown = site.accounts.some((one) => one.id === target) || (!site.listsAll && isAccountKey(to));
       if (!isKnown) throw unknown("the site", to, site.accounts);
       if ((this.#ids.get(id) ?? target) !== target)
-        throw new RelightError("USAGE", `--map-account names ${from} twice`);
+        throw new RelightError("USAGE", `${Flag.mapAccount} names ${from} twice`);
       this.#ids.set(id, target);
     }
     if (pairs.some(([from]) => from === "*")) {
@@ -48,7 +49,7 @@ export class AccountMap {
       if (ids.length === 1) continue;
       const names = shortNameList(ids.map((id) => this.#names.old.nameOf(id)));
       throw new RelightError("USAGE", `the streams of ${names} would all go into ${this.#names.site.nameOf(target)}`, {
-        hint: "Give each account its own with --map-account.",
+        hint: `Give each account its own with ${Flag.mapAccount}.`,
       });
     }
   }
@@ -68,12 +69,12 @@ export class AccountMap {
 function unknown(where: string, typed: string, accounts: Accounts): RelightError {
   const names = shortNameList(accounts.map(({ name }) => name).sort());
   const push = where === "the site" ? " Push the new account to the servers first." : "";
-  return new RelightError("USAGE", `--map-account: ${where} has no account ${typed}`, {
+  return new RelightError("USAGE", `${Flag.mapAccount}: ${where} has no account ${typed}`, {
     hint: `It has ${names}.${push}`,
   });
 }
 
 const ambiguous = (name: string): RelightError =>
-  new RelightError("USAGE", `--map-account: several accounts have the name ${name}`, {
-    hint: "Add a --map-account with the keys for each of them.",
+  new RelightError("USAGE", `${Flag.mapAccount}: several accounts have the name ${name}`, {
+    hint: `Add a ${Flag.mapAccount} with the keys for each of them.`,
   });

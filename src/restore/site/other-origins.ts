@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import type { PlannedWithDemand } from "./plan-streams.ts";
 import type { SiteStream } from "./site-streams.ts";
@@ -9,7 +10,7 @@ import type { SiteStream } from "./site-streams.ts";
 export const afterOrigin = (origin: SiteStream): Refusal => ({
   code: "origin-exists",
   text: `it would miss messages of its origin ${origin.name}, which is not the restored backup`,
-  hint: "Pass --if-exists merge to bring back both.",
+  hint: `Pass ${Flag.ifExists} merge to bring back both.`,
 });
 
 /** Refuses the copies of origins that are refused because they exist, and warns if those are skipped. Pure. */

@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { claimsOf, isOlderJwt, isSignedByOperator } from "../../jetstream/accounts/account-jwt.ts";
 import type { SiteSurvey } from "../../jetstream/accounts/site.ts";
 import { originsFirst } from "../../jetstream/origins-first.ts";
@@ -36,7 +37,7 @@ export function planAccounts(one: AccountsCase): PlannedAccount[] {
     const { id } = account;
     const [target, { name }] = [map.targetOf(id), map.placeOf(id)];
     const hasNamesake = target === id && (byName.get(account.name) ?? []).some((other) => !old.has(other.id));
-    const mapping = hasNamesake ? "--map-account '*=*'" : "--map-account OLD=NEW";
+    const mapping = hasNamesake ? `${Flag.mapAccount} '*=*'` : `${Flag.mapAccount} OLD=NEW`;
     const decided = decide(one, { ...account, name, target, isListed: listed.has(target), mapping });
     const twice = `the site has another account of this name; for the streams to go into that one, pass ${mapping}`;
     return { id, target, name, ...decided, warnings: hasNamesake && decided.action === "push" ? [twice] : [] };
@@ -86,7 +87,7 @@ function decide(
     return refuse(
       "other-operator",
       "its JWT is signed by a key that the servers' operator does not have",
-      `Start the servers with the old operator's JWT. Or create the accounts again under their old names, push them, and pass --map-account '*=*'.`,
+      `Start the servers with the old operator's JWT. Or create the accounts again under their old names, push them, and pass ${Flag.mapAccount} '*=*'.`,
     );
   }
   if (!site.listsAll) return { action: "keep" };

@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { answerIn, gather, type SystemLink } from "../../jetstream/accounts/system-requests.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { countText, formatBytes, nameList } from "../../text/text.ts";
@@ -130,12 +131,12 @@ function place(demand: Demand, hosts: readonly Host[]): Refusal | undefined {
     return {
       code: "site-cluster",
       text: `no server is in the cluster ${cluster}`,
-      hint: "Give the cluster that name, or pass --cluster.",
+      hint: `Give the cluster that name, or pass ${Flag.cluster}.`,
     };
   }
   if (!choose(inCluster)) {
     const text = `${countText(replicas, "replica")} need as many servers in one cluster${hosts[0]?.uniqueTag ? ", each with its own unique_tag" : ""}`;
-    return { code: "site-servers", text, hint: "Start more servers, or pass --replicas with a smaller number." };
+    return { code: "site-servers", text, hint: `Start more servers, or pass ${Flag.replicas} with a smaller number.` };
   }
   const tagged = inCluster.filter((host) => tags.every((tag) => hasTag(host, tag)));
   if (!choose(tagged)) {
@@ -143,7 +144,7 @@ function place(demand: Demand, hosts: readonly Host[]): Refusal | undefined {
     return {
       code: "site-tags",
       text,
-      hint: "Add the tags to server_tags, or pass --tag with one that the servers have.",
+      hint: `Add the tags to server_tags, or pass ${Flag.tag} with one that the servers have.`,
     };
   }
   const holds = ({ [kind]: { most, used, reserved } }: Host): boolean =>

@@ -1,5 +1,6 @@
 import { nuid } from "@nats-io/nats-core";
 import { isRelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { requestError } from "../../jetstream/api-error.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
@@ -98,13 +99,13 @@ async function askServer(
       return {
         code: "server-limits",
         text: `the server or the account has no room for ${formatBytes(needed)}, which max_bytes and the archive take together`,
-        hint: "Raise the limit, or pass --config with a smaller max_bytes.",
+        hint: `Raise the limit, or pass ${Flag.streamConfig} with a smaller max_bytes.`,
       };
     }
     // The origins of a copy may be replaced too before it is restored.
     if (errCode === ApiErrorCode.invalidStreamConfig && originNames(config).length === 0) {
       const text = `the server refuses the configuration: ${error.message}`;
-      return { code: "config", text, hint: "Pass --config with a corrected one." };
+      return { code: "config", text, hint: `Pass ${Flag.streamConfig} with a corrected one.` };
     }
   }
   return undefined;

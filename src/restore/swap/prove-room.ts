@@ -2,6 +2,7 @@ import { nuid } from "@nats-io/nats-core";
 import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
 import { S2Encoder } from "../../formats/s2/s2-encoder.ts";
 import { tarEnd, tarFileHeader } from "../../formats/tar/tar-writer.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hasErrCode, requestError } from "../../jetstream/api-error.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
@@ -100,8 +101,7 @@ export async function proveRoom(
 /** A temporary stream could land on a server that is away. */
 const isWell = (live: StreamInfo): boolean => replicaLag(live, []).text === undefined;
 
-const makeRoom =
-  "Make room on the server, or raise its limit. A restore with --subject or --from-seq brings back only a part.";
+const makeRoom = `Make room on the server, or raise its limit. A restore with ${Flag.subject} or ${Flag.lastSeq} brings back only a part.`;
 
 /** Asks to restore the live stream with so large a reservation that it stands for all that the account stores. */
 async function mayReserve(api: JetStreamApi, live: StreamConfig, bytes: number): Promise<boolean> {

@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { entryWord, isWrite, type KeysOutcome, type KeysPlan, type PlannedKey } from "../../restore/plan/keys-plan.ts";
 import { countText, formatBytes, groupDigits, nameList, shortNameList, timeText } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
@@ -74,7 +75,7 @@ function keyLines<Key extends { readonly key: string }>(keys: readonly Key[], de
   const more = keys.length - shown.length;
   return [
     ...shown.map(([name, text]) => (text ? `  ${name.padEnd(width)}  ${text}` : `  ${name}`)),
-    ...(more > 0 ? [`  and ${groupDigits(more)} more, which --json lists`] : []),
+    ...(more > 0 ? [`  and ${groupDigits(more)} more, which ${Flag.json} lists`] : []),
   ];
 }
 

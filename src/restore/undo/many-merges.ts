@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { countText, shortNameList } from "../../text/text.ts";
 import { spanText } from "../../time/duration.ts";
 import type { MergePlan, RestorePlan } from "../plan/restore-plan.ts";
@@ -73,5 +74,5 @@ export function foldedRemarks(
     return `${first?.stream}: ${first?.text}${others}`;
   });
   const more = groups.length - lines.length;
-  return more > 0 ? [...lines, `${countText(more, "further kind")} of remark, which --json lists`] : lines;
+  return more > 0 ? [...lines, `${countText(more, "further kind")} of remark, which ${Flag.json} lists`] : lines;
 }

@@ -1,4 +1,5 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
+import { Flag } from "../../hints/flag.ts";
 import { countText, groupDigits, timeText } from "../../text/text.ts";
 import { formatSeconds, spanText } from "../../time/duration.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
@@ -72,7 +73,7 @@ const appendLines = [
   "Nothing is deleted, and nobody is blocked.",
 ];
 
-const offer = "With --append, they are published at the end, and nothing is deleted.";
+const offer = `With ${Flag.append}, they are published at the end, and nothing is deleted.`;
 
 const swapLines = ({ refusedSeconds, waiting }: MergePlan): string[] => [
   "The stream and its consumers are deleted and built again.",
@@ -147,7 +148,7 @@ const leftOutTexts: Readonly<Record<MergePlan["leftOut"][number]["why"], (span: 
   appended: (span) =>
     `Back already: ${countText(span.messages, "message")} (old ${sequencesText(span)}), at the end of the stream.`,
   gone: (span) =>
-    `Left out: ${countText(span.messages, "message")} (old ${sequencesText(span)}) that an earlier undo appended, and that the stream no longer has. If no worker took them, an undo with --to brings them back.`,
+    `Left out: ${countText(span.messages, "message")} (old ${sequencesText(span)}) that an earlier undo appended, and that the stream no longer has. If no worker took them, an undo with ${Flag.at} brings them back.`,
   fired: (span) =>
     `Left out: ${countText(span.messages, "one-time schedule")} (${sequencesText(span)}) that may have fired.`,
 };
@@ -161,7 +162,7 @@ function leftOutLines({ removedAgain, inNoBackup, consumed, leftOut }: MergePlan
     }),
     ...(consumed > 0
       ? [
-          `Left out: ${countText(consumed, "message")} that its consumers seem to have acknowledged. If they were purged, an undo with --to brings them back.`,
+          `Left out: ${countText(consumed, "message")} that its consumers seem to have acknowledged. If they were purged, an undo with ${Flag.at} brings them back.`,
         ]
       : []),
     ...(inNoBackup
@@ -178,7 +179,7 @@ function consumerLines({ consumers }: MergePlan): string[] {
     const again = twice > 0 ? `It may get up to ${countText(twice, "message")} twice.` : "It gets none twice.";
     return `${who} gets ${gets === 0 ? "none" : groupDigits(gets)} of the old messages. ${again}`;
   });
-  return [...lines, ...(more > 0 ? [`${countText(more, "more consumer")}: see --json.`] : [])];
+  return [...lines, ...(more > 0 ? [`${countText(more, "more consumer")}: see ${Flag.json}.`] : [])];
 }
 
 const block = (head: string, lines: readonly string[]): string =>

@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { comparedStream, describeFields, differingFields } from "../../jetstream/compared-config.ts";
@@ -108,11 +109,11 @@ function streamRefusals(
     refusals.push({
       code: "move-and-scale",
       text: "a server cannot change placement and num_replicas in one update",
-      hint: `Run the command with --replicas ${info.config.num_replicas ?? 1} first, and again without it after the stream has moved.`,
+      hint: `Run the command with ${Flag.replicas} ${info.config.num_replicas ?? 1} first, and again without it after the stream has moved.`,
     });
   }
   // Only a restore has the option --config.
-  return refusals.map((one) => (one.hint.includes("--config") ? { ...one, hint: edit } : one));
+  return refusals.map((one) => (one.hint.includes(Flag.streamConfig) ? { ...one, hint: edit } : one));
 }
 
 const differs = (field: string, before: StreamConfig, after: StreamConfig): boolean =>
@@ -123,9 +124,9 @@ function fixedFieldsRefusal(stream: string, fixed: readonly string[]): Refusal {
     code: "fixed",
     text: `these settings of an existing stream cannot be changed: ${fixed.join("; ")}`,
     hint:
-      "Restore the stream with --if-exists replace, which replaces it with the backup after a safety backup. To keep its " +
+      `Restore the stream with ${Flag.ifExists} replace, which replaces it with the backup after a safety backup. To keep its ` +
       `current messages, back them up and restore them with these settings: ${shellCommand`relight stream backup ${stream} ./now`}, then ` +
-      `relight stream restore ./now --config <backup.json or stream_${stream}.json of this backup> --if-exists replace.`,
+      `relight stream restore ./now --config <backup.json or stream_${stream}.json of this backup> ${Flag.ifExists} replace.`,
   };
 }
 

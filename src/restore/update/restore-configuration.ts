@@ -1,5 +1,6 @@
 import type { StoredConfiguration } from "../../archive/read-configuration.ts";
 import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { withCure } from "../../hints/released-field.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
@@ -97,14 +98,14 @@ async function restoreOne(
   if (existing && ifExists === "fail") {
     throw new RelightError("STREAM_EXISTS", `Stream "${stream}" already exists`, {
       context: { stream },
-      hint: "Pass --update-streams to edit its configuration in place so that it matches the backup.",
+      hint: `Pass ${Flag.updateStreams} to edit its configuration in place so that it matches the backup.`,
     });
   }
   if (stored.data) return restoreData(session, stored, options);
   if (existing) {
     throw new RelightError("RESTORE_REFUSED", `"${stream}" exists, and the backup has no messages for it`, {
       context: { stream },
-      hint: "Pass --update-streams to apply the settings of the backup and keep its messages.",
+      hint: `Pass ${Flag.updateStreams} to apply the settings of the backup and keep its messages.`,
     });
   }
   const { config, changes } = plannedConfig(stored, options);

@@ -2,6 +2,7 @@ import { proveArchive } from "../../archive/prove-archive.ts";
 import type { StoredStream } from "../../archive/read-backup.ts";
 import type { StoredConfiguration } from "../../archive/read-configuration.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { withCure } from "../../hints/released-field.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -160,7 +161,7 @@ function notAgreed({ stream, losses }: UpdatePlan): RelightError {
     `"${stream}" is not updated, because the update would lose data: ${losses.map(({ text }) => text).join("; ")}`,
     {
       context: { stream, losses },
-      hint: "Show the whole plan with --dry-run. To accept it, pass --yes.",
+      hint: `Show the whole plan with ${Flag.dryRun}. To accept it, pass ${Flag.yes}.`,
     },
   );
 }

@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { around, firstFrom, firstSince, type History, type Stamp } from "./history.ts";
 import { Shifts } from "./shifts.ts";
 
@@ -149,7 +150,7 @@ async function firstMisfit(
 const outOfOrder = (stream: string): RelightError =>
   new RelightError("RESTORE_REFUSED", `"${stream}" has some messages of this backup, but not in their order`, {
     context: { stream },
-    hint: "A merge could double them. Restore the backup beside the stream: --if-exists side-by-side",
+    hint: `A merge could double them. Restore the backup beside the stream: ${Flag.ifExists} side-by-side`,
   });
 
 const unrecognisable = (stream: string): RelightError =>
@@ -158,7 +159,7 @@ const unrecognisable = (stream: string): RelightError =>
     `a restore gave the messages of "${stream}" new times, so it may have those of this backup`,
     {
       context: { stream },
-      hint: "A merge could double them. Restore the backup beside the stream: --if-exists side-by-side",
+      hint: `A merge could double them. Restore the backup beside the stream: ${Flag.ifExists} side-by-side`,
     },
   );
 

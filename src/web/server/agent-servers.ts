@@ -4,13 +4,14 @@ import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import type { RepositoryView } from "../../agent/repository-view.ts";
 import { openCluster } from "../../cluster/apply/open-cluster.ts";
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { openNamedAccount } from "../../jetstream/accounts/connect-accounts.ts";
 import type { Servers } from "./changes/servers.ts";
 
 /** The servers of an agent's configuration. */
 export function agentServers(settings: AgentSettings, view: RepositoryView, tool: string): Servers {
   const { site } = settings;
-  const clusterWords = [...siteWords(settings), ...(site?.allAccounts ? ["--all-accounts"] : [])];
+  const clusterWords = [...siteWords(settings), ...(site?.allAccounts ? [Flag.allAccounts] : [])];
   return {
     tool,
     repositoryOptions: view.whereabouts(null).repository,

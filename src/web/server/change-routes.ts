@@ -1,5 +1,6 @@
 import { RelightError } from "../../errors.ts";
 import { isStreamName } from "../../formats/directory/backup-json.ts";
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { requireMoment } from "../../time/moment.ts";
@@ -33,7 +34,7 @@ function planUndo({ body, services, signal }: Ask): Promise<RestorePlanDocument>
   // The engine takes patterns, in which these would stand for other names too.
   if (key?.includes("*") || (key?.includes(">") && String(stream).startsWith("KV_"))) {
     throw new RelightError("USAGE", `"${key}" has a wildcard, so it cannot be named alone`, {
-      hint: "Use relight undo with --key, and read its plan.",
+      hint: `Use relight undo with ${Flag.key}, and read its plan.`,
     });
   }
   return services.restore.plan(

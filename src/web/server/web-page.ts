@@ -3,6 +3,7 @@ import type { PageAgent } from "../../agent/agent-host.ts";
 import { type ListenAddress, listen, parseListenAddress } from "../../agent/listen.ts";
 import type { RepositoryView } from "../../agent/repository-view.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Clock } from "../../system/clock.ts";
 import { type AccessSettings, localAccess, refuseOpenDoor } from "./access/access-settings.ts";
@@ -124,7 +125,7 @@ export async function servePage(
   refuseOpenDoor(host, access);
   const { tls } = access;
   const answer: RequestListener = (request, response) => void page.handle(request, response);
-  const server = await listen(answer, { host, port, tls, hint: "Choose another port with --listen." });
+  const server = await listen(answer, { host, port, tls, hint: `Choose another port with ${Flag.listen}.` });
   return {
     address: addressOf({ host, port: server.port }, access),
     [Symbol.asyncDispose]: () => server[Symbol.asyncDispose](),

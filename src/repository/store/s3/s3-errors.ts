@@ -1,4 +1,5 @@
 import type { S3ServiceException } from "@aws-sdk/client-s3";
+import { Flag } from "../../../hints/flag.ts";
 import { ProxyFailure } from "../../../system/proxies.ts";
 import { redactUrl } from "../../../text/redact-url.ts";
 import { type Reason, RemoteFailure } from "../remote/remote-service.ts";
@@ -109,8 +110,7 @@ export function s3Failure(cause: unknown, server = "Amazon S3"): RemoteFailure {
   const checkKeys = "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE.";
 
   if (name === "NoSuchKey" || name === "NoSuchVersion") {
-    const hint =
-      "It was deleted, but the bucket keeps old versions. To read those, add --as-of with a time before that.";
+    const hint = `It was deleted, but the bucket keeps old versions. To read those, add ${Flag.asOf} with a time before that.`;
     return failure(
       "missing",
       `${name}: ${message}`,

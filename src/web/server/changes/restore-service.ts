@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { isRelightError, RelightError } from "../../../errors.ts";
+import { Flag } from "../../../hints/flag.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
 import type { Session } from "../../../jetstream/session.ts";
 import { lostStreams } from "../../../maintenance/overview/lost-streams.ts";
@@ -235,9 +236,9 @@ export class RestoreService implements AsyncDisposable {
 
   #commandOf(request: Request): string {
     const { account, stream, at, as, isUndo, key, append, incident } = request;
-    const way = append === undefined ? [] : [append ? "--append" : "--no-append"];
+    const way = append === undefined ? [] : [append ? Flag.append : Flag.noAppend];
     const typed = [...way, ...this.#servers.repositoryOptions, ...this.#servers.connectionOptions({ account })];
-    if (isUndo) return shellCommand`relight undo ${account}/${stream} --to ${at} --key ${key} ${{ typed }}`;
+    if (isUndo) return shellCommand`relight undo ${account}/${stream} --at ${at} --key ${key} ${{ typed }}`;
     if (incident)
       return shellCommand`relight restore latest ${account}/* --lost ${incident} --if-exists merge ${{ typed }}`;
     const ifExists = ifExistsOf(request);

@@ -1,3 +1,4 @@
+import { Flag } from "../../../hints/flag.ts";
 import type { ExecutedRestore } from "../../../restore/execute-restore.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../../../restore/plan/restore-plan.ts";
 import { keysPlanText, keysResultText } from "../../../restore/undo/keys-report.ts";
@@ -5,7 +6,8 @@ import { mergePlanText, mergeResultText } from "../../../restore/undo/merge-repo
 import { countText } from "../../../text/text.ts";
 import type { RunningJob } from "./jobs.ts";
 
-const linesOf = (text: string): readonly string[] => text.replaceAll(", which --json lists", "").trim().split(/\n */);
+const linesOf = (text: string): readonly string[] =>
+  text.replaceAll(`, which ${Flag.json} lists`, "").trim().split(/\n */);
 
 /** What will happen, a line each. Pure. */
 export function planSteps(plan: RestorePlan, account: string): readonly string[] {

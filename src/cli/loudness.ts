@@ -1,0 +1,43 @@
+import type { Command } from "commander";
+import { RelightError } from "../errors.ts";
+import { Flag } from "../hints/flag.ts";
+import { currentDate } from "../system/context.ts";
+import { type LoggedRequest, listenToRequests } from "../system/request-log.ts";
+import { commandPath } from "./command-path.ts";
+import { holdText, releaseText, terminalText } from "./output/print-text.ts";
+
+/** Carries out `--verbose` and `--quiet`. Disposing of it ends both, and prints the text that is still held. */
+export class Loudness implements Disposable {
+  #listening: Disposable | undefined;
+
+  /** Throws USAGE. */
+  set(command: Command): void {
+    const { verbose, quiet } = command.optsWithGlobals<{ verbose?: boolean; quiet?: boolean }>();
+    if (quiet && runsUntilStopped(command)) {
+      throw new RelightError(
+        "USAGE",
+        `${Flag.quiet} waits for the exit code, and this command runs until it is stopped`,
+        {
+          hint: `Leave out ${Flag.quiet}.`,
+        },
+      );
+    }
+    if (quiet) holdText();
+    if (verbose) this.#listening = listenToRequests(printRequest);
+  }
+
+  [Symbol.dispose](): void {
+    this.#listening?.[Symbol.dispose]();
+    releaseText();
+  }
+}
+
+function runsUntilStopped(command: Command): boolean {
+  const { follow, check } = command.opts<{ follow?: boolean; check?: boolean }>();
+  return follow === true || (["agent", "web", "cluster watch"].includes(commandPath(command)) && !check);
+}
+
+function printRequest({ peer, request, outcome, ms }: LoggedRequest): void {
+  const time = currentDate().toISOString().slice(11, -1);
+  process.stderr.write(terminalText(`${time} ${ms.toFixed(1).padStart(7)} ms  ${peer}  ${request}: ${outcome}\n`));
+}

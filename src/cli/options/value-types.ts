@@ -1,0 +1,133 @@
+import { InvalidArgumentError } from "commander";
+import { RelightError } from "../../errors.ts";
+import type { SubjectRule } from "../../formats/subjects/subject-map.ts";
+import { SubjectPattern } from "../../formats/subjects/subject-pattern.ts";
+import { Flag } from "../../hints/flag.ts";
+import type { FlagDeclaration, ValueType } from "../../hints/flags/flag-declaration.ts";
+import { parseServerVersion, type ServerVersion } from "../../jetstream/server-version.ts";
+import { mostShards, parseShard, type Shard } from "../../repository/snapshots/shard.ts";
+import { parseMessageTime, parseMoment, snapshotName } from "./moments.ts";
+import {
+  collect,
+  parseDurationFlag,
+  parsePositive,
+  parseRate,
+  parseSiteName,
+  parseSize,
+  streamName,
+  streamNames,
+} from "./values.ts";
+
+type Header = { readonly name: string; readonly value?: string };
+type AccountPair = readonly [old: string, replacement: string];
+
+/** `previous`: the value so far, if the flag is repeated. Throws commander's InvalidArgumentError. */
+type Parser = (text: string, previous: never, flag: FlagDeclaration) => unknown;
+
+export const parsers: Readonly<Record<ValueType, Parser>> = {
+  accountPairs: addPair,
+  count: parsePositive,
+  days: parseDays,
+  duration: (text, _previous, flag) => parseDurationFlag(text, flag.default),
+  headers: header,
+  incident: incidentId,
+  list: collect,
+  messageTime: parseMessageTime,
+  nodes: parseNodes,
+  percent: parsePercent,
+  rate: parseRate,
+  regexes: regex,
+  shard: shardOrNone,
+  site: parseSiteName,
+  size: parseSize,
+  snapshot: snapshotName,
+  stream: streamName,
+  streams: streamNames,
+  subjectRules: subjectRule,
+  subjects: pattern,
+  texts: repeated,
+  time: parseMoment,
+  version: parseVersion,
+};
+
+/** An empty variable means no shard. */
+function shardOrNone(text: string): Shard | undefined {
+  const shard = parseShard(text);
+  if (shard || text === "") return shard;
+  throw new InvalidArgumentError(
+    `Write it like 0/4. Four shards are 0/4, 1/4, 2/4 and 3/4, and there can be ${mostShards}.`,
+  );
+}
+
+/** Parses `orders.*:archive.$1`, which renames the subjects that match. */
+function subjectRule(text: string, previous: readonly SubjectRule[] | undefined): SubjectRule[] {
+  const at = text.indexOf(":");
+  if (at <= 0 || at === text.length - 1)
+    throw new InvalidArgumentError("Write FROM:TO, for instance orders.*:archive.$1.");
+  return [...(previous ?? []), { from: text.slice(0, at), to: text.slice(at + 1) }];
+}
+
+function pattern(text: string, previous: readonly string[] | undefined): string[] {
+  if (!SubjectPattern.isValid(text))
+    throw new InvalidArgumentError(`"${text}" is not a subject pattern such as orders.* or orders.>.`);
+  return [...(previous ?? []), text];
+}
+
+function repeated(text: string, previous: readonly string[] | undefined): string[] {
+  return [...(previous ?? []), text];
+}
+
+function header(text: string, previous: readonly Header[] | undefined): Header[] {
+  const at = text.indexOf(":");
+  const one = at < 0 ? { name: text.trim() } : { name: text.slice(0, at).trim(), value: text.slice(at + 1).trim() };
+  if (one.name === "") throw new InvalidArgumentError("Write NAME or NAME:VALUE.");
+  return [...(previous ?? []), one];
+}
+
+/** Accepts flags in front, such as `(?i)`: users of the `nats` CLI write them as Go does. */
+function regex(text: string, previous: readonly RegExp[] | undefined): RegExp[] {
+  const [, flags = "", body = text] = /^\(\?([ims]+)\)(.*)$/s.exec(text) ?? [];
+  try {
+    return [...(previous ?? []), new RegExp(body, `${flags}u`)];
+  } catch (error) {
+    throw new InvalidArgumentError((error as Error).message);
+  }
+}
+
+function addPair(text: string, earlier: readonly AccountPair[] = []): AccountPair[] {
+  const [from = "", to = "", ...rest] = text.split("=");
+  if (from === "" || to === "" || rest.length > 0 || (from === "*") !== (to === "*") || text.includes("@")) {
+    throw new InvalidArgumentError("Give two accounts without their domains, as in SHOP=SHOP2, or '*=*'.");
+  }
+  return [...earlier, [from, to]];
+}
+
+function parseDays(text: string): number {
+  if (/^[1-9]\d{0,3}$/.test(text)) return Number(text);
+  throw new InvalidArgumentError(`"${text}" is not a number of days, such as 7.`);
+}
+
+/** "2.10" means 2.10.0: what that version understands, its later patches understand too. */
+function parseVersion(text: string): ServerVersion {
+  const version = parseServerVersion(/^v?\d+\.\d+$/.test(text) ? `${text}.0` : text);
+  if (!version) throw new InvalidArgumentError("Give a version such as 2.10 or 2.10.26.");
+  return version;
+}
+
+function parsePercent(text: string): number {
+  const percent = /^\d+(?:\.\d+)?%?$/.test(text) ? Number.parseFloat(text) : Number.NaN;
+  if (percent > 0 && percent <= 100) return percent / 100;
+  throw new RelightError("USAGE", `${Flag.subset} "${text}" is not a percentage such as 5%`);
+}
+
+function parseNodes(text: string): 3 | 5 {
+  if (text === "3") return 3;
+  if (text === "5") return 5;
+  throw new InvalidArgumentError("Choose 3 or 5.");
+}
+
+/** A bare --lost would take the next flag, such as --dry-run, for its value. */
+function incidentId(typed: string): string {
+  if (/^\w/.test(typed)) return typed;
+  throw new InvalidArgumentError("It needs the id of an incident, which relight status names.");
+}

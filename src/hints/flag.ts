@@ -1,0 +1,30 @@
+import { agentFlags } from "./flags/agent-flags.ts";
+import { backupFlags } from "./flags/backup-flags.ts";
+import { clusterFlags } from "./flags/cluster-flags.ts";
+import { commonFlags } from "./flags/common-flags.ts";
+import { connectionFlags } from "./flags/connection-flags.ts";
+import type { FlagDeclaration } from "./flags/flag-declaration.ts";
+import { messageFlags } from "./flags/message-flags.ts";
+import { repositoryFlags } from "./flags/repository-flags.ts";
+import { restoreFlags } from "./flags/restore-flags.ts";
+
+const declared = {
+  ...agentFlags,
+  ...backupFlags,
+  ...clusterFlags,
+  ...commonFlags,
+  ...connectionFlags,
+  ...messageFlags,
+  ...repositoryFlags,
+  ...restoreFlags,
+};
+
+export type FlagKey = keyof typeof declared;
+
+/** Every flag of the command line. */
+export const flagDeclarations: Readonly<Record<FlagKey, FlagDeclaration>> = declared;
+
+/** The names of the flags, for hints. So the compiler finds a hint whose flag does not exist. */
+export const Flag = Object.fromEntries(
+  Object.entries(flagDeclarations).map(([key, { name }]) => [key, name]),
+) as Readonly<Record<FlagKey, string>>;

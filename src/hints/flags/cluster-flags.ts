@@ -1,0 +1,105 @@
+import type { FlagDeclarations } from "./flag-declaration.ts";
+
+/** The flags of the commands for clusters, and of drills. */
+export const clusterFlags = {
+  ledger: {
+    name: "--ledger",
+    value: "<file>",
+    help: "the ledger, which records what streams hold and where (default: <cluster>.json in ~/.local/state/relight/clusters)",
+  },
+  audit: { name: "--audit", value: "<file>", help: "file that records what was done (default: beside the ledger)" },
+  preferred: { name: "--preferred", value: "<server>", help: "the new leader (nats-server 2.11 and newer)" },
+  from: { name: "--from", value: "<server>", help: "the server to move the replica away from" },
+  once: { name: "--once", help: "look only once, even when something is wrong" },
+  all: { name: "--all", help: "list healthy streams however many there are" },
+  noLedger: { name: "--no-ledger", help: "do not use a ledger" },
+  backups: {
+    name: "--backups",
+    value: "<dir...>",
+    help: "backups to restore lost streams from: of accounts or of single streams",
+  },
+  deep: {
+    name: "--deep",
+    help: "also read up to 5,000 messages of each stream on every replica: see relight cluster verify",
+  },
+  stream: {
+    name: "--stream",
+    value: "<names>",
+    type: "streams",
+    help: "only these streams, by name or ACCOUNT/NAME; may be repeated",
+  },
+  sample: {
+    name: "--sample",
+    value: "<messages>",
+    type: "count",
+    help: "with --deep: read only this many messages of each stream, from both ends and random places",
+  },
+  rate: {
+    name: "--rate",
+    value: "<size>",
+    type: "size",
+    help: "with --deep: read no more than this per second from all replicas, e.g. 20M",
+  },
+  gone: { name: "--gone", value: "<server...>", help: "these servers will not come back: names or peer ids" },
+  release: {
+    name: "--release",
+    value: "<stream...>",
+    type: "streams",
+    help: "accept the loss of these streams: ACCOUNT/STREAM, or ACCOUNT/* for all",
+  },
+  restore: {
+    name: "--restore",
+    value: "<stream...>",
+    type: "streams",
+    help: "restore these streams (ACCOUNT/STREAM) even if somebody may have deleted them on purpose",
+  },
+  accept: {
+    name: "--accept",
+    value: "<stream...>",
+    type: "streams",
+    help: "these streams are right as they are now: deleted, emptied or created again on purpose",
+  },
+  drain: { name: "--drain", value: "<server...>", help: "empty these running servers, so that they can be replaced" },
+  withoutSpare: { name: "--without-spare", help: "remove dead servers even if streams have fewer replicas then" },
+  ifExistsInCluster: {
+    name: "--if-exists",
+    value: "<what>",
+    choices: ["merge"],
+    help: "restore every stream that has lost messages, as if --restore named it, and keep what it got since",
+  },
+  wait: {
+    name: "--wait",
+    value: "<time>",
+    type: "duration",
+    default: "15m",
+    help: "how long to wait for servers in all",
+  },
+  interval: { name: "--interval", value: "<time>", type: "duration", default: "5s", help: "time between two probes" },
+  auto: { name: "--auto", help: "replace a dead server by itself when all these conditions are met" },
+  goneAfter: {
+    name: "--gone-after",
+    value: "<time>",
+    type: "duration",
+    default: "10m",
+    help: "a server counts as gone when it has been silent and marked offline for this long",
+  },
+  serverVersion: {
+    name: "--server-version",
+    value: "<version>",
+    help: "version of nats-server, fetched if it is missing (default: 2.15)",
+  },
+  nodes: {
+    name: "--nodes",
+    value: "<n>",
+    type: "nodes",
+    default: "3",
+    help: "3, or 5 to include a stream with five replicas; the spare is added",
+  },
+  keep: { name: "--keep", help: "keep the backup, the audit log, and the servers' stores and logs" },
+  maxSpace: {
+    name: "--max-space",
+    value: "<size>",
+    type: "size",
+    help: "disk space that the drill may use, e.g. 10GiB (default: $RELIGHT_DRILL_SPACE)",
+  },
+} as const satisfies FlagDeclarations;

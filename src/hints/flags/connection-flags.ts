@@ -1,0 +1,87 @@
+import type { FlagDeclarations } from "./flag-declaration.ts";
+
+/** The flags that lead to servers and accounts. Those of the `nats` CLI have its names. */
+export const connectionFlags = {
+  server: {
+    name: "--server",
+    short: "-s",
+    value: "<url>",
+    variable: "NATS_URL",
+    help: "NATS server urls, separated by commas",
+  },
+  user: { name: "--user", value: "<user>", variable: "NATS_USER", help: "Username or Token" },
+  password: { name: "--password", value: "<password>", variable: "NATS_PASSWORD", help: "Password" },
+  token: { name: "--token", value: "<token>", variable: "NATS_TOKEN", help: "Token" },
+  connectionName: {
+    name: "--connection-name",
+    value: "<name>",
+    help: "Nickname of the NATS connection (default: relight)",
+  },
+  creds: { name: "--creds", value: "<file>", variable: "NATS_CREDS", help: "User credentials" },
+  nkey: { name: "--nkey", value: "<file>", variable: "NATS_NKEY", help: "User NKEY" },
+  jwt: { name: "--jwt", value: "<jwt>", variable: "NATS_JWT", help: "User JWT, or file://path" },
+  seed: { name: "--seed", value: "<seed>", variable: "NATS_SEED", help: "User seed for --jwt, or file://path" },
+  tlscert: { name: "--tlscert", value: "<file>", variable: "NATS_CERT", help: "TLS public certificate" },
+  tlskey: { name: "--tlskey", value: "<file>", variable: "NATS_KEY", help: "TLS private key" },
+  tlsca: { name: "--tlsca", value: "<file>", variable: "NATS_CA", help: "TLS certificate authority chain" },
+  tlsfirst: { name: "--tlsfirst", otherNames: ["--tls-first"], help: "TLS handshake before the server's greeting" },
+  noTlsfirst: { name: "--no-tlsfirst", help: "The greeting first, even if the context says otherwise" },
+  timeout: {
+    name: "--timeout",
+    value: "<duration>",
+    variable: "NATS_TIMEOUT",
+    help: "Time to wait on responses from NATS (default: 5s)",
+  },
+  socksProxy: {
+    name: "--socks-proxy",
+    value: "<proxy>",
+    variable: "NATS_SOCKS_PROXY",
+    help: 'Not supported; "none" overrides the context\'s',
+  },
+  jsApiPrefix: { name: "--js-api-prefix", value: "<prefix>", help: "Subject prefix for access to the JetStream API" },
+  jsDomain: { name: "--js-domain", value: "<domain>", otherNames: ["--domain"], help: "JetStream domain to access" },
+  inboxPrefix: { name: "--inbox-prefix", value: "<prefix>", help: "Custom prefix of inboxes" },
+  context: {
+    name: "--context",
+    value: "<name>",
+    variable: "NATS_CONTEXT",
+    help: "Context of the nats CLI, by name or .json file",
+  },
+  noContext: { name: "--no-context", help: "Do not use the selected context" },
+  agentConfig: {
+    name: "--agent-config",
+    value: "<file>",
+    otherNames: ["--config"],
+    help: "Take what is not given from the agent's file ($RELIGHT_CONFIG)",
+  },
+  accountContext: {
+    name: "--account-context",
+    value: "<name...>",
+    help: "Further accounts of the same cluster: contexts of the nats CLI, by name or .json file",
+  },
+  accountCreds: {
+    name: "--account-creds",
+    value: "<file...>",
+    help: "Further accounts of the same cluster: user credentials",
+  },
+  allAccounts: { name: "--all-accounts", help: "Work in every account that the system account sees" },
+  signingKeys: {
+    name: "--signing-keys",
+    value: "<directory>",
+    help: "Issue a short-lived user for each account, from its key below this directory",
+  },
+  credentialsCommand: {
+    name: "--credentials-command",
+    value: "<command>",
+    help: "A command that gets an account as its argument, and prints credentials",
+  },
+  systemCreds: { name: "--system-creds", value: "<file>", help: "User credentials of the system account" },
+  systemNkey: { name: "--system-nkey", value: "<file>", help: "User NKEY of the system account" },
+  systemUser: { name: "--system-user", value: "<user>", help: "Username of the system account" },
+  systemPassword: { name: "--system-password", value: "<password>", help: "Password for --system-user" },
+  systemContext: {
+    name: "--system-context",
+    value: "<name>",
+    help: "Context of the nats CLI for the system account, by name or .json file",
+  },
+} as const satisfies FlagDeclarations;

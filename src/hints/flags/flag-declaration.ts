@@ -1,0 +1,47 @@
+/** How a flag's value is read. `src/cli/options/value-types.ts` has the parsers. Those in the plural may be repeated. */
+export type ValueType =
+  | "accountPairs"
+  | "count"
+  | "days"
+  | "duration"
+  | "headers"
+  | "incident"
+  | "list"
+  | "messageTime"
+  | "nodes"
+  | "percent"
+  | "rate"
+  | "regexes"
+  | "shard"
+  | "site"
+  | "size"
+  | "snapshot"
+  | "stream"
+  | "streams"
+  | "subjectRules"
+  | "subjects"
+  | "texts"
+  | "time"
+  | "version";
+
+export interface FlagDeclaration {
+  readonly name: `--${string}`;
+  readonly short?: `-${string}`;
+  /** The placeholder in the help, such as "<file>". A switch has none. */
+  readonly value?: string;
+  /** Default: the value is a text. */
+  readonly type?: ValueType;
+  readonly choices?: readonly string[];
+  /** As a person would type it. */
+  readonly default?: string;
+  /** The environment variable that stands in for the flag. */
+  readonly variable?: string;
+  /** Spellings that work too, on each command that has no other use for them. No help shows them. */
+  readonly otherNames?: readonly `--${string}`[];
+  /** It only keeps released scripts working. */
+  readonly isHidden?: true;
+  /** A command may word it more exactly. */
+  readonly help: string;
+}
+
+export type FlagDeclarations = Readonly<Record<string, FlagDeclaration>>;
