@@ -11,7 +11,7 @@ const src = fileURLToPath(new URL(".", import.meta.url));
  * a folder have no place in its list. What they import counts for the folders that use them.
  */
 const order: Readonly<Record<string, string>> = {
-  "": "cli results web agent library drill cluster maintenance restore backup source archive repository jetstream formats system time hints text",
+  "": "cli results web agent library drill cluster maintenance account extract restore backup source archive repository jetstream formats system time hints text",
   agent: "notifications http configuration",
   archive: "edit read salvage check",
   backup: "follow import site repository loss account stream",
@@ -22,11 +22,11 @@ const order: Readonly<Record<string, string>> = {
   formats: "salvage edit directory archive natsarc filestore tar s2 subjects json kernels",
   hints: "flags",
   jetstream: "accounts copies capture connection wire",
-  maintenance: "check overview sites release copy verify inspect",
+  maintenance: "server-configs check overview sites release copy verify inspect",
   repository: "verify retention runs restores sites reports log leases keys snapshots packs store",
   "repository/store": "azure gcs s3 disk remote",
   restore:
-    "repository site shards choose undo update merge append extract create replace swap journal safety copies pending keys publish send compare job around plan",
+    "repository site shards choose undo merge append create replace swap journal safety copies pending keys publish send compare job around plan",
   source: "merge",
   system: "workers files",
   web: "ui server",

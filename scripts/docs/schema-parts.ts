@@ -1,5 +1,6 @@
 // Where the generator of schemas/ starts.
 
+import type { UpdateLoss } from "../../src/account/update-plan.ts";
 import type { ReasonCounts } from "../../src/archive/read/gaps.ts";
 import type { StreamBackupEvent } from "../../src/backup/stream/backup-events.ts";
 import type { StepRecord } from "../../src/cluster/apply/recovery-request.ts";
@@ -8,7 +9,6 @@ import type { ExitCode } from "../../src/errors.ts";
 import type { Manifest, ManifestConsumer } from "../../src/formats/directory/manifest.ts";
 import type { StreamConfig, StreamInfo, StreamState } from "../../src/jetstream/api-types.ts";
 import type { RestorePlan } from "../../src/restore/plan/restore-plan.ts";
-import type { UpdateLoss } from "../../src/restore/update/update-plan.ts";
 import type { BackupResultJson } from "../../src/results/backup-result-json.ts";
 import type { ChangeOutcomeJson, PlanStepJson, RecoveryOutcomeJson } from "../../src/results/cluster-plan-json.ts";
 import type { Documents, EventJson } from "../../src/results/documents.ts";

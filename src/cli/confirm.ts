@@ -1,10 +1,10 @@
 import { createInterface } from "node:readline/promises";
+import type { UpdateStreamsOptions } from "../account/update-streams.ts";
 import type { PlanStep } from "../cluster/plan/cluster-plan.ts";
 import type { GivenUpStream } from "../cluster/state/pending-restores.ts";
 import { RelightError } from "../errors.ts";
 import { Flag } from "../hints/flag.ts";
 import type { RestorePlan } from "../restore/plan/restore-plan.ts";
-import type { UpdateStreamsOptions } from "../restore/update/update-streams.ts";
 import { countText, timeText } from "../text/text.ts";
 import { printMessage, releaseText } from "./output/print-text.ts";
 import { readableTimes, targetOf } from "./output/step-names.ts";

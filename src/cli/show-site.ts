@@ -34,7 +34,7 @@ function write(command: Command, snapshot: string, { at, ...flags }: ShowSiteFla
     call: async () => {
       const { describeSite } = await import("../maintenance/inspect/describe-snapshot.ts");
       const { timeBeforeLoss } = await import("../restore/site/select-site.ts");
-      const { configFiles, writeConfigs } = await import("../restore/site/write-configs.ts");
+      const { configFiles, writeConfigs } = await import("../maintenance/server-configs/write-configs.ts");
       const repository = await openRepository(flags);
       // As for a restore, "latest" is not a backup of servers that were started after the loss.
       const moment = at ?? (snapshot === "latest" ? await timeBeforeLoss(repository) : undefined);

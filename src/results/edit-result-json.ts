@@ -1,9 +1,9 @@
 import type { ConvertedStream } from "../archive/edit/convert-account.ts";
 import type { EditResult } from "../archive/edit/edit-archive.ts";
+import type { ExtractReport } from "../extract/extract-archive.ts";
+import type { ExtractedStream } from "../extract/extract-streams.ts";
 import type { ManifestEdit } from "../formats/directory/manifest.ts";
 import type { EditReport } from "../formats/edit/archive-edit.ts";
-import type { ExtractReport } from "../restore/extract/extract-archive.ts";
-import type { ExtractedStream } from "../restore/extract/extract-streams.ts";
 import { errorJson, type FailedJson, type Result } from "./error-json.ts";
 import { type SalvageJson, salvageJson } from "./salvage-json.ts";
 

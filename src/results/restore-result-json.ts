@@ -1,11 +1,11 @@
+import type { ConfigurationRestoreResult } from "../account/restore-configuration.ts";
+import type { UpdateResult } from "../account/update-streams.ts";
 import { ExitCode, type RelightError } from "../errors.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
 import type { Fault } from "../restore/plan/fault.ts";
 import type { KeysOutcome } from "../restore/plan/keys-plan.ts";
 import { hasFaults } from "../restore/restore-result.ts";
 import type { StreamRestoreResult } from "../restore/restore-streams.ts";
-import type { ConfigurationRestoreResult } from "../restore/update/restore-configuration.ts";
-import type { UpdateResult } from "../restore/update/update-streams.ts";
 import type { ConsumerOutcome } from "../source/backup-source.ts";
 import { type ErrorJson, errorJson, type FailedJson, type Result } from "./error-json.ts";
 import { exitCodeOf } from "./exit-code-of.ts";

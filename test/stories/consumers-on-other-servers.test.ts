@@ -8,9 +8,9 @@ import { readBackup, type StoredStream } from "../../src/archive/read-backup.ts"
 import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import { findBackups } from "../../src/cluster/apply/find-backups.ts";
 import { LocalServer } from "../../src/drill/servers/local-server.ts";
+import { extractArchive } from "../../src/extract/extract-archive.ts";
 import type { ConsumerInfo } from "../../src/jetstream/api-types.ts";
 import type { Session } from "../../src/jetstream/session.ts";
-import { extractArchive } from "../../src/restore/extract/extract-archive.ts";
 import type { RestoreOptions } from "../../src/restore/plan/restore-plan.ts";
 import { restoreStreams } from "../../src/restore/restore-streams.ts";
 import { directorySources } from "../../src/source/directory-source.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
+import { type UpdateResult, updateStreams } from "../../src/account/update-streams.ts";
 import type { ConsumerConfig, StreamConfig } from "../../src/jetstream/api-types.ts";
 import type { Session } from "../../src/jetstream/session.ts";
-import { type UpdateResult, updateStreams } from "../../src/restore/update/update-streams.ts";
 
 /** Updates one live stream to a configuration and durable consumers. `agree`: the answer if something would be lost. */
 export async function updateStream(

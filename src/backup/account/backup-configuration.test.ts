@@ -11,8 +11,8 @@ import { readStream } from "../../../test/support/read-stream.ts";
 import { StoryServer } from "../../../test/support/story-server.ts";
 import { createConsumer, createStream, deleteMessage } from "../../../test/support/stream-setup.ts";
 import { testedVersions } from "../../../test/support/tested-versions.ts";
+import { restoreConfiguration } from "../../account/restore-configuration.ts";
 import { readConfiguration } from "../../archive/read-configuration.ts";
-import { restoreConfiguration } from "../../restore/update/restore-configuration.ts";
 import { backupConfiguration, type ConfigurationBackupResult } from "./backup-configuration.ts";
 
 const statuses = (results: readonly ConfigurationBackupResult[]): Record<string, string> =>

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
+import type { AccountBackupEvent, RestoredAccountBackup } from "../../account/restore-account-backup.ts";
 import { Flag } from "../../hints/flag.ts";
-import type { AccountBackupEvent, RestoredAccountBackup } from "../../restore/restore-account-backup.ts";
 import { confirmUpdate } from "../confirm.ts";
 import { engineOptions } from "../engine-options.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
@@ -64,7 +64,7 @@ function restore(
   const { command, signal } = context;
   const pending = { near: [path, ...(flags.safetyDir ? [flags.safetyDir] : [])], command: restoreCommand(command) };
   return withSession(context, { pending }, async (connected) => {
-    const { restoreAccountBackup } = await import("../../restore/restore-account-backup.ts");
+    const { restoreAccountBackup } = await import("../../account/restore-account-backup.ts");
     const recordIn = flags.dryRun ? undefined : await configuredRepository(command, connected.session);
     return await restoreAccountBackup(context, connected.session, {
       path,

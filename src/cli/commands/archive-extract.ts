@@ -1,10 +1,10 @@
 import type { Command } from "commander";
 import type { AccountDirectory } from "../../archive/edit/read-account-directory.ts";
 import { RelightError } from "../../errors.ts";
+import type { ExtractOptions } from "../../extract/extract-archive.ts";
+import type { ExtractedStream } from "../../extract/extract-streams.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
-import type { ExtractOptions } from "../../restore/extract/extract-archive.ts";
-import type { ExtractedStream } from "../../restore/extract/extract-streams.ts";
 import { errorsOf, exitCodeOf } from "../../results/exit-code-of.ts";
 import { openOneBackup, salvageExitCode } from "../open-one-backup.ts";
 import { flagOption } from "../options/flag-option.ts";
@@ -81,7 +81,7 @@ async function extract(context: CommandContext<ExtractedStream>, extraction: Ext
   const { readAccountDirectory } = await import("../../archive/edit/read-account-directory.ts");
   const account = await readAccountDirectory(path, { damaged: flags.salvage ?? false });
   if (account) return await extractAccountBackup(context, account, extraction);
-  const { extractArchive } = await import("../../restore/extract/extract-archive.ts");
+  const { extractArchive } = await import("../../extract/extract-archive.ts");
   const { stored, salvage } = context.use(await openOneBackup(context, path, flags.salvage ?? false));
   const notes = salvage && salvageNotes(salvage);
   const report = await extractArchive(stored, { ...extractOptions(context, extraction), name: flags.as, notes });
@@ -118,7 +118,7 @@ async function extractAccountBackup(
       hint: "Give the directory of one of them.",
     });
   }
-  const { extractStreams } = await import("../../restore/extract/extract-streams.ts");
+  const { extractStreams } = await import("../../extract/extract-streams.ts");
 
   for (const note of notes) printMessage(`${note}\n`);
 

@@ -1,5 +1,5 @@
+import type { AccountBackupEvent, RestoredAccountBackup } from "../../account/restore-account-backup.ts";
 import { type ExitCode, RelightError } from "../../errors.ts";
-import type { AccountBackupEvent, RestoredAccountBackup } from "../../restore/restore-account-backup.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
 import {
   configurationResultJson,

@@ -1,3 +1,5 @@
+import type { ConfigurationRestoreResult } from "../../account/restore-configuration.ts";
+import type { UpdateResult } from "../../account/update-streams.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { ExecutedRestore } from "../../restore/execute-restore.ts";
@@ -7,8 +9,6 @@ import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import { keysPlanText, keysResultText } from "../../restore/undo/keys-report.ts";
 import { mergePlanText, mergeResultText } from "../../restore/undo/merge-report.ts";
-import type { ConfigurationRestoreResult } from "../../restore/update/restore-configuration.ts";
-import type { UpdateResult } from "../../restore/update/update-streams.ts";
 import { countText, groupDigits } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { printMessage, printText, reportError } from "./print-text.ts";

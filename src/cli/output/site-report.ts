@@ -1,10 +1,10 @@
 import { claimsOf } from "../../jetstream/accounts/account-jwt.ts";
 import { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { accountIdentity, type SiteServer, streamsOfSite } from "../../jetstream/accounts/site.ts";
+import type { WrittenConfig } from "../../maintenance/server-configs/write-configs.ts";
 import type { SiteRecord } from "../../repository/sites/site-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import type { WrittenConfig } from "../../restore/site/write-configs.ts";
 import { countText, formatBytes, groupDigits, shortCommaList, shortNameList, timeText } from "../../text/text.ts";
 import { printText, writeStdout } from "./print-text.ts";
 import { renderPages, renderTable } from "./table.ts";

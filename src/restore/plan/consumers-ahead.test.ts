@@ -5,13 +5,13 @@ import { fetchMessages } from "../../../test/support/pull.ts";
 import { StoryServer } from "../../../test/support/story-server.ts";
 import { packS2, unpackS2 } from "../../../test/support/test-archive.ts";
 import { writeBackup } from "../../../test/support/write-backup.ts";
+import { restoreConfiguration } from "../../account/restore-configuration.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { pendingAcks, redelivered } from "../../formats/filestore/consumer-state.ts";
 import { writeArchive } from "../../formats/write-archive.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import { directorySources } from "../../source/directory-source.ts";
 import { restoreStreams } from "../restore-streams.ts";
-import { restoreConfiguration } from "../update/restore-configuration.ts";
 
 const tool = "relight test";
 const name = "AHEAD";

@@ -8,6 +8,7 @@ import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { eventually } from "../../../test/support/eventually.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { publishAll } from "../../../test/support/publish.ts";
+import { restoreConfiguration } from "../../account/restore-configuration.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { readConfiguration } from "../../archive/read-configuration.ts";
 import { backupConfiguration } from "../../backup/account/backup-configuration.ts";
@@ -17,7 +18,6 @@ import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { directorySources } from "../../source/directory-source.ts";
 import { restoreStreams } from "../restore-streams.ts";
-import { restoreConfiguration } from "../update/restore-configuration.ts";
 
 const stream = (name: string, origin?: string, filter?: string): StreamConfig =>
   ({

@@ -1,7 +1,7 @@
+import { settingsOf } from "../../jetstream/accounts/server-settings.ts";
 import type { SiteServer } from "../../jetstream/accounts/site.ts";
 import { formatBytes, groupDigits } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
-import { settingsOf } from "./server-settings.ts";
 import type { SiteWarning } from "./site-plan.ts";
 
 interface Limit {

@@ -1,0 +1,131 @@
+import { shellCommand } from "../hints/shell-command.ts";
+import { adaptConsumer, withFields } from "../jetstream/adapt-consumer.ts";
+import type { ConsumerConfig, ConsumerInfo, StreamConfig } from "../jetstream/api-types.ts";
+import { comparedConsumer, describeFields, differingFields } from "../jetstream/compared-config.ts";
+import { subjectsOf } from "../jetstream/consumer-filters.ts";
+import type { ServerVersion } from "../jetstream/server-version.ts";
+import type { Refusal } from "../restore/plan/restore-plan.ts";
+import { startNote, startWithin, withExistingStart } from "../restore/publish/start-within.ts";
+import { uncovered } from "./consumer-conflicts.ts";
+import { fixedConsumerFields } from "./fixed-settings.ts";
+import type { ConsumerUpdate, LiveStream, UpdateLoss, WantedStream } from "./update-plan.ts";
+
+export interface ConsumerUpdates {
+  readonly updates: readonly ConsumerUpdate[];
+  readonly changes: readonly string[];
+  readonly notes: readonly string[];
+  readonly losses: readonly UpdateLoss[];
+  readonly refusals: readonly Refusal[];
+}
+
+/** Plans the updates of the consumers. `stream`: the new configuration of their stream. Pure. */
+export function planConsumerUpdates(
+  wanted: WantedStream["consumers"],
+  live: LiveStream,
+  stream: StreamConfig,
+  version: ServerVersion,
+): ConsumerUpdates {
+  const updates: ConsumerUpdate[] = [];
+  const changes: string[] = [];
+  const notes: string[] = [];
+  const losses: UpdateLoss[] = [];
+  const refusals: Refusal[] = [];
+  const present = new Map(live.consumers.map((info) => [info.name, info]));
+  for (const { name, config: given } of wanted) {
+    const info = present.get(name);
+    const sent = consumerToSend(name, given, stream, version);
+    notes.push(...sent.notes);
+    if (sent.refusal !== undefined) {
+      const hint = "Restore to a newer server, or leave the consumer out of the backup.";
+      refusals.push({ code: "consumer", text: `consumer "${name}": ${sent.refusal}`, hint });
+      continue;
+    }
+    const config = withExistingStart(info?.config, sent.config);
+    if (live.missing.includes(name)) {
+      const hint = "Bring its server back, then run the command again.";
+      refusals.push({ code: "consumer-offline", text: `consumer "${name}" exists but does not answer`, hint });
+      continue;
+    }
+    if (!info) {
+      const { last_seq: last } = live.info.state;
+      updates.push({ name, action: "create", config: startWithin(config, last) });
+      changes.push(`consumer "${name}" created${startNote(config, last)}`);
+      continue;
+    }
+    const [before, after] = [comparedConsumer(info.config, live.info.config), comparedConsumer(config, stream)];
+    const fields = differingFields(before, after);
+    if (fields.length === 0) continue;
+    updates.push({ name, action: "update", config });
+    changes.push(`consumer "${name}": ${describeFields(fields, info.config, config).join("; ")}`);
+    losses.push(...consumerLosses(info, before, after));
+    const fixed = fixedConsumerFields(before, after, version, info);
+    if (fixed.length > 0) refusals.push(fixedFieldsRefusal(info, fixed));
+  }
+  const others = [...present.keys(), ...live.missing].filter((name) => !wanted.some((one) => one.name === name));
+  const durable = others.filter((name) => present.get(name)?.config.durable_name !== undefined || !present.has(name));
+  if (durable.length > 0) notes.push(`consumers that are not in the backup stay unchanged: ${durable.join(", ")}`);
+  return { updates, changes, notes, losses, refusals };
+}
+
+/** A consumer's configuration, adapted to a server version and a stream. */
+export interface SentConsumer {
+  readonly config: ConsumerConfig;
+  /** Differences from the backup. */
+  readonly notes: readonly string[];
+  /** Why servers of this version refuse it. */
+  readonly refusal: string | undefined;
+}
+
+/** Removes metadata of the server, and adapts the rest to the server version and the stream. Pure. */
+export function consumerToSend(
+  name: string,
+  config: ConsumerConfig,
+  stream: StreamConfig,
+  version: ServerVersion,
+): SentConsumer {
+  const { metadata, ...rest } = config;
+  const own = Object.entries(metadata ?? {}).filter(([key]) => !key.startsWith("_nats."));
+  const wanted = { ...rest, durable_name: name, ...(own.length > 0 ? { metadata: Object.fromEntries(own) } : {}) };
+  const { fields, notes, refusal } = adaptConsumer(wanted, { stream, version });
+  return { config: withFields(wanted, fields), notes: notes.map((note) => `consumer "${name}": ${note}`), refusal };
+}
+
+function fixedFieldsRefusal(
+  { name, stream_name: stream, push_bound: bound }: ConsumerInfo,
+  fixed: readonly string[],
+): Refusal {
+  const listens = fixed.length === 1 && fixed[0] === "deliver_subject" && bound === true;
+  return {
+    code: "consumer-fixed",
+    text: `consumer "${name}": ${fixed.join(", ")} cannot be changed${listens ? " while a client is subscribed to it" : ""}`,
+    hint: listens
+      ? "Stop that client, then run the command again."
+      : `Delete the consumer (${shellCommand`nats consumer rm ${stream} ${name}`}) and run the command again: it creates the consumer, which starts where its deliver policy says.`,
+  };
+}
+
+function consumerLosses(info: ConsumerInfo, before: Fields, after: Fields): UpdateLoss[] {
+  const losses: UpdateLoss[] = [];
+  const by = `consumer ${info.name}`;
+  const add = (text: string): void =>
+    void losses.push({ by, messages: null, text: `consumer "${info.name}": ${text}` });
+  const gone = uncovered(subjectsOf(before), subjectsOf(after));
+  if (gone.length > 0) {
+    add(
+      `it no longer receives all messages of ${gone.join(", ")}; messages that no other consumer waits for are deleted`,
+    );
+  }
+  const [most = Number.POSITIVE_INFINITY, times = Number.POSITIVE_INFINITY] = [before.max_deliver, after.max_deliver];
+  if (Number(times) < Number(most) && info.num_ack_pending > 0) {
+    add(`max_deliver ${times}: unacknowledged messages that were delivered that often are not delivered again`);
+  }
+  const [idle = Number.POSITIVE_INFINITY, now] = [before.inactive_threshold, after.inactive_threshold];
+  if (now !== undefined && Number(now) < Number(idle)) {
+    add(
+      `inactive_threshold ${Number(now) / 1e9} s: the server deletes it and its position if no client uses it for that long`,
+    );
+  }
+  return losses;
+}
+
+type Fields = Readonly<Record<string, unknown>>;

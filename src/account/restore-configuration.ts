@@ -1,0 +1,219 @@
+import type { StoredConfiguration } from "../archive/read-configuration.ts";
+import { asRelightError, isRelightError, RelightError } from "../errors.ts";
+import { Flag } from "../hints/flag.ts";
+import { withCure } from "../hints/released-field.ts";
+import { shellCommand } from "../hints/shell-command.ts";
+import type { StreamConfig } from "../jetstream/api-types.ts";
+import type { Session } from "../jetstream/session.ts";
+import { versionRules } from "../jetstream/version-rules.ts";
+import { runTasks, streamTask } from "../restore/job/schedule.ts";
+import type { PendingRestores } from "../restore/pending/pending-restores.ts";
+import { configRefusals, sourceRefusals } from "../restore/plan/config-refusals.ts";
+import { withRoomForConsumers } from "../restore/plan/consumer-fit.ts";
+import { observeAllowed } from "../restore/plan/observe-target.ts";
+import { planConfig } from "../restore/plan/plan-config.ts";
+import type { RestoreOptions, RestoreTarget, StreamRestoreEvent } from "../restore/plan/restore-plan.ts";
+import { startNote, startWithin } from "../restore/publish/start-within.ts";
+import { restoreStreams } from "../restore/restore-streams.ts";
+import { SafetyPlace } from "../restore/safety/safety-place.ts";
+import { directorySources } from "../source/directory-source.ts";
+import type { EventContext } from "../system/context.ts";
+import { consumerToSend } from "./plan-consumer-updates.ts";
+
+export interface ConfigurationRestoreOptions extends RestoreOptions, EventContext<StreamRestoreEvent> {
+  readonly streams: readonly StoredConfiguration[];
+  readonly dryRun?: boolean | undefined;
+  /** Directory for safety backups of replaced streams. Default: next to the backup. */
+  readonly safetyDirectory?: string | undefined;
+  /** The directory of the backup. */
+  readonly from?: string;
+  /** See {@link restoreStreams}. */
+  readonly pending?: PendingRestores | undefined;
+  readonly tool: string;
+  readonly onResult?: (result: ConfigurationRestoreResult) => void;
+}
+
+interface RestoreOneOptions extends ConfigurationRestoreOptions {
+  readonly target: RestoreTarget;
+  readonly safety: SafetyPlace;
+  /** See {@link restoreStreams}. */
+  readonly restored: Map<string, number>;
+}
+
+export interface ConfigurationRestoreResult {
+  readonly stream: string;
+  readonly status: "created" | "restored" | "skipped" | "planned" | "failed";
+  /** What was done and changed, or would be, as sentences. */
+  readonly changes: readonly string[];
+  readonly messages?: number;
+  readonly error?: RelightError;
+}
+
+/** Restores the configuration layout, stream by stream; a failure does not stop the others. Throws CANCELLED. */
+export async function restoreConfiguration(
+  session: Session,
+  options: ConfigurationRestoreOptions,
+): Promise<ConfigurationRestoreResult[]> {
+  const results: ConfigurationRestoreResult[] = [];
+  if (options.streams.length === 0) return results;
+  const restored = new Map<string, number>();
+  const target = await observeAllowed(session);
+  const safety = new SafetyPlace(options);
+  const tasks = options.streams.map((stored) => ({ ...streamTask(stored.config), stored }));
+  await runTasks(tasks, {
+    capacity: 1,
+    work: async ({ stored }) => {
+      if (options.signal?.aborted)
+        throw new RelightError("CANCELLED", "the restore was cancelled; streams that are already restored stay");
+      let result: ConfigurationRestoreResult;
+      try {
+        result = await restoreOne(session, stored, { ...options, restored, target, safety });
+      } catch (error) {
+        const known = asRelightError(error);
+        if (known.code === "CANCELLED") throw known;
+        result = { stream: stored.stream, status: "failed", changes: [], error: known };
+      }
+      results.push(result);
+      options.onResult?.(result);
+    },
+  });
+  return results;
+}
+
+async function restoreOne(
+  session: Session,
+  stored: StoredConfiguration,
+  options: RestoreOneOptions,
+): Promise<ConfigurationRestoreResult> {
+  const { stream } = stored;
+  const { ifExists } = options;
+  const existing = await session.api.findStream(stream);
+  // Do not skip a half-made stream: the restore plan decides about it.
+  const halfMade = options.pending?.found.some(
+    ({ restore, state }) => restore.stream === stream && state === "half-made",
+  );
+  if (existing && ifExists === "skip" && !(halfMade && stored.data)) {
+    return { stream, status: "skipped", changes: [], messages: existing.state.messages };
+  }
+  if (existing && ifExists === "fail") {
+    throw new RelightError("STREAM_EXISTS", `Stream "${stream}" already exists`, {
+      context: { stream },
+      hint: `Pass ${Flag.updateStreams} to edit its configuration in place so that it matches the backup.`,
+    });
+  }
+  if (stored.data) return restoreData(session, stored, options);
+  if (existing) {
+    throw new RelightError("RESTORE_REFUSED", `"${stream}" exists, and the backup has no messages for it`, {
+      context: { stream },
+      hint: `Pass ${Flag.updateStreams} to apply the settings of the backup and keep its messages.`,
+    });
+  }
+  const { config, changes } = plannedConfig(stored, options);
+  if (options.dryRun) {
+    return {
+      stream,
+      status: "planned",
+      changes: [`would be created, without messages`, ...changes, ...consumerNames(stored)],
+    };
+  }
+  await session.api.createStream(config);
+  const consumers = await restoreConsumers(session, stored, stream);
+  return { stream, status: "created", changes: [...changes, ...consumers], messages: 0 };
+}
+
+/** Restores the data with its consumers, and then creates those that only have a configuration file. */
+async function restoreData(
+  session: Session,
+  stored: StoredConfiguration,
+  options: RestoreOneOptions,
+): Promise<ConfigurationRestoreResult> {
+  const { stream, data } = stored;
+  const [result] = await restoreStreams(session, {
+    ...options,
+    sources: directorySources(data ? [data] : []),
+    target: undefined,
+    onResult: () => {},
+  });
+  switch (result?.status) {
+    case "restored": {
+      // The stream has another name if it was restored next to an existing one.
+      const consumers = await restoreConsumers(session, stored, result.stream);
+      const { safety } = result.done;
+      const before = safety === undefined ? [] : [`the replaced stream is backed up in ${safety}`];
+      const messages = result.done.info.state.messages;
+      return {
+        stream,
+        status: "restored",
+        changes: [...result.plan.changes, ...result.done.outcome.notes, ...consumers, ...before],
+        messages,
+      };
+    }
+    case "planned":
+      return {
+        stream,
+        status: "planned",
+        changes: [
+          `would be restored with ${result.plan.expected.messages} messages`,
+          ...result.plan.changes,
+          ...result.plan.warnings,
+        ],
+      };
+    case "failed":
+    case "refused":
+      throw result.error;
+    default:
+      throw new RelightError("INTERNAL", `restore of "${stream}" gave no result`);
+  }
+}
+
+/**
+ * Creates missing consumers. Returns sentences about what it did. An API error also says that the stream exists now.
+ */
+async function restoreConsumers({ api }: Session, stored: StoredConfiguration, stream: string): Promise<string[]> {
+  const { config, state } = await api.streamInfo(stream);
+  const present = new Set((await api.consumers(stream)).consumers.map((info) => info.name));
+  const said: string[] = [];
+  for (const { name, config: given } of stored.consumers.filter((consumer) => !present.has(consumer.name))) {
+    const { config: wanted, notes } = consumerToSend(name, given, config, api.serverVersion);
+    said.push(...notes);
+    const request = { stream_name: stream, config: startWithin(wanted, state.last_seq) };
+    try {
+      await api.request(`CONSUMER.DURABLE.CREATE.${stream}.${name}`, request);
+    } catch (error) {
+      if (!isRelightError(error)) throw error;
+      const message = `"${stream}" exists now, but without its consumer "${name}": ${error.message}`;
+      const { context, hint } = error;
+      throw new RelightError(error.code, message, { cause: error, context, hint });
+    }
+    said.push(`consumer "${name}" created${startNote(wanted, state.last_seq)}`);
+  }
+  return said;
+}
+
+const consumerNames = (stored: StoredConfiguration): string[] =>
+  stored.consumers.map((consumer) => `consumer "${consumer.name}" would be created`);
+
+/** The configuration of a stream without messages. Throws RESTORE_REFUSED if the server would refuse it. */
+function plannedConfig(
+  { config: backup, consumers }: StoredConfiguration,
+  { target, ...options }: RestoreOneOptions,
+): { readonly config: StreamConfig; readonly changes: readonly string[] } {
+  const changes: string[] = [];
+  const nothing = { messages: 0, firstSequence: 0, streamLastSequence: 0 };
+  const { first_seq: first, ...rest } = backup;
+  const planned = planConfig({ config: rest, facts: nothing }, target, options, { changes, warnings: [] });
+  // first_seq is safe here, because the stream is empty.
+  const begins = first && versionRules(target.version).firstSequence ? { first_seq: first } : {};
+  const config = withRoomForConsumers({ ...planned, ...begins }, consumers, target, changes);
+  const hints = {
+    config: `Create it by hand: ${shellCommand`nats stream add ${backup.name}`}`,
+    subjects: "Change the subjects of one of them.",
+  };
+  const refusals = [...configRefusals(config, target, hints), ...sourceRefusals(backup, target.version)];
+  if (refusals.length === 0) return { config, changes };
+  const reasons = refusals.map(({ text }) => text).join("; ");
+  throw new RelightError("RESTORE_REFUSED", `"${backup.name}" is not created: ${reasons}`, {
+    context: { stream: backup.name, refusals: refusals.map(withCure) },
+    hint: refusals.map(({ hint }) => hint).join(" "),
+  });
+}
