@@ -25,8 +25,9 @@ const order: Readonly<Record<string, string>> = {
   maintenance: "server-configs check overview sites release copy verify inspect",
   repository: "verify retention runs restores sites reports log leases keys snapshots packs store",
   "repository/store": "azure gcs s3 disk remote",
-  restore:
-    "repository site shards choose undo merge append create replace swap journal safety copies pending keys publish send compare job around plan",
+  restore: "site choose merge create replace swap journal safety copies pending publish send compare job around plan",
+  "restore/merge": "report append keys",
+  "restore/site": "shards",
   source: "merge",
   system: "workers files",
   web: "ui server",

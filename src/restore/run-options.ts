@@ -3,7 +3,7 @@ import type { BackupSource } from "../source/backup-source.ts";
 import type { Context } from "../system/context.ts";
 import type { JobProgress } from "./job/job-meter.ts";
 import type { StreamJournal } from "./journal/stream-journal.ts";
-import type { KeysOptions } from "./keys/prepare-keys.ts";
+import type { KeysOptions } from "./merge/keys/prepare-keys.ts";
 import type { PendingRestores } from "./pending/pending-restores.ts";
 import type { Elsewhere } from "./plan/elsewhere.ts";
 import type { RestoreOptions, RestorePlan, RestoreTarget, StreamRestoreEvent } from "./plan/restore-plan.ts";

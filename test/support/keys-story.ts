@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { backupToRepository } from "../../src/backup/repository/backup-to-repository.ts";
 import type { Session } from "../../src/jetstream/session.ts";
 import { Repository } from "../../src/repository/repository.ts";
-import type { BucketBackup } from "../../src/restore/keys/read-contents.ts";
+import type { BucketBackup } from "../../src/restore/merge/keys/read-contents.ts";
 import type { KeysPlan } from "../../src/restore/plan/keys-plan.ts";
 import { RepositorySource } from "../../src/source/repository-source.ts";
 import { selectStreams } from "../../src/source/select-streams.ts";

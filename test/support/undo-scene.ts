@@ -5,10 +5,10 @@ import { backupToRepository } from "../../src/backup/repository/backup-to-reposi
 import type { ConsumerInfo } from "../../src/jetstream/api-types.ts";
 import type { Session } from "../../src/jetstream/session.ts";
 import type { Repository } from "../../src/repository/repository.ts";
+import { Accidents, type FoundAccident, withLosses } from "../../src/restore/choose/find-accidents.ts";
 import type { MergePlan } from "../../src/restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../src/restore/restore-result.ts";
 import { type RestoreStreamsOptions, restoreStreams } from "../../src/restore/restore-streams.ts";
-import { Accidents, type FoundAccident, withLosses } from "../../src/restore/undo/find-accidents.ts";
 import type { StreamState } from "../../src/source/choose-state.ts";
 import { repositorySources } from "../../src/source/repository-source.ts";
 import { selectStreams } from "../../src/source/select-streams.ts";

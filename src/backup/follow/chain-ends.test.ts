@@ -8,7 +8,7 @@ import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream, deleteMessage, purgeStream } from "../../../test/support/stream-setup.ts";
 import { watchedStore } from "../../../test/support/watched-store.ts";
 import { verifyRepository } from "../../repository/verify/verify-repository.ts";
-import { Accidents } from "../../restore/undo/find-accidents.ts";
+import { Accidents } from "../../restore/choose/find-accidents.ts";
 import { nameAccounts } from "../repository/named-accounts.ts";
 
 /** With a limit for each subject, it has a consumer from the start. */

@@ -14,7 +14,7 @@ import { latestStates } from "../../repository/log/latest-followed.ts";
 import { Repository } from "../../repository/repository.ts";
 import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
-import { Accidents } from "../../restore/undo/find-accidents.ts";
+import { Accidents } from "../../restore/choose/find-accidents.ts";
 
 const publish = ({ api }: Session, payload: string, count: number): Promise<unknown> =>
   publishAll(

@@ -5,7 +5,7 @@ import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../../test/support/stream-setup.ts";
 import { findInRepository } from "../../cluster/apply/find-in-repository.ts";
 import { verifyRepository } from "../../repository/verify/verify-repository.ts";
-import { Accidents } from "../../restore/undo/find-accidents.ts";
+import { Accidents } from "../../restore/choose/find-accidents.ts";
 
 const config = { name: "S", subjects: ["S.>"] };
 

@@ -10,7 +10,7 @@ import { marginMs } from "../../repository/log/change.ts";
 import { listLog } from "../../repository/log/log-names.ts";
 import { mergeLog } from "../../repository/log/merge-log.ts";
 import { verifyRepository } from "../../repository/verify/verify-repository.ts";
-import { Accidents } from "../../restore/undo/find-accidents.ts";
+import { Accidents } from "../../restore/choose/find-accidents.ts";
 
 describe("following with a key that cannot read messages", () => {
   it("FO-9: merges what a snapshot holds of quiet and busy streams, and leaves the rest", async () => {

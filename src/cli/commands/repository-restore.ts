@@ -3,8 +3,8 @@ import type { Command } from "commander";
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { Repository } from "../../repository/repository.ts";
-import type { AccountEvent, RestoredAccount } from "../../restore/repository/restore-account.ts";
-import type { RestoredAccounts, SiteEvent } from "../../restore/repository/restore-all-accounts.ts";
+import type { AccountEvent, RestoredAccount } from "../../restore/site/restore-account.ts";
+import type { RestoredAccounts, SiteEvent } from "../../restore/site/restore-all-accounts.ts";
 import { exitCodeOfRestore } from "../../results/restore-result-json.ts";
 import { exitCodeOfSite } from "../../results/site-restore-json.ts";
 import type { ExportedStreams, ExportProgress } from "../../source/export-streams.ts";
@@ -160,7 +160,7 @@ async function restoreOne(
     return { repository, snapshot, at, streams: await meantStreams(repository, streams, flags) };
   };
   return await withSession(context, { pending, restores }, async ({ session, ...opened }) => {
-    const { restoreAccount } = await import("../../restore/repository/restore-account.ts");
+    const { restoreAccount } = await import("../../restore/site/restore-account.ts");
     const { accountNameOf } = await import("../../jetstream/accounts/account-name.ts");
     const { connectedAs } = await import("../../jetstream/connected-as.ts");
     const { api } = session;
@@ -201,7 +201,7 @@ async function restoreAll(
   const { at, salvage, first, dryRun, whatFits, parallel, mapAccount } = flags;
   const sites = await restoreSites(context, flags);
   const { openSite } = await import("../open-site.ts");
-  const { restoreAllAccounts } = await import("../../restore/repository/restore-all-accounts.ts");
+  const { restoreAllAccounts } = await import("../../restore/site/restore-all-accounts.ts");
   const access = use(await openSite(command, signal));
   const { repository, route } = await sites(access);
   return await restoreAllAccounts(context, access, repository, {

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import type { AccountEvent } from "../../restore/repository/restore-account.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
+import type { AccountEvent } from "../../restore/site/restore-account.ts";
 import { exitCodeOfRestore, restoreResultJson } from "../../results/restore-result-json.ts";
 import { engineOptions } from "../engine-options.ts";
 import { configuredRepository } from "../options/configured-repository.ts";

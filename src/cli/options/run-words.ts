@@ -2,7 +2,7 @@ import { Flag } from "../../hints/flag.ts";
 import type { Route } from "../../restore/choose/choose-sites.ts";
 import type { Times } from "../../restore/journal/run-place.ts";
 import type { RunWords } from "../../restore/journal/run-record.ts";
-import type { ShardRequest } from "../../restore/repository/join-run.ts";
+import type { ShardRequest } from "../../restore/site/join-run.ts";
 import { keepMoment, printMoments } from "./moments.ts";
 import type { OneStreamFlags } from "./one-stream-options.ts";
 import type { RestoreFlags } from "./restore-options.ts";

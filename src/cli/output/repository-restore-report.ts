@@ -1,9 +1,9 @@
 import { ExitCode } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
-import type { AccountEvent, RestoredAccount } from "../../restore/repository/restore-account.ts";
-import type { RestoredAccounts, SiteEvent } from "../../restore/repository/restore-all-accounts.ts";
-import type { ShardEnd } from "../../restore/shards/restore-shard.ts";
-import { fewMerges } from "../../restore/undo/many-merges.ts";
+import { fewMerges } from "../../restore/merge/report/many-merges.ts";
+import type { AccountEvent, RestoredAccount } from "../../restore/site/restore-account.ts";
+import type { RestoredAccounts, SiteEvent } from "../../restore/site/restore-all-accounts.ts";
+import type { ShardEnd } from "../../restore/site/shards/restore-shard.ts";
 import { lateShardsJson } from "../../results/repository-json.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { restoredSiteJson, sitePlanJson, siteResultJson } from "../../results/site-restore-json.ts";

@@ -1,12 +1,12 @@
 import { shardText } from "../../repository/snapshots/shard.ts";
 import type { JobProgress } from "../../restore/job/job-meter.ts";
 import type { Times } from "../../restore/journal/run-place.ts";
+import { keysPlanText } from "../../restore/merge/report/keys-report.ts";
+import { mergePlanText } from "../../restore/merge/report/merge-report.ts";
 import type { StreamRestoreEvent } from "../../restore/plan/restore-plan.ts";
-import type { JoinEvent, RunEvent } from "../../restore/repository/join-run.ts";
-import type { AccountEvent } from "../../restore/repository/restore-account.ts";
 import type { ProgressEvent, RecordEvent } from "../../restore/restore-sources.ts";
-import { keysPlanText } from "../../restore/undo/keys-report.ts";
-import { mergePlanText } from "../../restore/undo/merge-report.ts";
+import type { JoinEvent, RunEvent } from "../../restore/site/join-run.ts";
+import type { AccountEvent } from "../../restore/site/restore-account.ts";
 import { restoreResultJson } from "../../results/restore-result-json.ts";
 import { countText, formatBytes, groupDigits, timeText } from "../../text/text.ts";
 import { jsonEvents } from "./json-events.ts";

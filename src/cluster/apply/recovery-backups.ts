@@ -4,7 +4,7 @@ import { readBackup } from "../../archive/read-backup.ts";
 import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { withLosses } from "../../restore/undo/find-accidents.ts";
+import { withLosses } from "../../restore/choose/find-accidents.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { directorySources } from "../../source/directory-source.ts";
 import { drain, readEdited } from "../../source/read-edited.ts";

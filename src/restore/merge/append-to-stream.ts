@@ -4,10 +4,6 @@ import { isMarked } from "../../jetstream/held-consumer.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { holdSnapshot } from "../../repository/retention/holds.ts";
 import { clockOf } from "../../system/context.ts";
-import { appendMessages } from "../append/append-messages.ts";
-import type { EarlierAppends } from "../append/earlier-appends.ts";
-import { hasLimits } from "../append/live-room.ts";
-import type { PlannedAppend } from "../append/plan-append.ts";
 import { joinFindings } from "../plan/fault.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import type { RestoreJob } from "../restore-job.ts";
@@ -16,6 +12,10 @@ import { backUpRestored, takeSafetySnapshot } from "../safety/safety-snapshot.ts
 import { proveRoom } from "../swap/prove-room.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import { withdrawSwap } from "../swap/withdraw-swap.ts";
+import { appendMessages } from "./append/append-messages.ts";
+import type { EarlierAppends } from "./append/earlier-appends.ts";
+import { hasLimits } from "./append/live-room.ts";
+import type { PlannedAppend } from "./append/plan-append.ts";
 import { type LiveHistory, liveHistory } from "./live-history.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 

@@ -1,7 +1,6 @@
 import { limitOf } from "../../jetstream/limit-of.ts";
 import { followsLiveMessages, verifyMerge } from "../../source/merge/merge-histories.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
-import { hasLimits } from "../append/live-room.ts";
 import { type ExecutedRestore, replicaNotes, restartNotes } from "../execute-restore.ts";
 import { refusal } from "../plan/prepare-restore.ts";
 import { replicaWait } from "../plan/replicas-behind.ts";
@@ -11,6 +10,7 @@ import { Swap } from "../swap/swap.ts";
 import { planOutdated } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import type { Change, SwapOrder } from "../swap/swap-order.ts";
+import { hasLimits } from "./append/live-room.ts";
 import { MergedContent } from "./merged-content.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 import { swapSummary } from "./swap-summary.ts";

@@ -4,11 +4,11 @@ import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, streamSource } from "../../source/repository-source.ts";
 import { shortNameList } from "../../text/text.ts";
-import { hasStrictMirror } from "../keys/execute-keys.ts";
-import { type PreparedKeys, prepareKeys } from "../keys/prepare-keys.ts";
-import type { BucketBackup } from "../keys/read-contents.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import type { RunOptions } from "../run-options.ts";
+import { hasStrictMirror } from "./keys/execute-keys.ts";
+import { type PreparedKeys, prepareKeys } from "./keys/prepare-keys.ts";
+import type { BucketBackup } from "./keys/read-contents.ts";
 
 /** A planned merge into a live bucket. Nothing has been changed yet. */
 export interface PlannedBucket {

@@ -16,7 +16,6 @@ import { applyMerge, followsLiveMessages, type Merge } from "../../source/merge/
 import { RepositorySource } from "../../source/repository-source.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { retry } from "../../system/until.ts";
-import type { EarlierAppends } from "../append/earlier-appends.ts";
 import type { SwapJournal, UnfinishedMerge } from "../journal/swap-journal.ts";
 import { controllerWarnings } from "../plan/controller-warnings.ts";
 import type { Elsewhere } from "../plan/elsewhere.ts";
@@ -28,6 +27,7 @@ import { asTight, sizeOf } from "../plan/share-quota.ts";
 import { withWorkers, workerWarnings } from "../plan/workers-in-use.ts";
 import { isDeaf } from "../swap/block-publishers.ts";
 import { findLed, reportedConsumers } from "../swap/find-led.ts";
+import type { EarlierAppends } from "./append/earlier-appends.ts";
 import { chooseWay } from "./choose-way.ts";
 import { findLeftOut } from "./left-out.ts";
 import { type LiveHistory, liveHistory, noHistory } from "./live-history.ts";

@@ -1,9 +1,9 @@
 import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
-import type { PlannedAppend } from "../append/plan-append.ts";
 import type { BegunSwap, UnfinishedMerge } from "../journal/swap-journal.ts";
 import type { LiveCopy } from "../plan/live-copies.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
+import type { PlannedAppend } from "./append/plan-append.ts";
 import type { LiveHistory } from "./live-history.ts";
 
 /** A planned merge. Nothing has been changed yet. */

@@ -5,7 +5,6 @@ import { restoredState } from "../../repository/restores/restore-records.ts";
 import { holdSnapshot } from "../../repository/retention/holds.ts";
 import { clockOf } from "../../system/context.ts";
 import type { ExecutedRestore } from "../execute-restore.ts";
-import { executeKeys, keysShortfall } from "../keys/execute-keys.ts";
 import type { KeysOutcome } from "../plan/keys-plan.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import type { RestoreJob, StreamTask, Work } from "../restore-job.ts";
@@ -16,6 +15,7 @@ import type { RunOptions } from "../run-options.ts";
 import { inDirectories } from "../safety/in-directories.ts";
 import { backUpRestored, takeSafetySnapshot } from "../safety/safety-snapshot.ts";
 import { placeFields, type SavedPlace } from "../safety/saved-stream.ts";
+import { executeKeys, keysShortfall } from "./keys/execute-keys.ts";
 import { withReadOnlyHint } from "./merge-safety.ts";
 import type { PlannedBucket } from "./plan-bucket.ts";
 

@@ -14,6 +14,7 @@ import {
   selectBackups,
 } from "../../../restore/choose/choose-backups.ts";
 import { acrossSites, chooseSites, isGuarded } from "../../../restore/choose/choose-sites.ts";
+import { accidentText } from "../../../restore/merge/report/merge-report.ts";
 import { defaultNotesDirectory } from "../../../restore/pending/note-files.ts";
 import { type RestoredFrom, restoreWords } from "../../../restore/pending/pending-restore.ts";
 import { PendingRestores } from "../../../restore/pending/pending-restores.ts";
@@ -23,7 +24,6 @@ import {
   restoreStreams,
   type StreamRestoreResult,
 } from "../../../restore/restore-streams.ts";
-import { accidentText } from "../../../restore/undo/merge-report.ts";
 import { repositorySources } from "../../../source/repository-source.ts";
 import { type Clock, systemClock } from "../../../system/clock.ts";
 import { countText, nameList, shortNameList, timeText } from "../../../text/text.ts";

@@ -1,7 +1,7 @@
 import { RelightError } from "../../../errors.ts";
+import { fewMerges, manyMergesLines, manyMergesWarnings } from "../../../restore/merge/report/many-merges.ts";
 import type { RestorePlan } from "../../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
-import { fewMerges, manyMergesLines, manyMergesWarnings } from "../../../restore/undo/many-merges.ts";
 import { countText, shortNameList } from "../../../text/text.ts";
 import type { ClusterStep, RestorePlanDocument } from "../api.ts";
 import type { RunningJob } from "./jobs.ts";

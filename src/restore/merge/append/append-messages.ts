@@ -1,0 +1,245 @@
+import { isDeepStrictEqual } from "node:util";
+import { asRelightError, isRelightError, RelightError } from "../../../errors.ts";
+import { consumerFacts } from "../../../formats/directory/archive-facts.ts";
+import { type Message, messagesOf } from "../../../formats/message-batches.ts";
+import type { SequenceRanges } from "../../../formats/sequence-ranges.ts";
+import { gotNoAnswer } from "../../../jetstream/api-error.ts";
+import type { AccountInfo, StreamConfig, StreamInfo } from "../../../jetstream/api-types.ts";
+import { removesAcknowledged } from "../../../jetstream/limit-of.ts";
+import { maxPayloadOf } from "../../../jetstream/link-limit.ts";
+import type { Session } from "../../../jetstream/session.ts";
+import { timings } from "../../../jetstream/timings.ts";
+import { type Appended, joinAppended } from "../../../repository/restores/appended.ts";
+import { type History, readOnly } from "../../../source/merge/history.ts";
+import { type Context, clockOf, type EventContext, throwIfCancelled } from "../../../system/context.ts";
+import { pause } from "../../../system/until.ts";
+import { countText } from "../../../text/text.ts";
+import { consumerNames } from "../../plan/consumer-names.ts";
+import type { Fault, Findings } from "../../plan/fault.ts";
+import type { StreamRestoreEvent } from "../../plan/restore-plan.ts";
+import { recreatedConsumer } from "../../publish/recreate-consumers.ts";
+import { findLed } from "../../swap/find-led.ts";
+import { againHint, planOutdated, withOutcome } from "../../swap/swap-errors.ts";
+import { serverNow } from "../keys/prepare-keys.ts";
+import { AppendWindow } from "./append-window.ts";
+import { type Appending, appendedHeaders } from "./appended-message.ts";
+import { type EarlierAppends, findAppended } from "./earlier-appends.ts";
+import { type Admitted, admit, hasLimits, readHeld } from "./live-room.ts";
+import { type PlannedAppend, storedSize } from "./plan-append.ts";
+import { appendedAt, Receipts } from "./receipts.ts";
+import { SubjectProof } from "./subject-proof.ts";
+
+export interface AppendJob {
+  readonly session: Session;
+  readonly account: AccountInfo;
+  readonly earlier: EarlierAppends;
+  /** Lists the stream's messages as they are now. */
+  readonly historyOf: (info: StreamInfo) => Promise<History>;
+}
+
+export interface AppendOutcome extends Findings {
+  readonly info: StreamInfo;
+}
+
+/** So much is on its way at a time. A stream's queue takes that without refusing other publishers. */
+const most = { messages: 1_000, bytes: 4 * 1024 * 1024 };
+/** A step that took longer may be from before a sleep of this process. */
+const freshMs = 250;
+
+/**
+ * Publishes lost messages at the end of the live stream, each once. A try that gets no answer is followed by another,
+ * which finds what is left as a run after a kill does.
+ *
+ * Throws PLAN_OUTDATED, LOCKED, NO_ROOM_LEFT, RESTORE_FAILED, PERMISSION_DENIED, TIMEOUT, CANCELLED, and what the source throws.
+ */
+export async function appendMessages(
+  context: EventContext<StreamRestoreEvent>,
+  job: AppendJob,
+  planned: PlannedAppend,
+  seen: StreamInfo,
+): Promise<AppendOutcome> {
+  const { session } = job;
+  const clock = clockOf(context);
+  const { name: stream } = seen.config;
+  const faults = await createConsumers(session, planned, seen);
+  await requireReaders(session, planned, seen.config, faults);
+  let [back, movedAt] = [0, clock.monotonic()];
+  const onBack = (count: number): void => {
+    if (count > back) [back, movedAt] = [count, clock.monotonic()];
+    const totalBytes = planned.bytes;
+    const bytes = Math.round((totalBytes * back) / Math.max(1, planned.sequences.count));
+    context.onEvent?.({ kind: "sending", stream, bytes, totalBytes });
+  };
+  const proof = new SubjectProof(session.api, seen);
+  for (;;) {
+    try {
+      const withoutRoom = await appendWhatIsLeft(context, job, planned, { seen, proof, onBack });
+      if (withoutRoom > 0) throw noRoomLeft(stream, withoutRoom);
+      return { info: (await findLed(session, stream, context)) ?? seen, notes: proof.notes, faults };
+    } catch (error) {
+      const isPassing = gotNoAnswer(error) || isRelightError(error, "CONNECTION_LOST", "STREAM_NOT_FOUND");
+      const isOver = clock.monotonic() - movedAt > timings.election.withinMs || session.api.connection.isClosed();
+      if (isRelightError(error, "LOCKED", "PLAN_OUTDATED")) throw error;
+      if (!isPassing || isOver) {
+        const outcome = `at least ${back} of ${planned.sequences.count} messages are back, and nothing was deleted`;
+        throw withOutcome(error, outcome, hasOwnHint(error) ? {} : { hint: againHint });
+      }
+      await pause(context, timings.election.longestPauseMs);
+    }
+  }
+}
+
+const hasOwnHint = (error: unknown): boolean =>
+  isRelightError(error, "PERMISSION_DENIED", "NO_ROOM_LEFT", "RESTORE_REFUSED") ||
+  asRelightError(error).context.isMapped === true;
+
+const noRoomLeft = (stream: string, count: number): RelightError =>
+  new RelightError(
+    "NO_ROOM_LEFT",
+    `"${stream}" has got new messages since the plan, so its limits have no room for ${countText(count, "old one")}; it is full now, so new messages are refused or remove live ones`,
+    { context: { stream } },
+  );
+
+/** Returns how many messages the stream's limits had no room for. */
+async function appendWhatIsLeft(
+  context: EventContext<StreamRestoreEvent>,
+  { session, account, earlier, historyOf }: AppendJob,
+  planned: PlannedAppend,
+  {
+    seen,
+    proof,
+    onBack,
+  }: { readonly seen: StreamInfo; readonly proof: SubjectProof; readonly onBack: (count: number) => void },
+): Promise<number> {
+  const clock = clockOf(context);
+  const { older, sequences } = planned;
+  const { config, created } = seen;
+  const stream = config.name;
+  const isQueue = removesAcknowledged(config);
+  const info = await findLed(session, stream, context);
+  if (info?.created !== created || hasOtherRules(config, info.config)) throw planOutdated(stream);
+  using window = new AppendWindow(context, session.api, stream);
+  const receipts = await Receipts.open(session, config, account, sequences.count);
+  const nothing: Appended = { created, at: [], originals: [] };
+  let [stored, after] = [nothing, info.state.last_seq];
+  await receipts.write(context, { ...stored, after, isFirst: true });
+  // No other run gets further than its last window now, and the server drops those messages if this run sends them too.
+  earlier.forget();
+  const known = await earlier.of(context, info);
+  const live = await historyOf(info);
+  const left = sequences.difference(await findAppended(context, known, { older, lacking: sequences, live, fork: 1 }));
+  let back = sequences.count - left.count;
+  // A step has to fit into one message.
+  const size = Math.max(1, Math.min(most.messages, Math.floor(maxPayloadOf(session.api) / 100)));
+  const [began, now] = [clock.now(), serverNow(info)];
+  const appending = (): Appending => {
+    const passed = BigInt(Math.round(clock.now() - began)) * 1_000_000n;
+    return { token: receipts.token, allowsTtl: config.allow_msg_ttl === true, now: now + passed };
+  };
+  const sizeOf = (one: Message): number =>
+    storedSize(config, one, appendedHeaders(one, appending()).length + one.payload.length);
+  let [last, reserve] = [{ messages: info.state.messages, back }, 0];
+  /** The limits are read just before each write, because publishers go on. */
+  const withRoom = async (messages: readonly Message[]): Promise<Admitted<Message>> => {
+    if (!hasLimits(info.config)) return { now: messages, later: [] };
+    const held = await readHeld(session.api, info.config, messages);
+    const growth = held.messages - last.messages - (back - last.back);
+    [last, reserve] = [{ messages: held.messages, back }, Math.max(Math.floor(reserve / 2), 2 * growth)];
+    return admit(held.info.config, held, messages, { sizeOf, reserve });
+  };
+  for await (let rest of inWindows(context, older, left, size)) {
+    while (rest.length > 0) {
+      onBack(back);
+      throwIfCancelled(context);
+      await requireReaders(session, planned, config);
+      const count = proof.sendable(rest);
+      let admitted: Admitted<Message> = { now: [], later: [] };
+      // On a slow link every step is late, so one counts that is about as quick as the one before.
+      for (let [allowedMs, tookMs] = [0, freshMs / 2]; tookMs > allowedMs; ) {
+        const from = clock.now();
+        await receipts.write(context, { ...stored, after });
+        admitted = await withRoom(rest.slice(0, count));
+        [allowedMs, tookMs] = [2 * tookMs, clock.now() - from];
+      }
+      const { now: messages, later } = admitted;
+      rest = [...later, ...rest.slice(count)];
+      const places = await window.send(messages, appending());
+      if (messages[0]) await proof.check(messages[0], places[0] as number);
+      stored = joinAppended(messages.map((one, at) => appendedAt(created, one, places[at] as number)))[0] ?? nothing;
+      // The messages themselves show what a stream with limits has got.
+      if (!isQueue) stored = { ...stored, originals: [] };
+      after = Math.max(after, ...places);
+      back += messages.length;
+    }
+  }
+  // An append that has left messages out stays unfinished, so that the next run goes on with it.
+  await receipts.write(context, back < sequences.count ? { ...stored, after } : stored);
+  onBack(back);
+  return sequences.count - back;
+}
+
+/** An interest stream acknowledges the messages that no consumer wants, and drops them. Throws RESTORE_REFUSED. */
+async function requireReaders(
+  { api }: Session,
+  planned: PlannedAppend,
+  { name: stream, retention }: StreamConfig,
+  faults: readonly Fault[] = [],
+): Promise<void> {
+  if (retention !== "interest") return;
+  const names = new Set(await api.consumerNames(stream));
+  const gone = planned.consumers.filter(({ name, gets }) => gets > 0 && !names.has(name));
+  if (gone.length === 0) return;
+  const text = `"${stream}" lacks ${consumerNames(gone)}, so the interest stream would drop the messages`;
+  throw new RelightError("RESTORE_REFUSED", [text, ...faults.map((fault) => fault.text)].join("; "), {
+    context: { stream },
+    hint: "Create its consumers, and run this again.",
+  });
+}
+
+/** Whether somebody has changed what a publish to the stream does, since the plan was made. Pure. */
+const hasOtherRules = (planned: StreamConfig, now: StreamConfig): boolean =>
+  (["subjects", "subject_transform", "republish", "retention", "no_ack"] as const).some(
+    (key) => !isDeepStrictEqual(planned[key], now[key]),
+  );
+
+async function* inWindows(
+  { signal }: Context,
+  { source }: History,
+  only: SequenceRanges,
+  size: number,
+): AsyncGenerator<readonly Message[]> {
+  const full: Message[][] = [];
+  let [window, bytes]: [Message[], number] = [[], 0];
+  const reading = readOnly(
+    source,
+    only,
+    (batch) => {
+      for (const message of messagesOf(batch)) {
+        window.push(message);
+        bytes += message.payload.length + message.headers.length;
+        if (window.length < size && bytes < most.bytes) continue;
+        full.push(window);
+        [window, bytes] = [[], 0];
+      }
+    },
+    { signal },
+  );
+  for await (const _part of reading) yield* full.splice(0);
+  yield* full;
+  if (window.length > 0) yield window;
+}
+
+/** Returns a fault for each that the server refuses. */
+async function createConsumers({ api }: Session, planned: PlannedAppend, { config }: StreamInfo): Promise<Fault[]> {
+  const faults: Fault[] = [];
+  for (const consumer of planned.comingBack) {
+    const made = recreatedConsumer({ ...consumerFacts(consumer), state: undefined }, config, api.serverVersion);
+    await api
+      .request(`CONSUMER.CREATE.${config.name}.${consumer.name}`, { stream_name: config.name, config: made })
+      .catch((error: unknown) => {
+        const text = `consumer "${consumer.name}" is not back: ${asRelightError(error).message}`;
+        faults.push({ text, hint: "Remove that cause. Then restart its application, or create it again." });
+      });
+  }
+  return faults;
+}

@@ -1,0 +1,102 @@
+import { bucketKind } from "../../../archive/read/bucket-content.ts";
+import type { Message } from "../../../formats/message-batches.ts";
+import { SubjectPattern } from "../../../formats/subjects/subject-pattern.ts";
+import type { StreamConfig, StreamInfo } from "../../../jetstream/api-types.ts";
+import { transformsOf } from "../../../jetstream/copies/source-positions.ts";
+import { limitOf, overheadBytes, removesAcknowledged } from "../../../jetstream/limit-of.ts";
+import { republishOf } from "../../../jetstream/republish-of.ts";
+import { type Reach, receivingStreams, republishTargets } from "../../plan/receiving-streams.ts";
+
+/** About what the server's own headers add on the way to a source or a target of `republish`, beside the subject. */
+const addedBytes = 200;
+const mostSubjects = 10_000;
+
+interface Receiver {
+  readonly info: StreamInfo;
+  /** The subjects that reach it. One that gets the messages through another stream may get any. */
+  readonly filters: readonly SubjectPattern[];
+  readonly getsPayloads: boolean;
+  /** Those of the messages so far. Undefined if it may change them, or if they are too many. */
+  subjects: Set<string> | undefined;
+  messages: number;
+  bytes: number;
+}
+
+/** The other streams of the account that store an appended message too, and what the append brings them. */
+export class Receivers {
+  readonly #all: readonly Receiver[];
+
+  constructor(config: StreamConfig, streams: readonly StreamInfo[]) {
+    const { src, headers_only } = republishOf(config);
+    const targets = republishTargets(config, streams);
+    this.#all = receivingStreams(config, streams).map((info) => {
+      const links = [info.config.mirror ?? info.config.sources ?? []].flat().filter(({ name }) => name === config.name);
+      const isTarget = targets.includes(info);
+      const filters = [...links.flatMap(transformsOf).map((one) => one.src), ...(isTarget ? [src || ">"] : [])];
+      const keepsSubjects =
+        links.length > 0 &&
+        !isTarget &&
+        !info.config.subject_transform &&
+        links.flatMap(transformsOf).every(({ src, dest }) => dest === ">" || dest === src);
+      return {
+        info,
+        subjects: keepsSubjects ? new Set() : undefined,
+        filters: (filters.length > 0 ? filters : [">"]).map((text) => new SubjectPattern(text)),
+        getsPayloads: links.length > 0 || !isTarget || !headers_only,
+        messages: 0,
+        bytes: 0,
+      };
+    });
+  }
+
+  /**
+   * Counts a message. `bytes`: of its payload and its new headers. Returns a stream whose `max_msg_size` allows it only
+   * without those. A copy would stop there for good.
+   */
+  add({ subject, headers, payload }: Message, bytes: number): StreamConfig | undefined {
+    let tooSmall: StreamConfig | undefined;
+    for (const receiver of this.#all) {
+      if (!receiver.filters.some((one) => one.covers(subject))) continue;
+      const { config } = receiver.info;
+      const unsent = receiver.getsPayloads ? 0 : payload.length;
+      const size = bytes - unsent + (config.mirror ? 0 : addedBytes + subject.length);
+      receiver.messages++;
+      if ((receiver.subjects?.add(subject).size ?? 0) > mostSubjects) receiver.subjects = undefined;
+      receiver.bytes += overheadBytes(config, true) + subject.length + size;
+      const most = limitOf(config.max_msg_size);
+      if (size > most && headers.length + payload.length - unsent <= most) tooSmall ??= config;
+    }
+    return tooSmall;
+  }
+
+  /** A stream that lacks the room, and would then refuse or drop live messages. */
+  get refusing(): StreamConfig | undefined {
+    const lacksRoom = ({ info: { config, state }, messages, bytes }: Receiver): boolean =>
+      (config.discard === "new" || removesAcknowledged(config)) &&
+      messages > 0 &&
+      (state.messages + messages > limitOf(config.max_msgs) || state.bytes + bytes > limitOf(config.max_bytes));
+    return this.#all.find(lacksRoom)?.info.config;
+  }
+
+  /** A bucket, or a stream that keeps only the last message of each subject, where an old one would replace the live one. */
+  get overwritten(): StreamConfig | undefined {
+    const keepsLast = ({ info: { config, state }, messages }: Receiver): boolean =>
+      (config.max_msgs_per_subject === 1 || bucketKind(config) === "key-value") &&
+      !config.discard_new_per_subject &&
+      messages > 0 &&
+      state.messages > 0;
+    return this.#all.find(keepsLast)?.info.config;
+  }
+
+  get reach(): Reach {
+    return new Map(this.#all.map(({ info, messages, subjects }) => [info.config.name, { messages, subjects }]));
+  }
+
+  /** By how much each will grow, about. */
+  get growth(): readonly { readonly config: StreamConfig; readonly bytes: number }[] {
+    return this.#all.map(({ info: { config, state }, bytes }) => ({
+      config,
+      bytes: Math.max(0, Math.min(bytes, limitOf(config.max_bytes) - state.bytes)),
+    }));
+  }
+}

@@ -1,0 +1,87 @@
+import type { BucketKind } from "../../../archive/read/bucket-content.ts";
+import type { Message } from "../../../formats/message-batches.ts";
+import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
+import type { StreamConfig } from "../../../jetstream/api-types.ts";
+import { fieldOf } from "../../publish/acted-upon-headers.ts";
+import { type BucketEntry, entryOf, nuidOf } from "./bucket-entry.ts";
+import { replacesHeader } from "./entry-headers.ts";
+
+/** The stream that some contents were read from. */
+export interface BucketOrigin {
+  readonly config: StreamConfig;
+  /** RFC 3339. */
+  readonly created: string | undefined;
+  readonly lastSequence: number;
+  /** When it was read from the server, if that is known; RFC 3339. */
+  readonly takenAt: string | undefined;
+  /** Set if it was read while keys were overwritten, and so may lack some: how many subjects the server counted. */
+  readonly subjects?: number | undefined;
+  /** It lacks no write from before the moment. */
+  readonly isOfMoment?: true | undefined;
+}
+
+/** The entries of a live bucket or of a backup. Memory grows with the number of keys, not with their values. */
+export class BucketContents {
+  readonly origin: BucketOrigin;
+  readonly newest = new Map<string, BucketEntry>();
+  /** The newest entries that are not after the moment. Without a moment, it is `newest`. */
+  readonly atMoment: Map<string, BucketEntry>;
+  /** The last value of each key that was deleted since, if the history still has it. */
+  readonly beforeDeletion = new Map<string, BucketEntry>();
+  /** The number of chunks, by nuid. */
+  readonly chunks = new Map<string, number>();
+  /** The nuids of objects that Relight has replaced or deleted. */
+  readonly replaced = new Set<string>();
+  readonly sequences = new SequenceRanges();
+  /** The sequence of the first message after the moment. */
+  firstLater = Number.POSITIVE_INFINITY;
+  readonly #firstChunks = new Map<string, number>();
+  readonly #kind: BucketKind;
+  readonly #moment: bigint | undefined;
+
+  /** `moment`: nanoseconds since 1970. */
+  constructor(kind: BucketKind, origin: BucketOrigin, moment?: bigint) {
+    this.origin = origin;
+    this.atMoment = moment === undefined ? this.newest : new Map();
+    this.#kind = kind;
+    this.#moment = moment;
+  }
+
+  /** Takes the messages in ascending order, and keeps none of their bytes. A chunk needs no payload. */
+  add(message: Message): void {
+    const isLater = this.#moment !== undefined && message.time > this.#moment;
+    this.sequences.append(message.sequence);
+    if (isLater) this.firstLater = Math.min(this.firstLater, message.sequence);
+    const nuid = nuidOf(message.subject);
+    if (nuid !== undefined) this.chunks.set(nuid, (this.chunks.get(nuid) ?? 0) + 1);
+    if (nuid !== undefined && !this.#firstChunks.has(nuid)) this.#firstChunks.set(nuid, message.sequence);
+    const entry = entryOf(this.#kind, message);
+    if (!entry) return;
+    const before = this.newest.get(entry.name);
+    if (entry.fingerprint === undefined && before?.fingerprint !== undefined)
+      this.beforeDeletion.set(entry.name, before);
+    this.newest.set(entry.name, entry);
+    if (!isLater) this.atMoment.set(entry.name, entry);
+    const replaced = entry.object && fieldOf(message.headers, replacesHeader);
+    if (replaced) this.replaced.add(replaced);
+  }
+
+  /** The sequence where the value of an entry begins. */
+  startOf({ object, sequence }: BucketEntry): number {
+    return this.#firstChunks.get(object?.nuid ?? "") ?? sequence;
+  }
+
+  /** False for an object that lacks chunks. */
+  isWhole({ object }: BucketEntry): boolean {
+    return !object?.chunks || this.chunks.get(object.nuid ?? "") === object.chunks;
+  }
+
+  /** How many objects use each nuid. A client that renames an object has two descriptions of it for a moment. */
+  usedNuids(): ReadonlyMap<string, number> {
+    const used = new Map<string, number>();
+    for (const { object, fingerprint } of this.newest.values()) {
+      if (object?.nuid && fingerprint !== undefined) used.set(object.nuid, (used.get(object.nuid) ?? 0) + 1);
+    }
+    return used;
+  }
+}

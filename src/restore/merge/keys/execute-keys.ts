@@ -1,0 +1,126 @@
+import { asRelightError, ignoring, RelightError } from "../../../errors.ts";
+import { withCure } from "../../../hints/released-field.ts";
+import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
+import { versionRules } from "../../../jetstream/version-rules.ts";
+import type { Context } from "../../../system/context.ts";
+import { countText, groupDigits } from "../../../text/text.ts";
+import { byKey, entryWord, type KeysOutcome, type KeysPlan, type LeftKey } from "../../plan/keys-plan.ts";
+import { BucketWriter } from "./bucket-writer.ts";
+import { roomRefusals } from "./keys-checks.ts";
+import type { KeysRun } from "./keys-run.ts";
+import type { PreparedKeys } from "./prepare-keys.ts";
+import { writeObjects } from "./write-objects.ts";
+import { writeValues } from "./write-values.ts";
+
+export interface ExecuteKeysOptions extends Context {
+  /** Is called with the bytes of values that the server has stored. */
+  readonly onProgress?: ((bytes: number, totalBytes: number) => void) | undefined;
+}
+
+export interface ExecutedKeys extends KeysOutcome {
+  readonly notes: readonly string[];
+}
+
+/**
+ * Carries out a plan. A key that has changed since, or that the server refuses, is left alone and named in the outcome.
+ * Throws RESTORE_REFUSED and PLAN_OUTDATED before any write. Later errors say how far it came: a new plan has the rest.
+ */
+export async function executeKeys(
+  api: JetStreamApi,
+  prepared: PreparedKeys,
+  { onProgress, ...context }: ExecuteKeysOptions = {},
+): Promise<ExecutedKeys> {
+  const { plan, writes } = prepared;
+  const { stream, kind } = plan;
+  if (prepared.refusals.length > 0) throw keysRefusal(prepared);
+  const info = await api.streamInfo(stream);
+  if (info.created !== prepared.info.created) {
+    // A new bucket counts its revisions from 1, so a write could meet the expected one by chance.
+    throw new RelightError("PLAN_OUTDATED", `"${stream}" was created again after the plan was made`);
+  }
+  // Clients have gone on writing while the plan was shown.
+  const refusals = roomRefusals({ kind, info, writes: writes.map(({ old }) => old?.entry) });
+  if (refusals.length > 0) throw keysRefusal({ ...prepared, refusals });
+  const written = { "change-back": 0, "bring-back": 0, delete: 0, expired: 0, impossible: 0 };
+  const left = impossibleKeys(plan);
+
+  const settle: KeysRun["settle"] = ({ planned: { key, action } }, notWritten) => {
+    if (notWritten) left.push({ key, ...notWritten });
+    else written[action]++;
+  };
+  const totalBytes = writes.reduce((sum, { old }) => sum + (old?.entry.bytes ?? 0), 0);
+  let stored = 0;
+  const onStored = (bytes: number): void => {
+    stored += bytes;
+    if (stored <= totalBytes && bytes > 0) onProgress?.(stored, totalBytes);
+  };
+  const run = {
+    ...context,
+    api,
+    prepared,
+    info,
+    settle,
+    writer: new BucketWriter(context, api, info, {
+      kind,
+      onStored,
+      hasStrictMirror: writes.length > 0 && (await hasStrictMirror(api, stream)),
+    }),
+  };
+  try {
+    const notes = kind === "objects" ? await writeObjects(run) : await writeValues(run).then(() => []);
+    const counts = { changedBack: written["change-back"], broughtBack: written["bring-back"], deleted: written.delete };
+    return { ...counts, left: left.sort(byKey), notes };
+  } catch (thrown) {
+    const error = context.signal?.aborted
+      ? new RelightError("CANCELLED", "the restore was cancelled")
+      : asRelightError(thrown);
+    const count = Object.values(written).reduce((sum, one) => sum + one);
+    const isUnknown = ["TIMEOUT", "CONNECTION_LOST", "JETSTREAM_UNAVAILABLE"].includes(error.code);
+    const howFar = `${groupDigits(count)} of ${countText(writes.length, entryWord(kind))} of "${stream}"`;
+    const again = "Run the same command again: it writes only what is still missing.";
+    throw new RelightError(error.code, `${error.message}; ${isUnknown ? "at least " : ""}${howFar} were written`, {
+      cause: thrown,
+      context: { ...error.context, stream, written: count },
+      hint: isUnknown || error.code === "CANCELLED" ? again : error.hint,
+    });
+  }
+}
+
+export const impossibleKeys = ({ keys }: KeysPlan): LeftKey[] =>
+  keys.flatMap(({ key, reason }) => (reason ? [{ key, outcome: "failed", reason }] : []));
+
+/** The error for a plan with refusals. Pure. */
+export function keysRefusal({ plan: { stream }, refusals }: PreparedKeys): RelightError {
+  const [texts, hints] = [refusals.map(({ text }) => text), refusals.map(({ hint }) => hint)];
+  return new RelightError("RESTORE_REFUSED", texts.join("; "), {
+    context: { stream, refusals: refusals.map(withCure) },
+    hint: hints.join(" "),
+  });
+}
+
+/**
+ * The error for an outcome that is not what the plan wanted. Where only missing keys come back, a key that somebody has
+ * written meanwhile is as it should be. Pure.
+ */
+export function keysShortfall({ stream, kind, to }: KeysPlan, left: readonly LeftKey[]): RelightError | undefined {
+  const short = left.filter(({ outcome }) => outcome === "failed" || to !== null);
+  if (short.length === 0) return undefined;
+  const verb = short.length === 1 ? "was" : "were";
+  return new RelightError(
+    "KEYS_LEFT",
+    `${countText(short.length, entryWord(kind))} of "${stream}" ${verb} left alone`,
+    {
+      context: { stream, left: short.length },
+      hint: short.every(({ outcome }) => outcome === "changed")
+        ? "To overwrite the newer values too, run the same command again."
+        : "Correct what is listed with each, then run the same command again.",
+    },
+  );
+}
+
+/** Whether a mirror of the account would test the writes' conditions again. Throws what listing the streams throws. */
+export async function hasStrictMirror(api: JetStreamApi, stream: string): Promise<boolean> {
+  if (!versionRules(api.serverVersion).mirrorTestsExpectations) return false;
+  const { streams = [] } = (await api.streams().catch(ignoring("PERMISSION_DENIED"))) ?? {};
+  return streams.some(({ config }) => config.mirror?.name === stream && !config.mirror.external);
+}

@@ -1,0 +1,70 @@
+import type { BucketKind } from "../../../archive/read/bucket-content.ts";
+import { RelightError } from "../../../errors.ts";
+import { SubjectPattern } from "../../../formats/subjects/subject-pattern.ts";
+import { shortNameList } from "../../../text/text.ts";
+import { entryWord } from "../../plan/keys-plan.ts";
+import type { Refusal } from "../../plan/restore-plan.ts";
+
+/**
+ * Selects keys by subject patterns, and objects by their names. Names of objects have no tokens, so `*` stands for any
+ * text there, also with dots and slashes. Without patterns, everything is selected.
+ */
+export class KeySelection {
+  readonly #kind: BucketKind;
+  readonly #tests: ReadonlyMap<string, (name: string) => boolean>;
+  readonly #unmatched: Set<string>;
+
+  /** Throws USAGE. */
+  constructor(kind: BucketKind, patterns: readonly string[] = []) {
+    this.#kind = kind;
+    this.#tests = new Map(patterns.map((text) => [text, kind === "objects" ? nameTest(text) : keyTest(text)]));
+    this.#unmatched = new Set(patterns);
+  }
+
+  has(name: string): boolean {
+    let isSelected = this.#tests.size === 0;
+    for (const [pattern, test] of this.#tests) {
+      if (!test(name)) continue;
+      this.#unmatched.delete(pattern);
+      isSelected = true;
+    }
+    return isSelected;
+  }
+
+  /** Set if a pattern has matched no name so far. */
+  refusal(stream: string): Refusal | undefined {
+    if (this.#unmatched.size === 0) return undefined;
+    const patterns = shortNameList([...this.#unmatched].map((pattern) => `"${pattern}"`));
+    const text = `no ${entryWord(this.#kind)} of "${stream}" or its backup matches ${patterns}`;
+    return { code: "no-match", text, hint: patternHint(this.#kind) };
+  }
+}
+
+const patternHint = (kind: BucketKind): string =>
+  kind === "objects"
+    ? "Give the whole name of an object. A * stands for any text, as in 'reports/*.pdf'."
+    : "Dots divide a key into parts. 'db.*' selects one more part, and 'db.>' selects any number.";
+
+function keyTest(text: string): (key: string) => boolean {
+  if (!SubjectPattern.isValid(text)) {
+    throw new RelightError("USAGE", `"${text}" is not a pattern of keys`, { hint: patternHint("key-value") });
+  }
+  const pattern = new SubjectPattern(text);
+  return (key) => pattern.covers(key);
+}
+
+function nameTest(text: string): (name: string) => boolean {
+  const [first = "", ...middle] = text.split("*");
+  const last = middle.pop();
+  if (last === undefined) return (name) => name === text;
+  return (name) => {
+    if (!name.startsWith(first)) return false;
+    let at = first.length;
+    for (const part of middle) {
+      const found = name.indexOf(part, at);
+      if (found < 0) return false;
+      at = found + part.length;
+    }
+    return name.slice(at).endsWith(last);
+  };
+}

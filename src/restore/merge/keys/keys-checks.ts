@@ -1,0 +1,90 @@
+import { type BucketKind, bucketKind } from "../../../archive/read/bucket-content.ts";
+import { Flag } from "../../../hints/flag.ts";
+import type { StreamInfo } from "../../../jetstream/api-types.ts";
+import { limitOf } from "../../../jetstream/limit-of.ts";
+import { formatBytes, shortNameList } from "../../../text/text.ts";
+import { entryWord } from "../../plan/keys-plan.ts";
+import type { Refusal } from "../../plan/restore-plan.ts";
+import type { BucketContents } from "./bucket-contents.ts";
+import type { BucketEntry } from "./bucket-entry.ts";
+import type { KeySelection } from "./key-selection.ts";
+
+export interface CheckedWrites {
+  readonly kind: BucketKind;
+  readonly info: StreamInfo;
+  readonly backups: readonly BucketContents[];
+  /** It has seen every name. */
+  readonly selection: KeySelection;
+  /** The old entry of each write; undefined for a deletion. */
+  readonly writes: readonly (BucketEntry | undefined)[];
+}
+
+const underAnotherName = `Restore the backup under another name with ${Flag.as}, and copy what you need.`;
+
+/** Why nothing may be written. Pure. */
+export function keysRefusals(checked: CheckedWrites): readonly Refusal[] {
+  const { kind, info, backups, selection, writes } = checked;
+  const { name, mirror, sealed, no_ack, subject_transform } = info.config;
+  const refuse = (code: string, text: string, hint: string): Refusal[] => [{ code, text, hint }];
+  if (backups.some(({ origin }) => bucketKind(origin.config) !== kind)) {
+    return refuse("other-kind", `"${name}" has ${entryWord(kind)}s, but the backup has none`, underAnotherName);
+  }
+  const unmatched = selection.refusal(name);
+  if (unmatched) return [unmatched];
+  if (writes.length === 0) return [];
+  if (mirror) {
+    const hint = `Undo the change in "${mirror.name}". The mirror copies what is written there.`;
+    return refuse("mirror", `"${name}" is a mirror of "${mirror.name}", and takes no writes`, hint);
+  }
+  if (sealed) return refuse("sealed", `"${name}" is sealed, and takes no writes`, underAnotherName);
+  if (no_ack || subject_transform) {
+    const setting = no_ack ? "no_ack" : "subject_transform";
+    const text = `"${name}" has ${setting}, so a write cannot depend on the revision of a key`;
+    return refuse("unwritable", text, `Remove ${setting} from the stream, then run the command again.`);
+  }
+  return roomRefusals(checked);
+}
+
+/** A bucket that discards old entries would drop live ones for the writes. Pure. */
+export function roomRefusals(checked: Pick<CheckedWrites, "kind" | "info" | "writes">): readonly Refusal[] {
+  const { name, discard } = checked.info.config;
+  const limit = discard === "new" || checked.writes.length === 0 ? undefined : exceededLimit(checked);
+  if (!limit) return [];
+  const text = `the writes may exceed ${limit}, and "${name}" would then drop its oldest ${entryWord(checked.kind)}s`;
+  return [{ code: "no-room", text, hint: `Raise the limit, or select less with ${Flag.key}.` }];
+}
+
+/** What a person should know before the writes. Pure. */
+export function keysWarnings(checked: CheckedWrites): readonly string[] {
+  const { kind, info, writes } = checked;
+  const { config } = info;
+  const values = writes.filter((entry) => entry !== undefined);
+  const limit = config.discard === "new" && exceededLimit(checked);
+  const sources = shortNameList((config.sources ?? []).map(({ name }) => name));
+  return [
+    limit && `the writes may exceed ${limit}; the server refuses those that do not fit`,
+    values.length > 0 && config.max_age && `max_age starts again for each ${entryWord(kind)} that is written`,
+    !config.allow_msg_ttl &&
+      values.some(({ ttl }) => ttl !== undefined) &&
+      "some keys had a TTL, and come back without it, because the bucket allows none now",
+    writes.length > 0 && sources && `the bucket copies from ${sources}; nothing is changed there`,
+  ].filter((text) => typeof text === "string" && text !== "") as readonly string[];
+}
+
+/** What a store counts for a message besides its name and value, at most: its frame, its subject and our headers. */
+const overheadBytes = 160;
+
+/** It does not count on the room that replaced values free. */
+function exceededLimit({
+  info: { config, state },
+  writes,
+}: Pick<CheckedWrites, "info" | "writes">): string | undefined {
+  let { bytes, messages } = state;
+  for (const entry of writes) {
+    const count = 1 + (entry?.object?.chunks ?? 0);
+    messages += count;
+    bytes += count * overheadBytes + (entry ? entry.tail.length + entry.messageBytes : 0) + (entry?.object?.size ?? 0);
+  }
+  if (bytes > limitOf(config.max_bytes)) return `max_bytes (${formatBytes(limitOf(config.max_bytes))})`;
+  return messages > limitOf(config.max_msgs) ? `max_msgs (${config.max_msgs})` : undefined;
+}

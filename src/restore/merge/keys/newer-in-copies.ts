@@ -1,0 +1,46 @@
+import { parseRfc3339 } from "../../../formats/rfc3339.ts";
+import { shellCommand } from "../../../hints/shell-command.ts";
+import type { StreamInfo } from "../../../jetstream/api-types.ts";
+import { originNames } from "../../plan/schedule.ts";
+import type { BucketContents } from "./bucket-contents.ts";
+import type { KeyWrite } from "./plan-keys.ts";
+
+/** The time of the last write that the backups have, in nanoseconds since 1970. Pure. */
+export function lastWriteOf(backups: readonly BucketContents[]): bigint {
+  let last = 0n;
+  for (const { newest } of backups) for (const { time } of newest.values()) if (time > last) last = time;
+  return last;
+}
+
+/** No purge or deletion of a bucket reaches its copies, so these may have the only later value of a key. Pure. */
+export const copiesWithLaterWrites = (bucket: string, streams: readonly StreamInfo[], after: bigint): StreamInfo[] =>
+  streams.filter(
+    ({ config, state }) =>
+      originNames(config).includes(bucket) && state.messages > 0 && (parseRfc3339(state.last_ts) ?? 0n) > after,
+  );
+
+/** Whether a copy has the keys, sequences and times of its origin. A source gives its messages new times. Pure. */
+export function isExactMirror({ config: { mirror, subject_transform } }: StreamInfo): boolean {
+  const transforms = (mirror?.subject_transforms ?? []) as readonly { readonly src?: string; readonly dest?: string }[];
+  const keepsKeys = ({ src, dest }: (typeof transforms)[number]): boolean =>
+    !dest || dest === src || [src, dest].every((subject) => /^\$KV\.[^.]+\.>$/.test(subject ?? ""));
+  return mirror !== undefined && !subject_transform && transforms.every(keepsKeys);
+}
+
+/** For the copies with later writes that the plan takes no values from. Pure. */
+export function overwrittenCopyWarnings(copies: readonly StreamInfo[], writes: readonly KeyWrite[]): string[] {
+  if (!writes.some(({ live, old }) => old && !live)) return [];
+  return copies.map(
+    ({ config: { name } }) =>
+      `its copy "${name}" may have later values than the backup, and gets the old ones over them; save it first: ${shellCommand`relight backup ${name}`}`,
+  );
+}
+
+/** Says which values are not the backup's. Pure. */
+export function mirroredValueWarnings(mirrors: readonly BucketContents[], writes: readonly KeyWrite[]): string[] {
+  return mirrors.flatMap((mirror) => {
+    const { length } = writes.filter(({ old }) => old?.from === mirror);
+    const { name } = mirror.origin.config;
+    return length > 0 ? `${length} of the values are later than the backup, and come from its mirror "${name}"` : [];
+  });
+}

@@ -1,0 +1,190 @@
+import type { BucketKind } from "../../../archive/read/bucket-content.ts";
+import { isoTime } from "../../../formats/directory/archive-facts.ts";
+import type { HeaderField } from "../../../formats/header-block.ts";
+import { isText } from "../../../formats/subjects/subject-text.ts";
+import type { StreamInfo } from "../../../jetstream/api-types.ts";
+import { limitOf } from "../../../jetstream/limit-of.ts";
+import { groupDigits } from "../../../text/text.ts";
+import { byKey, entryWord, isWrite, type KeysPlan, type PlannedKey } from "../../plan/keys-plan.ts";
+import type { Refusal } from "../../plan/restore-plan.ts";
+import type { BucketContents } from "./bucket-contents.ts";
+import { type BucketEntry, endOfLife } from "./bucket-entry.ts";
+import { deletionDoubts } from "./deletion-doubts.ts";
+import { conditionalHeaders } from "./entry-headers.ts";
+import type { KeySelection } from "./key-selection.ts";
+import { keysRefusals, keysWarnings } from "./keys-checks.ts";
+import { type MomentGap, momentGap } from "./moment-gap.ts";
+
+/** All that a plan is made from. */
+export interface KeysSituation {
+  readonly kind: BucketKind;
+  readonly info: StreamInfo;
+  readonly live: BucketContents;
+  /** Oldest first. */
+  readonly backups: readonly BucketContents[];
+  readonly to: Date | undefined;
+  /** The sequences between which keys or objects were deleted by accident. */
+  readonly deletions?: readonly { readonly after: number; readonly upTo: number }[] | undefined;
+  /** What the bucket's mirrors have got after the backups. */
+  readonly mirrors?: readonly BucketContents[] | undefined;
+  /** The backups may be of another installation, whose later values are no successors of the live ones. */
+  readonly isForeign?: boolean | undefined;
+  readonly selection: KeySelection;
+  /** The server's clock, in nanoseconds since 1970. */
+  readonly now: bigint;
+  readonly maxPayload: number;
+}
+
+/** An old entry, and where its value is. */
+export interface OldEntry {
+  readonly entry: BucketEntry;
+  readonly from: BucketContents;
+}
+
+/** One write of a plan. It is apart from the plan, because no output may have the fingerprints of values. */
+export interface KeyWrite {
+  readonly planned: PlannedKey;
+  readonly live: BucketEntry | undefined;
+  /** Undefined: the key is deleted. */
+  readonly old: OldEntry | undefined;
+}
+
+export interface PlannedKeys {
+  readonly plan: KeysPlan;
+  readonly warnings: readonly string[];
+  /** With any of these, nothing is written. */
+  readonly refusals: readonly Refusal[];
+  readonly writes: readonly KeyWrite[];
+}
+
+export const nanosecondsOf = (time: Date): bigint => BigInt(time.getTime()) * 1_000_000n;
+
+/** Pure. */
+export function planKeys(situation: KeysSituation): PlannedKeys {
+  const { kind, info, live, backups, mirrors = [], to, selection } = situation;
+  const gap = to && momentGap(backups, live, to);
+  const olds = oldEntries(to ? [...backups, live] : [...backups, ...mirrors], situation);
+  for (const [key, old] of olds) {
+    // The live history may have a later value than the backups.
+    const later = isAccident(live.newest.get(key), situation) ? live.beforeDeletion.get(key) : undefined;
+    if (later && later.time > old.entry.time) olds.set(key, { entry: later, from: live });
+  }
+  const all: KeyWrite[] = [];
+  const kept = { unchanged: 0, newer: 0 };
+  for (const key of new Set([...olds.keys(), ...live.newest.keys()])) {
+    if (!selection.has(key)) continue;
+    const [now, old] = [live.newest.get(key), ifPresent(olds.get(key), situation)];
+    const action = actionFor(old, now, situation, isOutdated(now, olds.get(key)?.entry, situation));
+    if (action === undefined) continue;
+    if (action === "unchanged" || action === "newer") {
+      kept[action]++;
+      continue;
+    }
+    const value = old && { writtenAt: isoTime(old.entry.time), bytes: old.entry.bytes };
+    const write = { planned: { key, action, revision: now?.sequence ?? 0, value }, live: now, old };
+    const reason = gap && !old ? doubtOf(gap) : obstacleTo(write, situation);
+    all.push(reason ? { ...write, planned: { ...write.planned, action: "impossible", reason } } : write);
+  }
+  const writes = all.filter(({ planned }) => isWrite(planned));
+  const checked = { ...situation, writes: writes.map(({ old }) => old?.entry) };
+  const plan: KeysPlan = {
+    stream: info.config.name,
+    kind,
+    to: to?.toISOString() ?? null,
+    keys: all.map(({ planned }) => planned).sort(byKey),
+    ...kept,
+  };
+  const refusals = keysRefusals(checked);
+  const revivals = writes.flatMap(({ live: marker, old }) => {
+    const deletion = deletionOf(marker, situation);
+    return marker && old && deletion ? { marker, value: old.entry, after: deletion.after } : [];
+  });
+  const doubts = to ? [] : deletionDoubts(revivals, [...backups, live], entryWord(kind));
+  const warnings = refusals.length > 0 ? [] : [...(gap ? [gap.warning] : []), ...doubts, ...keysWarnings(checked)];
+  return { plan, warnings, refusals, writes };
+}
+
+/** Any write that nobody knows may have given a key its value, so none is deleted. */
+const doubtOf = ({ isBeforeBackups }: MomentGap): string =>
+  isBeforeBackups ? "no backup is old enough to show its value" : "it may have had a value that no backup has";
+
+/** The newest entry of each key. Of the same entry in several places, the first that is whole is taken. */
+function oldEntries(places: readonly BucketContents[], situation: KeysSituation): Map<string, OldEntry> {
+  const olds = new Map<string, OldEntry>();
+  for (const from of places) {
+    for (const [key, entry] of from.atMoment) {
+      if (isAccident(entry, situation)) continue;
+      const other = olds.get(key);
+      const isBetter =
+        !other ||
+        entry.time > other.entry.time ||
+        (entry.time === other.entry.time &&
+          (entry.sequence > other.entry.sequence || !other.from.isWhole(other.entry)));
+      if (isBetter) olds.set(key, { entry, from });
+    }
+  }
+  return olds;
+}
+
+/** The mass deletion that an entry belongs to, if it is a delete marker. */
+const deletionOf = (entry: BucketEntry | undefined, { deletions = [] }: KeysSituation) =>
+  deletions.find(
+    ({ after, upTo }) => entry && entry.fingerprint === undefined && entry.sequence > after && entry.sequence <= upTo,
+  );
+
+/** Whether an entry is one of the deletions that are taken back. */
+const isAccident = (entry: BucketEntry | undefined, situation: KeysSituation): boolean =>
+  deletionOf(entry, situation) !== undefined;
+
+/** Undefined if the key was deleted, or had expired at the moment. */
+function ifPresent(old: OldEntry | undefined, { to, live }: KeysSituation): OldEntry | undefined {
+  if (old?.entry.fingerprint === undefined) return undefined;
+  const end = endOfLife(old.entry, old.from.origin.config.max_age);
+  // The lifetime may have been raised since the backup.
+  const isStillThere = live.atMoment.get(old.entry.name)?.time === old.entry.time;
+  return to && end !== undefined && end <= nanosecondsOf(to) && !isStillThere ? undefined : old;
+}
+
+/** Whether a backup has a later revision than the live one, as after a server has returned with an old disk. */
+const isOutdated = (now: BucketEntry | undefined, old: BucketEntry | undefined, situation: KeysSituation): boolean =>
+  !situation.isForeign && now !== undefined && old !== undefined && now.sequence < old.sequence && now.time < old.time;
+
+/** Undefined if the key neither had a value nor has one. */
+function actionFor(
+  old: OldEntry | undefined,
+  now: BucketEntry | undefined,
+  situation: KeysSituation,
+  isOutdated: boolean,
+): PlannedKey["action"] | "unchanged" | "newer" | undefined {
+  const { to, live, info } = situation;
+  const hasValue = now?.fingerprint !== undefined;
+  if (!old) return hasValue ? (to || isOutdated ? "delete" : "newer") : undefined;
+  if (now && now.fingerprint === old.entry.fingerprint) {
+    // A purge can take the chunks of an object and leave its description.
+    if (live.isWhole(now)) return "unchanged";
+  } else if (now && !to && !isOutdated && !isAccident(now, situation)) return "newer";
+  else if (hasValue) return "change-back";
+  const end = endOfLife(old.entry, info.config.max_age);
+  return end !== undefined && end <= situation.now ? "expired" : "bring-back";
+}
+
+/** The TTL that an entry has left, so that it ends when it would have. If that is over, it gets its whole TTL again. */
+export function ttlField({ ttl, time }: BucketEntry, { config }: StreamInfo, now: bigint): readonly HeaderField[] {
+  if (ttl === undefined || !config.allow_msg_ttl) return [];
+  if (ttl === "never") return [{ name: "Nats-TTL", value: ttl }];
+  const left = time + ttl > now ? time + ttl - now : ttl;
+  return [{ name: "Nats-TTL", value: `${Math.ceil(Number(left) / 1e9)}s` }];
+}
+
+/** Why a write cannot be made. */
+function obstacleTo({ planned, old }: KeyWrite, { kind, info, now, maxPayload }: KeysSituation): string | undefined {
+  if (!isWrite(planned)) return undefined;
+  if (kind === "key-value" && !isText(planned.key)) return "its name is not valid UTF-8";
+  if (!old) return undefined;
+  if (!old.from.isWhole(old.entry)) return "no backup has all of its chunks";
+  const bytes = old.entry.messageBytes + conditionalHeaders(planned.revision, ttlField(old.entry, info, now)).length;
+  const most = Math.min(maxPayload, limitOf(info.config.max_msg_size));
+  if (bytes <= most) return undefined;
+  const limit = most === maxPayload ? "max_payload" : "max_msg_size";
+  return `it has ${groupDigits(bytes)} bytes with headers, and ${limit} is ${groupDigits(most)}`;
+}

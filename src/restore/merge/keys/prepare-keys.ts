@@ -1,0 +1,149 @@
+import { type BucketKind, bucketKind } from "../../../archive/read/bucket-content.ts";
+import type { ReadOptions } from "../../../archive/read/message-source.ts";
+import { RelightError } from "../../../errors.ts";
+import { parseRfc3339 } from "../../../formats/rfc3339.ts";
+import { Flag } from "../../../hints/flag.ts";
+import type { StreamConfig, StreamInfo } from "../../../jetstream/api-types.ts";
+import { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
+import { maxPayloadOf } from "../../../jetstream/link-limit.ts";
+import type { BackupSource } from "../../../source/backup-source.ts";
+import { currentDate } from "../../../system/context.ts";
+import type { Refusal } from "../../plan/restore-plan.ts";
+import type { BucketContents } from "./bucket-contents.ts";
+import { chunkPrefix, entryPrefix } from "./bucket-entry.ts";
+import { KeySelection } from "./key-selection.ts";
+import {
+  copiesWithLaterWrites,
+  isExactMirror,
+  lastWriteOf,
+  mirroredValueWarnings,
+  overwrittenCopyWarnings,
+} from "./newer-in-copies.ts";
+import { type KeysSituation, nanosecondsOf, type PlannedKeys, planKeys } from "./plan-keys.ts";
+import { type BucketBackup, readBackupContents, readLiveContents } from "./read-contents.ts";
+
+export interface KeysOptions extends Pick<ReadOptions, "select" | "signal" | "onRead"> {
+  /** Oldest first. For a moment: the last backup before it, and the first one after it. */
+  readonly backups: readonly BucketBackup[];
+  /** The moment to go back to. Default: only what the bucket has no entry for comes back. */
+  readonly to?: Date | undefined;
+  /** Patterns; see {@link KeySelection}. Default: all keys. */
+  readonly keys?: readonly string[] | undefined;
+  /** Mass deletions, which are taken back. Any other deletion stays. */
+  readonly deletions?: KeysSituation["deletions"];
+  readonly isForeign?: KeysSituation["isForeign"];
+  /** The streams of the account. The bucket's mirrors among them give the values that came after the backups. */
+  readonly streams?: readonly StreamInfo[] | undefined;
+  /** Plan as if the bucket had no `max_age`. The caller removes it before the writes. */
+  readonly liftMaxAge?: boolean | undefined;
+}
+
+/** A plan, with what its execution reads from. */
+export interface PreparedKeys extends PlannedKeys {
+  readonly info: StreamInfo;
+  readonly live: BucketContents;
+  readonly sources: ReadonlyMap<BucketContents, BackupSource>;
+  readonly mirrors: ReadonlyMap<BucketContents, StreamInfo>;
+}
+
+/**
+ * Reads the backups and the live bucket, and plans the writes. It changes nothing. Throws USAGE if the stream is no
+ * bucket, and what reading the backups and the stream throws.
+ */
+export async function prepareKeys(api: JetStreamApi, stream: string, options: KeysOptions): Promise<PreparedKeys> {
+  const { to, signal, select, onRead } = options;
+  const kind = kindOf((await api.streamInfo(stream)).config);
+  const selection = new KeySelection(kind, options.keys);
+  const reading = { kind, moment: to && nanosecondsOf(to), signal };
+  const sources = new Map<BucketContents, BackupSource>();
+  for (const backup of options.backups) {
+    sources.set(await readBackupContents(backup, { ...reading, select, onRead }), backup.source);
+  }
+  const backups = [...sources.keys()];
+  const after = lastWriteOf(backups);
+  const copies = backups.length > 0 ? copiesWithLaterWrites(stream, options.streams ?? [], after) : [];
+  // A mirror has the markers of a mass deletion too, and `to` and `select` ask for the backup's values.
+  const wantsLatest = !to && !select && !options.deletions?.length && !options.isForeign;
+  const mirrors = new Map<BucketContents, StreamInfo>();
+  for (const { config } of wantsLatest ? copies.filter(isExactMirror) : []) {
+    const mirror = await api.streamInfo(config.name);
+    mirrors.set(await readLiveContents(api, mirror, { ...reading, after }), mirror);
+  }
+  // The bucket comes last, so that its revisions are as new as they can be.
+  const info = await api.streamInfo(stream);
+  const live = await readLiveContents(api, info, reading);
+  const planned = planKeys({
+    kind,
+    live,
+    backups,
+    mirrors: [...mirrors.keys()],
+    to,
+    deletions: options.deletions,
+    isForeign: options.isForeign,
+    selection,
+    now: serverNow(info),
+    maxPayload: maxPayloadOf(api),
+    info: options.liftMaxAge ? { ...info, config: { ...info.config, max_age: 0 } } : info,
+  });
+  const misdirected = kind === "objects" && planned.writes.length > 0 ? await namesakeRefusals(api, info) : [];
+  const unread = copies.filter((copy) => !wantsLatest || !isExactMirror(copy));
+  const warnings = [
+    ...planned.warnings,
+    ...mirroredValueWarnings([...mirrors.keys()], planned.writes),
+    ...overwrittenCopyWarnings(unread, planned.writes),
+  ];
+  return { ...planned, warnings, refusals: [...planned.refusals, ...misdirected], info, live, sources, mirrors };
+}
+
+/** Nanoseconds since 1970. Servers before 2.10 do not tell their time. */
+export const serverNow = ({ ts }: StreamInfo): bigint => parseRfc3339(ts ?? "") ?? nanosecondsOf(currentDate());
+
+/**
+ * The subjects of some keys or objects in the backups of a bucket, for a restore of only those. Throws USAGE,
+ * RESTORE_REFUSED, and what reading the backups throws.
+ */
+export async function subjectsOfKeys(
+  backups: readonly BackupSource[],
+  keys: readonly string[],
+  signal: AbortSignal | undefined,
+): Promise<readonly string[]> {
+  const { config } = await (backups.at(-1) as BackupSource).describe(signal);
+  const kind = kindOf(config);
+  const selection = new KeySelection(kind, keys);
+  const stream = config.mirror?.name ?? config.name;
+  const subjects = new Set<string>();
+  for (const source of backups) {
+    for (const { name, tail, object } of (await readBackupContents({ source }, { kind, signal })).newest.values()) {
+      if (!selection.has(name)) continue;
+      subjects.add(entryPrefix(kind, stream) + tail);
+      if (object?.chunks) subjects.add(chunkPrefix(stream) + object.nuid);
+    }
+  }
+  const unmatched = selection.refusal(config.name);
+  if (unmatched) throw new RelightError("RESTORE_REFUSED", unmatched.text, { hint: unmatched.hint });
+  return [...subjects];
+}
+
+function kindOf(config: StreamConfig): BucketKind {
+  const kind = bucketKind(config);
+  if (kind) return kind;
+  throw new RelightError("USAGE", `"${config.name}" is no bucket with keys or objects`, {
+    hint: `Leave out ${Flag.key}.`,
+  });
+}
+
+/** The subjects of an object store name no domain, so a store of the same name in ours would get the writes too. */
+async function namesakeRefusals(api: JetStreamApi, { config, created }: StreamInfo): Promise<readonly Refusal[]> {
+  const ours = new JetStreamApi(api.connection, { timeoutMs: api.timeoutMs });
+  if (ours.prefix === api.prefix) return [];
+  // This server may have no JetStream, or none for this user.
+  const namesake = await ours.findStream(config.name).catch(() => undefined);
+  if (!namesake || namesake.created === created) return [];
+  return [
+    {
+      code: "unwritable",
+      text: `another "${config.name}" would get the writes too: the subjects of an object store name no domain`,
+      hint: "Connect to a server that reaches only the object store that you mean.",
+    },
+  ];
+}

@@ -1,0 +1,123 @@
+import type { BucketKind } from "../../../archive/read/bucket-content.ts";
+import type { ReadOptions } from "../../../archive/read/message-source.ts";
+import { type Message, messagesOf } from "../../../formats/message-batches.ts";
+import { parseRfc3339 } from "../../../formats/rfc3339.ts";
+import { subjectText } from "../../../formats/subjects/subject-text.ts";
+import type { StreamInfo } from "../../../jetstream/api-types.ts";
+import type { CaptureSink } from "../../../jetstream/capture/capture-sink.ts";
+import { type CaptureOptions, captureHeaders, captureStream } from "../../../jetstream/capture/capture-stream.ts";
+import { chooseMethods, isImported } from "../../../jetstream/capture/choose-method.ts";
+import { getMessage } from "../../../jetstream/capture/read-by-message-get.ts";
+import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
+import type { BackupSource } from "../../../source/backup-source.ts";
+import { GarbageNudge } from "../../../system/files/garbage-nudge.ts";
+import { readAhead } from "../../../system/in-parallel.ts";
+import { BucketContents, type BucketOrigin } from "./bucket-contents.ts";
+import { nuidOf } from "./bucket-entry.ts";
+
+/** Passes copies of messages to `use`, in ascending order, and reads on when `use` is done with them. */
+export type MessageFeed = (use: (messages: readonly Message[]) => Promise<void> | void) => Promise<void>;
+
+export const backupFeed =
+  (source: BackupSource, options: ReadOptions): MessageFeed =>
+  async (use) => {
+    const waiting: Message[] = [];
+    const parts = source.read((batch) => {
+      for (const message of messagesOf(batch)) waiting.push(message);
+    }, options);
+    const garbage = new GarbageNudge();
+    for await (const _ of parts) {
+      const bytes = waiting.reduce((sum, { payload }) => sum + payload.length, 0);
+      await use(waiting.splice(0));
+      garbage.used(bytes);
+    }
+    await use(waiting);
+  };
+
+/** A key that is overwritten during the reading moves to the end of the stream, so the reading goes on there. */
+const mostFurther = 100_000;
+const atOnce = 64;
+
+type LiveReading = Pick<CaptureOptions, "signal" | "further">;
+
+export const liveFeed = (api: JetStreamApi, info: StreamInfo, reading: LiveReading): MessageFeed =>
+  capturedFeed((sink) => captureStream(api, info, { ...reading, sink, inboxPrefix: api.inboxPrefix }));
+
+const capturedFeed =
+  (capture: (sink: CaptureSink) => Promise<unknown>): MessageFeed =>
+  async (use) => {
+    const waiting: Message[] = [];
+    let used = Promise.resolve();
+    const room = (): Promise<void> => (used = used.then(() => use(waiting.splice(0))));
+    const take: CaptureSink["take"] = (sequence, time, subject, headers, payload) => {
+      const copies = { headers: new Uint8Array(headers), payload: new Uint8Array(payload) };
+      waiting.push({ sequence, time, subject: subjectText(subject), ...copies });
+    };
+    await capture({ take, room });
+    await room();
+  };
+
+/** The messages of an object store, without the payloads of its chunks. */
+function descriptionFeed(api: JetStreamApi, info: StreamInfo, { signal, further = 0 }: LiveReading): MessageFeed {
+  const options = { signal, through: info.state.last_seq + further, inboxPrefix: api.inboxPrefix };
+  const withPayload = async (message: Message): Promise<readonly Message[]> => {
+    if (nuidOf(message.subject) !== undefined) return [message];
+    const stored = await getMessage(api, info.config.name, { seq: message.sequence });
+    return stored ? [{ ...message, payload: Buffer.from(stored.data ?? "", "base64") }] : [];
+  };
+  const feed = capturedFeed((sink) => captureHeaders(api, info, { ...options, sink }));
+  return (use) => feed(async (some) => use((await Array.fromAsync(readAhead(some, atOnce, withPayload))).flat()));
+}
+
+export interface ContentsOptions extends Pick<ReadOptions, "select" | "signal" | "onRead"> {
+  readonly kind: BucketKind;
+  /** Nanoseconds since 1970. */
+  readonly moment?: bigint | undefined;
+}
+
+/** Reads a bucket from its leader. `after`: only the writes after this time, in nanoseconds since 1970. Throws what `captureStream` throws. */
+export function readLiveContents(
+  api: JetStreamApi,
+  info: StreamInfo,
+  { kind, moment, signal, after }: ContentsOptions & { readonly after?: bigint },
+): Promise<BucketContents> {
+  const { config, created, state, ts: takenAt } = info;
+  const contents = new BucketContents(kind, { config, created, lastSequence: state.last_seq, takenAt }, moment);
+  const methods = chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true });
+  const feed = kind === "objects" && methods.includes("consumer") ? descriptionFeed : liveFeed;
+  return fill(contents, feed(api, info, { signal, further: mostFurther }), after);
+}
+
+/** A backup of a bucket. */
+export interface BucketBackup {
+  readonly source: BackupSource;
+  /** RFC 3339. */
+  readonly takenAt?: string | undefined;
+  readonly subjects?: BucketOrigin["subjects"];
+  /** It is the bucket exactly as it was at the wanted moment. */
+  readonly isOfMoment?: true | undefined;
+}
+
+/** Reads the whole backup, so that damage shows before anything is written. Throws what the source throws. */
+export async function readBackupContents(
+  { source, takenAt, subjects, isOfMoment }: BucketBackup,
+  { kind, moment, ...reading }: ContentsOptions,
+): Promise<BucketContents> {
+  const { signal } = reading;
+  const described = await source.describe(signal);
+  const { facts } = (await described.archive?.verify({ signal })) ?? described;
+  const origin = { config: described.config, created: described.created, lastSequence: facts.streamLastSequence };
+  // The time of a backup means all of it, although the server's clock may be ahead of the store's.
+  const until = takenAt !== undefined && parseRfc3339(takenAt) === moment ? undefined : moment;
+  return await fill(
+    new BucketContents(kind, { ...origin, takenAt, subjects, isOfMoment }, until),
+    backupFeed(source, reading),
+  );
+}
+
+async function fill(contents: BucketContents, feed: MessageFeed, after = -1n): Promise<BucketContents> {
+  await feed((messages) => {
+    for (const message of messages) if (message.time > after) contents.add(message);
+  });
+  return contents;
+}

@@ -1,0 +1,123 @@
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import { RawObjectStore } from "../../../../test/support/bucket-clients.ts";
+import { actionsOf, bucketBackup, thisMoment } from "../../../../test/support/keys-story.ts";
+import { StoryServer } from "../../../../test/support/story-server.ts";
+import { purgeStream } from "../../../../test/support/stream-setup.ts";
+import { testedVersions } from "../../../../test/support/tested-versions.ts";
+import { type ExecutedKeys, executeKeys } from "./execute-keys.ts";
+import { type KeysOptions, type PreparedKeys, prepareKeys } from "./prepare-keys.ts";
+import type { BucketBackup } from "./read-contents.ts";
+
+for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2.14")) {
+  describe(`old objects in a live object store on ${version}`, () => {
+    let story: StoryServer;
+    before(async () => {
+      story = await StoryServer.start(version);
+    });
+    after(() => story[Symbol.asyncDispose]());
+
+    const backUp = ({ stream }: RawObjectStore): Promise<BucketBackup> => bucketBackup(story.session, stream);
+    const prepare = ({ stream }: RawObjectStore, options: KeysOptions): Promise<PreparedKeys> =>
+      prepareKeys(story.session.api, stream, options);
+    const execute = (prepared: PreparedKeys): Promise<ExecutedKeys> => executeKeys(story.session.api, prepared);
+
+    it("goes back to a moment, with links and empty objects, and leaves no chunks behind", async () => {
+      const store = await RawObjectStore.create(story.nc, "moment");
+      const then = {
+        "a/b/report.v1.pdf": "the first report",
+        "東京.pdf": "deleted later",
+        "empty.pdf": "",
+        "same.pdf": "same",
+      };
+      for (const [name, text] of Object.entries(then)) await store.put(name, text, { metadata: { of: name } });
+      await store.put("other.txt", "not selected");
+      await store.link("link.pdf", "same.pdf");
+      const options = { backups: [await backUp(store)], to: await thisMoment(), keys: ["*.pdf"] };
+      for (const name of ["a/b/report.v1.pdf", "empty.pdf", "new.pdf", "other.txt", "link.pdf"])
+        await store.put(name, "bad");
+      await store.put("same.pdf", "same", { metadata: { of: "same.pdf" }, chunkBytes: 3 });
+      await store.delete("東京.pdf");
+      const prepared = await prepare(store, options);
+      assert.deepEqual(actionsOf(prepared.plan), {
+        "a/b/report.v1.pdf": "change-back",
+        "empty.pdf": "change-back",
+        "link.pdf": "change-back",
+        "new.pdf": "delete",
+        "東京.pdf": "bring-back",
+      });
+      assert.deepEqual(await execute(prepared), { changedBack: 3, broughtBack: 1, deleted: 1, left: [], notes: [] });
+      assert.deepEqual(await store.contents(), { ...then, "link.pdf": "-> same.pdf", "other.txt": "bad" });
+      assert.deepEqual((await store.description("東京.pdf"))?.metadata, { of: "東京.pdf" });
+      assert.deepEqual(await store.orphans(), []);
+      assert.deepEqual((await prepare(store, options)).plan.keys, []);
+    });
+
+    it("KY-02, KY-05: leaves an object alone that was written after the plan, and one whose backup is wrong", async () => {
+      const store = await RawObjectStore.create(story.nc, "race");
+      await store.put("a", "the old content");
+      await store.put("wrong", "the old content", { digest: "SHA-256=AAAA" });
+      await store.put("short", "the old content", { chunks: 9 });
+      const options = { backups: [await backUp(store)], to: await thisMoment() };
+      for (const name of ["a", "wrong", "short"]) await store.put(name, "bad");
+      const prepared = await prepare(store, options);
+      await store.put("a", "newer");
+      const { left } = await execute(prepared);
+      assert.deepEqual(
+        left.map(({ key, outcome }) => `${key} ${outcome}`),
+        ["a changed", "short failed", "wrong failed"],
+      );
+      assert.deepEqual(await store.contents(), { a: "newer", wrong: "bad", short: "bad" });
+      assert.deepEqual(await store.orphans(), []);
+    });
+
+    it("brings back what a purge took, also where it left the description", async () => {
+      const store = await RawObjectStore.create(story.nc, "purged");
+      for (const name of ["lost", "newer", "deleted", "cut"]) await store.put(name, `old ${name}`);
+      const backups = [await backUp(store)];
+      await store.put("newer", "new");
+      await store.delete("deleted");
+      await purgeStream(story.nc, store.stream, { seq: 13 });
+      const prepared = await prepare(store, { backups });
+      assert.deepEqual(actionsOf(prepared.plan), { cut: "bring-back", lost: "bring-back" });
+      await execute(prepared);
+      assert.deepEqual(await store.contents(), { lost: "old lost", newer: "new", cut: "old cut" });
+      assert.deepEqual(await store.orphans(), []);
+    });
+
+    it("KY-06: removes the chunks that its earlier runs have left, and not those of another client's upload", async () => {
+      const store = await RawObjectStore.create(story.nc, "orphans");
+      await store.put("a", "the old content");
+      const options = { backups: [await backUp(store)], to: await thisMoment() };
+      await store.put("a", "bad");
+      const { api } = story.session;
+      const withoutPurges: typeof api = Object.assign(
+        Object.create(api, { serverVersion: { value: api.serverVersion }, streams: { value: () => api.streams() } }),
+        {
+          request: (subject: string, body: unknown) =>
+            api.request(subject.replace("PURGE", "NOTHING"), body, {
+              timeoutMs: subject.includes("PURGE") ? 50 : api.timeoutMs,
+            }),
+        },
+      );
+      const { notes } = await executeKeys(withoutPurges, await prepare(store, options));
+      assert.match(notes.join(), /chunks of 1 object/);
+      for (const nuid of ["relight0123456789abcde", "UPLOADING"]) await store.publish(store.chunksOf(nuid), "half");
+      assert.equal((await store.orphans()).length, 3);
+      await execute(await prepare(store, options));
+      assert.deepEqual(await store.orphans(), [store.chunksOf("UPLOADING")]);
+      assert.deepEqual(await store.contents(), { a: "the old content" });
+    });
+
+    it("keeps the live object if the old one does not fit", async () => {
+      const store = await RawObjectStore.create(story.nc, "full");
+      await store.put("a", "x".repeat(4000), { chunkBytes: 500 });
+      const options = { backups: [await backUp(store)], to: await thisMoment() };
+      await store.put("a", "small");
+      await store.update({ max_bytes: 2000 });
+      const { left } = await execute(await prepare(store, options));
+      assert.match(String(left[0]?.reason), /refused/);
+      assert.deepEqual([await store.contents(), await store.orphans()], [{ a: "small" }, []]);
+    });
+  });
+}

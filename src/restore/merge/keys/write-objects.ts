@@ -1,0 +1,158 @@
+import { createHash, type Hash } from "node:crypto";
+import { matchesDigest, type ObjectMeta } from "../../../archive/read/bucket-content.ts";
+import { nuidOf } from "./bucket-entry.ts";
+import { failed, type NotWritten } from "./bucket-writer.ts";
+import { conditionalHeaders, replacesHeader } from "./entry-headers.ts";
+import { byOrigin, type KeysRun } from "./keys-run.ts";
+import { isPlainNuid, newNuid, ObjectChunks, orphanNuids } from "./object-chunks.ts";
+import type { KeyWrite, OldEntry } from "./plan-keys.ts";
+import { type MessageFeed, readLiveContents } from "./read-contents.ts";
+import { WriteWindow } from "./write-window.ts";
+
+/** Each object also needs requests to the API, whose queue all accounts share. */
+const atOnce = 64;
+
+/** An object whose chunks are on their way. */
+interface Upload {
+  readonly write: KeyWrite;
+  readonly object: ObjectMeta;
+  readonly nuid: string;
+  readonly hash: Hash;
+  sent: number;
+  answered: number;
+  bytes: number;
+  failure: NotWritten;
+}
+
+/**
+ * Writes objects as clients do: the chunks under a new nuid, then the description, and then it purges the chunks that
+ * were replaced. A reader sees the one object or the other. Returns notes.
+ */
+export async function writeObjects(run: KeysRun): Promise<readonly string[]> {
+  const objects = new ObjectWrites(run);
+  await objects.writeAll();
+  return objects.chunks.notes;
+}
+
+class ObjectWrites {
+  readonly chunks: ObjectChunks;
+  readonly #run: KeysRun;
+  readonly #window: WriteWindow;
+  readonly #used: ReadonlyMap<string, number>;
+  /** The nuids of uploads that certainly have no description. */
+  readonly #unfinished = new Set<string>();
+
+  constructor(run: KeysRun) {
+    this.chunks = new ObjectChunks(run.api, run.info.config.name);
+    this.#run = run;
+    this.#window = new WriteWindow(run, atOnce);
+    this.#used = run.prepared.live.usedNuids();
+  }
+
+  async writeAll(): Promise<void> {
+    const { writes } = this.#run.prepared;
+    const hasChunks = ({ old }: KeyWrite): boolean => Boolean(old?.entry.object?.chunks);
+    // What frees room comes first, and links come after the objects that they point to.
+    await this.#purgeOrphans();
+    await this.#describeAll(writes.filter(({ old }) => !old));
+    try {
+      await this.#window.run(async () => {
+        for (const [feed, some] of byOrigin(this.#run, writes.filter(hasChunks))) await this.#upload(feed, some);
+      });
+    } finally {
+      await Promise.all([...this.#unfinished].map((nuid) => this.chunks.purge(nuid)));
+    }
+    await this.#describeAll(writes.filter((write) => write.old && !hasChunks(write)));
+  }
+
+  async #purgeOrphans(): Promise<void> {
+    const { api, info, prepared, signal } = this.#run;
+    const planned = new Set(orphanNuids(prepared.live));
+    if (planned.size === 0) return;
+    // They may belong to another run, which has written their description since.
+    const orphans = orphanNuids(await readLiveContents(api, info, { kind: "objects", signal }));
+    for (const nuid of orphans) if (planned.has(nuid)) await this.chunks.purge(nuid);
+  }
+
+  /** Writes what has no chunks: deletions, links and empty objects. */
+  #describeAll(writes: readonly KeyWrite[]): Promise<void> {
+    return this.#window.run(async () => {
+      for (const write of writes) {
+        const object = write.old
+          ? { ...write.old.entry.object, nuid: newNuid() }
+          : { ...write.live?.object, deleted: true, size: 0, chunks: 0, digest: "" };
+        await this.#window.start(0, async () => this.#run.settle(write, await this.#describe(write, object)));
+      }
+    });
+  }
+
+  /** Reads the backup once for all of its objects. Their chunks may lie between each other. */
+  async #upload(feed: MessageFeed, writes: readonly KeyWrite[]): Promise<void> {
+    const waiting = Map.groupBy(writes, ({ old }) => old?.entry.object?.nuid);
+    const begun = new Map<KeyWrite, Upload>();
+    await feed(async (messages) => {
+      for (const { subject, payload } of messages) {
+        const nuid = nuidOf(subject);
+        for (const write of (nuid !== undefined && waiting.get(nuid)) || []) {
+          const upload = begun.get(write) ?? this.#begin(write);
+          begun.set(write, upload);
+          await this.#sendChunk(upload, payload);
+          if (upload.sent < (upload.object.chunks ?? 0)) continue;
+          begun.delete(write);
+          waiting.delete(nuid);
+        }
+      }
+    });
+    for (const write of [...waiting.values()].flat()) this.#run.settle(write, failed("some of its chunks are gone"));
+  }
+
+  #begin(write: KeyWrite): Upload {
+    const [object, nuid] = [write.old?.entry.object ?? {}, newNuid()];
+    this.#unfinished.add(nuid);
+    return { write, object, nuid, hash: createHash("sha256"), sent: 0, answered: 0, bytes: 0, failure: undefined };
+  }
+
+  #sendChunk(upload: Upload, payload: Uint8Array): Promise<void> {
+    upload.sent++;
+    upload.bytes += payload.length;
+    upload.hash.update(payload);
+    return this.#window.start(payload.length, async () => {
+      const refused =
+        upload.failure ?? (await this.#run.writer.writeChunk(this.chunks.subjectOf(upload.nuid), payload));
+      upload.failure ??= refused;
+      if (++upload.answered === upload.object.chunks) await this.#finish(upload);
+    });
+  }
+
+  async #finish(upload: Upload): Promise<void> {
+    const { write, object, nuid } = upload;
+    let notWritten = upload.failure ?? (await this.#verify(upload));
+    // If the description gets no answer, it may be stored. Its chunks must stay then.
+    this.#unfinished.delete(nuid);
+    notWritten ??= await this.#describe(write, { ...object, nuid });
+    if (notWritten) await this.chunks.purge(nuid);
+    this.#run.settle(write, notWritten);
+  }
+
+  async #verify({ object, nuid, hash, bytes }: Upload): Promise<NotWritten> {
+    const isSame = bytes === object.size && (!object.digest || matchesDigest(object.digest, hash.digest("base64url")));
+    if (!isSame) return failed("its content in the backup does not match its digest");
+    const isStored = (await this.chunks.count(nuid)) === object.chunks;
+    return isStored ? undefined : failed("some of its chunks were removed while it was written");
+  }
+
+  async #describe({ planned, live, old }: KeyWrite, object: ObjectMeta): Promise<NotWritten> {
+    const { info, writer } = this.#run;
+    const before = live?.fingerprint === undefined ? undefined : live.object?.nuid;
+    const replaced = before && this.#used.get(before) === 1 && isPlainNuid(before) ? before : undefined;
+    const headers = conditionalHeaders(planned.revision, [
+      ...(info.config.allow_rollup_hdrs ? [{ name: "Nats-Rollup", value: "sub" }] : []),
+      ...(replaced ? [{ name: replacesHeader, value: replaced }] : []),
+    ]);
+    const payload = Buffer.from(JSON.stringify({ ...object, bucket: info.config.name.slice("OBJ_".length) }));
+    const { tail } = live ?? (old as OldEntry).entry;
+    const notWritten = await writer.writeEntry(tail, headers, payload);
+    if (replaced && !notWritten) await this.chunks.purge(replaced);
+    return notWritten;
+  }
+}

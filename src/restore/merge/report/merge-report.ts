@@ -1,0 +1,186 @@
+import { isBucketName } from "../../../archive/read/bucket-content.ts";
+import { Flag } from "../../../hints/flag.ts";
+import { countText, groupDigits, timeText } from "../../../text/text.ts";
+import { formatSeconds, spanText } from "../../../time/duration.ts";
+import type { Accident } from "../../choose/find-accidents.ts";
+import type { ExecutedRestore } from "../../execute-restore.ts";
+import { consumerNames } from "../../plan/consumer-names.ts";
+import { faultLines } from "../../plan/fault.ts";
+import type { MergePlan, MessageSpan, RestorePlan } from "../../plan/restore-plan.ts";
+import { roomText } from "../../plan/room-needed.ts";
+
+/** So many consumers get a line of their own. */
+const shownConsumers = 8;
+
+const happened: Readonly<Record<Accident["kind"], string>> = {
+  purged: "lost messages",
+  deleted: "was deleted",
+  "created-anew": "was deleted and created again",
+  "went-back": "went back to an earlier state",
+  unfinished: "is in the middle of a merge",
+};
+
+/** "ORDERS was deleted after its backup of ...". */
+export const accidentText = ({ stream, kind, backup, deleted }: Accident): string =>
+  `${stream} ${deleted ? `had ${countText(deleted, stream.startsWith("OBJ_") ? "object" : "key")} deleted` : happened[kind]}${kind === "unfinished" ? "" : ` after its backup of ${timeText(backup)}`}`;
+
+const sequencesText = ({ firstSequence: first, lastSequence: last }: MessageSpan): string =>
+  first === last ? `sequence ${groupDigits(first)}` : `sequences ${groupDigits(first)} to ${groupDigits(last)}`;
+
+/** The form of a verb that fits a count: "1 stays", "2 stay". */
+const verb = (count: number, plural: string): string => (count === 1 ? `${plural}s` : plural);
+
+/** What a merge would do to a stream. */
+export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
+  const { stream, action, changes, warnings } = plan;
+  const { returning, found } = merge;
+  if (action === "skip") {
+    return block(`Stream "${stream}" is left as it is: nothing comes back.`, leftOutLines(merge));
+  }
+  const { messages } = returning;
+  const isOnlyOpened = found !== "missing" && messages === 0 && !merge.consumers.some(({ from }) => from === "backup");
+  if (isOnlyOpened) return block(`Stream "${stream}" is complete, and is opened for its publishers again.`, []);
+  const isAppend = merge.way === "append";
+  const which = messages > 0 ? ` (${isAppend ? "old " : ""}${sequencesText(returning)})` : "";
+  return block(`Stream "${stream}"${found === "missing" ? " is created again" : ""}:`, [
+    `${countText(messages, "message")} ${verb(messages, "come")} back${which}.`,
+    ...takenLines(merge),
+    ...(isAppend ? [] : stayingLines(plan, merge)),
+    ...leftOutLines(merge),
+    ...consumerLines(merge),
+    ...(isAppend ? appendLines : found === "missing" ? [] : swapLines(merge)),
+    ...roomLines(plan, merge),
+    ...(merge.otherSettings.length > 0
+      ? [`Settings that differ from the backup's stay: ${merge.otherSettings.join(", ")}.`]
+      : []),
+    ...changes.map((change) => `change: ${change}`),
+    ...[...generalWarnings(plan, merge), ...warnings].map((warning) => `warning: ${warning}`),
+    ...(merge.mayAppend && !isAppend ? [offer] : []),
+  ]);
+}
+
+/** The lines of a plan that a summary must not lose. */
+export const mergeDoubts = (plan: RestorePlan, merge: MergePlan): readonly string[] => [
+  ...leftOutLines(merge),
+  ...(plan.action === "skip"
+    ? []
+    : [...roomLines(plan, merge), ...plan.changes, ...generalWarnings(plan, merge), ...plan.warnings]),
+];
+
+const appendLines = [
+  "They are published after the newer ones, with new sequences and times.",
+  "Every consumer and every subscriber of their subjects gets them.",
+  "Nothing is deleted, and nobody is blocked.",
+];
+
+const offer = `With ${Flag.append}, they are published at the end, and nothing is deleted.`;
+
+const swapLines = ({ refusedSeconds, waiting }: MergePlan): string[] => [
+  "The stream and its consumers are deleted and built again.",
+  `Publishers get errors for about ${spanText(refusedSeconds * 1000)}, and readers wait.`,
+  "A publisher that does not wait for acknowledgements loses what it sends then.",
+  ...(waiting.length > 0
+    ? [
+        `Before that, the pulls of ${consumerNames(waiting.map((name) => ({ name })))} have to end, which can take 30 s.`,
+      ]
+    : []),
+];
+
+function roomLines({ config }: RestorePlan, { roomBytes, isClustered }: MergePlan): string[] {
+  const text = roomText(roomBytes, config, isClustered);
+  return text ? [`${text.charAt(0).toUpperCase()}${text.slice(1)}.`] : [];
+}
+
+/** What the plan's fields say, and people have to be told. */
+function generalWarnings({ stream }: RestorePlan, { deletedSingly, found, way }: MergePlan): string[] {
+  const { messages } = deletedSingly;
+  const deleted = `${countText(messages, "message")} (${sequencesText(deletedSingly)}) ${messages === 1 ? "was" : "were"}`;
+  const restart = isBucketName(stream)
+    ? "restart its watchers: those of nats.go end when their bucket is missing for some seconds"
+    : "restart ordered consumers and watchers: one that was ahead of the backup skips new messages";
+  return [
+    ...(messages > 0 ? [`${deleted} deleted one by one or by subject, perhaps on purpose`] : []),
+    ...(way === "swap" && found !== "continued" ? [restart] : []),
+  ];
+}
+
+/** What a merge did. `isPlanShown`: what the plan said need not be repeated. */
+export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanShown: boolean): string {
+  const { plan, seconds, info, refusedSeconds, outcome, safety, safetySnapshot } = done;
+  const { messages } = merge.returning;
+  const isAppend = merge.way === "append";
+  const back = `${countText(messages, "message")} ${messages === 1 ? "is" : "are"} back`;
+  return block(
+    `Merged stream "${plan.stream}" in ${formatSeconds(seconds)}: ${back}, of ${groupDigits(info.state.messages)} in all.`,
+    [
+      ...takenLines(merge),
+      ...(isAppend ? ["They are at its end. Nothing was deleted, and nobody was blocked."] : stayingLines(plan, merge)),
+      ...(isPlanShown ? [] : [...leftOutLines(merge), ...consumerLines(merge)]),
+      ...(refusedSeconds === undefined || isAppend
+        ? []
+        : [`Publishers got errors for ${formatSeconds(refusedSeconds)}.`]),
+      ...(isPlanShown ? [] : [...generalWarnings(plan, merge), ...plan.warnings].map((one) => `warning: ${one}`)),
+      ...faultLines(outcome),
+      ...outcome.notes.map((note) => `note: ${note}`),
+      ...(safety ? [`The stream as it was is in ${safety}`] : []),
+      ...(safetySnapshot ? [`The stream as it was is in the held snapshot ${safetySnapshot}.`] : []),
+    ],
+  );
+}
+
+const takenLines = ({ fromCopies }: MergePlan): string[] =>
+  fromCopies.map(({ stream, messages }) => `The backup lacks ${groupDigits(messages)} of them, which "${stream}" has.`);
+
+function stayingLines({ expected }: RestorePlan, { staying, renumbered, returning }: MergePlan): string[] {
+  if (staying === 0) return [];
+  // After a purge of some subjects, they lie between the old ones.
+  const areNewer = expected.lastSequence - staying >= returning.lastSequence;
+  const stay = `${groupDigits(staying)} ${areNewer ? "newer" : "other"} ${staying === 1 ? "one" : "ones"} ${verb(staying, "stay")}`;
+  if (!renumbered) return [`${stay}.`];
+  const { messages, by } = renumbered;
+  const who = messages === staying ? `${stay}, and` : `${stay}. ${groupDigits(messages)} of them`;
+  return [
+    `${who} ${verb(messages, "follow")} the old ones under new sequences, ${groupDigits(by)} higher: ${sequencesText(renumbered)}.`,
+  ];
+}
+
+const leftOutTexts: Readonly<Record<MergePlan["leftOut"][number]["why"], (span: MessageSpan) => string>> = {
+  appended: (span) =>
+    `Back already: ${countText(span.messages, "message")} (old ${sequencesText(span)}), at the end of the stream.`,
+  gone: (span) =>
+    `Left out: ${countText(span.messages, "message")} (old ${sequencesText(span)}) that an earlier undo appended, and that the stream no longer has. If no worker took them, an undo with ${Flag.at} brings them back.`,
+  fired: (span) =>
+    `Left out: ${countText(span.messages, "one-time schedule")} (${sequencesText(span)}) that may have fired.`,
+};
+
+function leftOutLines({ removedAgain, inNoBackup, consumed, leftOut }: MergePlan): string[] {
+  return [
+    ...leftOut.map((one) => leftOutTexts[one.why](one)),
+    ...removedAgain.map((one) => {
+      const limit = one.limit === "ttl" ? "their time to live" : one.limit;
+      return `Left out: ${countText(one.messages, "message")} (${sequencesText(one)}) that ${limit} would remove at once.`;
+    }),
+    ...(consumed > 0
+      ? [
+          `Left out: ${countText(consumed, "message")} that its consumers seem to have acknowledged. If they were purged, an undo with ${Flag.at} brings them back.`,
+        ]
+      : []),
+    ...(inNoBackup
+      ? [`Lost: ${countText(inNoBackup, "message")} that came after the backup and before the loss.`]
+      : []),
+  ];
+}
+
+function consumerLines({ consumers }: MergePlan): string[] {
+  const sorted = consumers.toSorted((a, b) => b.twice - a.twice || b.gets - a.gets);
+  const more = sorted.length - shownConsumers;
+  const lines = sorted.slice(0, shownConsumers).map(({ name, from, gets, twice }) => {
+    const who = `Consumer "${name}"${from === "backup" ? " comes back, and" : from === "live" ? " stays, and" : ""}`;
+    const again = twice > 0 ? `It may get up to ${countText(twice, "message")} twice.` : "It gets none twice.";
+    return `${who} gets ${gets === 0 ? "none" : groupDigits(gets)} of the old messages. ${again}`;
+  });
+  return [...lines, ...(more > 0 ? [`${countText(more, "more consumer")}: see ${Flag.json}.`] : [])];
+}
+
+const block = (head: string, lines: readonly string[]): string =>
+  `${head}\n${lines.map((line) => `  ${line}\n`).join("")}`;
