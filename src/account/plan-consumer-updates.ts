@@ -5,7 +5,7 @@ import { comparedConsumer, describeFields, differingFields } from "../jetstream/
 import { subjectsOf } from "../jetstream/consumer-filters.ts";
 import type { ServerVersion } from "../jetstream/server-version.ts";
 import type { Refusal } from "../restore/plan/restore-plan.ts";
-import { startNote, startWithin, withExistingStart } from "../restore/publish/start-within.ts";
+import { startNote, startWithin, withExistingStart } from "../restore/send/publish/start-within.ts";
 import { uncovered } from "./consumer-conflicts.ts";
 import { fixedConsumerFields } from "./fixed-settings.ts";
 import type { ConsumerUpdate, LiveStream, UpdateLoss, WantedStream } from "./update-plan.ts";

@@ -3,7 +3,7 @@ import { type Command, CommanderError } from "commander";
 import { asRelightError, ExitCode, RelightError } from "../errors.ts";
 import { Flag } from "../hints/flag.ts";
 import { AccountNames } from "../jetstream/accounts/account-names.ts";
-import { unfinished, unfinishedText } from "../restore/pending/pending-restore.ts";
+import { unfinished, unfinishedText } from "../restore/journal/pending/pending-restore.ts";
 import { failureJson } from "../results/summary-json.ts";
 import { buildProgram, everyCommand } from "./build-program.ts";
 import { commandPath, subcommand } from "./command-path.ts";

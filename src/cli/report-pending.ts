@@ -1,13 +1,17 @@
 import type { JetStreamApi } from "../jetstream/jetstream-api.ts";
-import type { PendingRestore } from "../restore/pending/pending-restore.ts";
-import type { FoundNote, PendingRestores, PendingRestoresOptions } from "../restore/pending/pending-restores.ts";
+import type { PendingRestore } from "../restore/journal/pending/pending-restore.ts";
+import type {
+  FoundNote,
+  PendingRestores,
+  PendingRestoresOptions,
+} from "../restore/journal/pending/pending-restores.ts";
 import { countText } from "../text/text.ts";
 import { printMessage, terminalText } from "./output/print-text.ts";
 
 /** Looks for streams that killed restores have not brought back to an account, and reports them on stderr. */
 export async function reportPending(api: JetStreamApi, options: PendingRestoresOptions = {}): Promise<PendingRestores> {
-  const { PendingRestores } = await import("../restore/pending/pending-restores.ts");
-  const { defaultNotesDirectory } = await import("../restore/pending/note-files.ts");
+  const { PendingRestores } = await import("../restore/journal/pending/pending-restores.ts");
+  const { defaultNotesDirectory } = await import("../restore/journal/pending/note-files.ts");
   const notes = await PendingRestores.open(api, { registry: defaultNotesDirectory(), onNote: announce, ...options });
   for (const text of new Set(notes.found.map(foundText))) printMessage(text);
   return notes;

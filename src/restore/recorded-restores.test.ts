@@ -13,7 +13,7 @@ import { latestEntries } from "../repository/snapshots/latest-entries.ts";
 import { readOnlyStore } from "../repository/store/guarded-store.ts";
 import { repositorySources } from "../source/repository-source.ts";
 import { type StreamSelection, selectStreams } from "../source/select-streams.ts";
-import { RestoreLog } from "./restore-log.ts";
+import { RestoreLog } from "./job/restore-log.ts";
 import { type RestoreStreamsOptions, restoreStreams } from "./restore-streams.ts";
 
 // On 2.10 a restored stream keeps its creation time, so that it is harder to tell from the one before.

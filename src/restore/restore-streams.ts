@@ -2,15 +2,15 @@ import { RelightError } from "../errors.ts";
 import type { Session } from "../jetstream/session.ts";
 import type { BackupSource } from "../source/backup-source.ts";
 import { ResourceStack } from "../system/resource-stack.ts";
-import { attachLeftSources } from "./copies/continue-copies.ts";
 import { findLeftovers } from "./create/find-leftovers.ts";
+import { planRestores } from "./create/plan-restores.ts";
+import { RestoreJob } from "./job/restore-job.ts";
+import type { StreamRestoreResult } from "./job/restore-result.ts";
+import type { RunOptions } from "./job/run-options.ts";
+import { PendingRestores } from "./journal/pending/pending-restores.ts";
 import { planMerges } from "./merge/plan-merges.ts";
-import { PendingRestores } from "./pending/pending-restores.ts";
 import { observeTarget } from "./plan/observe-target.ts";
-import { planRestores } from "./plan-restores.ts";
-import { RestoreJob } from "./restore-job.ts";
-import type { StreamRestoreResult } from "./restore-result.ts";
-import type { RunOptions } from "./run-options.ts";
+import { attachLeftSources } from "./send/copies/continue-copies.ts";
 
 export type { StreamRestoreResult };
 

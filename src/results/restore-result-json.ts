@@ -2,9 +2,9 @@ import type { ConfigurationRestoreResult } from "../account/restore-configuratio
 import type { UpdateResult } from "../account/update-streams.ts";
 import { ExitCode, type RelightError } from "../errors.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
+import { hasFaults } from "../restore/job/restore-result.ts";
 import type { Fault } from "../restore/plan/fault.ts";
 import type { KeysOutcome } from "../restore/plan/keys-plan.ts";
-import { hasFaults } from "../restore/restore-result.ts";
 import type { StreamRestoreResult } from "../restore/restore-streams.ts";
 import type { ConsumerOutcome } from "../source/backup-source.ts";
 import { type ErrorJson, errorJson, type FailedJson, type Result } from "./error-json.ts";

@@ -11,7 +11,7 @@ import { forgetSnapshots } from "../repository/retention/forget.ts";
 import { idsToHold } from "../repository/retention/holds.ts";
 import { pruneRepository } from "../repository/retention/prune.ts";
 import { findSnapshot } from "../repository/snapshots/find-snapshot.ts";
-import { takeSafetySnapshot } from "../restore/safety/safety-snapshot.ts";
+import { takeSafetySnapshot } from "../restore/journal/safety/safety-snapshot.ts";
 import { type Moment, statesOf } from "./choose-state.ts";
 import { findStreams } from "./select-streams.ts";
 import { StreamReader } from "./stream-reader.ts";

@@ -11,7 +11,7 @@ import { Repository } from "../../src/repository/repository.ts";
 import { readUnderWay } from "../../src/repository/restores/restores-under-way.ts";
 import { Run } from "../../src/repository/runs/run.ts";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
-import { RestoreLog } from "../../src/restore/restore-log.ts";
+import { RestoreLog } from "../../src/restore/job/restore-log.ts";
 import { RawBucket } from "../support/bucket-clients.ts";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";

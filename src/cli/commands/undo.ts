@@ -6,7 +6,7 @@ import { hintWith } from "../../hints/hint.ts";
 import { shellCommand, suggested } from "../../hints/shell-command.ts";
 import { optionWords } from "../../hints/suggested-commands.ts";
 import type { ChosenSites } from "../../restore/choose/choose-sites.ts";
-import type { PendingRestoresOptions } from "../../restore/pending/pending-restores.ts";
+import type { PendingRestoresOptions } from "../../restore/journal/pending/pending-restores.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import type { StreamsToRestore } from "../open-account.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";

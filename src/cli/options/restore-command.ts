@@ -5,7 +5,7 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { type Environment, expandPath } from "../../jetstream/connection/file-reference.ts";
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
 import { storeOptions } from "../../repository/store/store-kinds.ts";
-import { type RestoredFrom, restoreWords } from "../../restore/pending/pending-restore.ts";
+import { type RestoredFrom, restoreWords } from "../../restore/journal/pending/pending-restore.ts";
 import { isConfigured } from "./configured-options.ts";
 import { connectionHeading, connectionVariables } from "./connection-options.ts";
 import { fixedTime } from "./moments.ts";

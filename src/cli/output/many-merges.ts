@@ -1,9 +1,9 @@
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
+import type { StreamRestoreResult } from "../../restore/job/restore-result.ts";
 import { foldedRemarks, manyMergesLines, manyMergesWarnings } from "../../restore/merge/report/many-merges.ts";
 import { faultLines } from "../../restore/plan/fault.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
-import type { StreamRestoreResult } from "../../restore/restore-result.ts";
 import { countText } from "../../text/text.ts";
 import { printText } from "./print-text.ts";
 import { suggest } from "./suggest.ts";

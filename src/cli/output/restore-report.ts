@@ -2,13 +2,13 @@ import type { ConfigurationRestoreResult } from "../../account/restore-configura
 import type { UpdateResult } from "../../account/update-streams.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
-import type { ExecutedRestore } from "../../restore/execute-restore.ts";
 import { keysPlanText, keysResultText } from "../../restore/merge/report/keys-report.ts";
 import { mergePlanText, mergeResultText } from "../../restore/merge/report/merge-report.ts";
 import { faultLines } from "../../restore/plan/fault.ts";
 import type { KeysPlan } from "../../restore/plan/keys-plan.ts";
 import type { RestorePlan } from "../../restore/plan/restore-plan.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
+import type { ExecutedRestore } from "../../restore/send/execute-restore.ts";
 import { countText, groupDigits } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { printMessage, printText, reportError } from "./print-text.ts";

@@ -1,9 +1,9 @@
 import type { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { RestoreLog } from "../../restore/job/restore-log.ts";
 import { RepositoryJournal } from "../../restore/journal/repository-journal.ts";
 import type { SwapJournal } from "../../restore/journal/swap-journal.ts";
-import { RestoreLog } from "../../restore/restore-log.ts";
 import { clockOf } from "../../system/context.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
 import { timestamp } from "../../system/timestamp.ts";

@@ -18,7 +18,7 @@ import { LocalCluster } from "../../drill/servers/local-cluster.ts";
 import type { LocalServer } from "../../drill/servers/local-server.ts";
 import { isRelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { awaitReplicas } from "../../restore/publish/publish-restore.ts";
+import { awaitReplicas } from "../../restore/send/publish/publish-restore.ts";
 import { readClusterState } from "../observe/observe-cluster.ts";
 import { sequencesIn, type VerifiedStream } from "./verified-stream.ts";
 import { type VerifiedCluster, type VerifyClusterOptions, verifyCluster } from "./verify-cluster.ts";

@@ -1,8 +1,8 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
-import { withPosition } from "../../restore/compare/compare-consumers.ts";
-import { compareStream } from "../../restore/compare/compare-stream.ts";
-import { judgeDeviations } from "../../restore/compare/deviation.ts";
+import { withPosition } from "../../restore/send/compare/compare-consumers.ts";
+import { compareStream } from "../../restore/send/compare/compare-stream.ts";
+import { judgeDeviations } from "../../restore/send/compare/deviation.ts";
 import type { StreamContent } from "../read-stream.ts";
 
 /** What has happened to a stream between its two readings. */

@@ -3,7 +3,7 @@ import { nuid } from "@nats-io/nats-core";
 import { isRelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
-import type { PendingRestores } from "../pending/pending-restores.ts";
+import type { PendingRestores } from "../journal/pending/pending-restores.ts";
 import { isAtomic, type PreparedRestore } from "../plan/prepare-restore.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { mayBeClosed } from "../swap/closed-config.ts";

@@ -2,9 +2,9 @@ import { isRelightError } from "../../errors.ts";
 import { creationMark } from "../../jetstream/aside.ts";
 import { askReplicas } from "../../jetstream/unused-name.ts";
 import { inParallel } from "../../system/in-parallel.ts";
+import type { Ground, RestoreJob } from "../job/restore-job.ts";
 import type { Leftovers, RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
-import type { Ground, RestoreJob } from "../restore-job.ts";
 import { isClosedLeftover } from "../swap/closed-config.ts";
 import { holdsNothing } from "../swap/contested-name.ts";
 

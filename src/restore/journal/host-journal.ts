@@ -1,7 +1,7 @@
 import { readBackup } from "../../archive/read-backup.ts";
 import { directorySources } from "../../source/directory-source.ts";
-import type { OpenNote, PendingRestores } from "../pending/pending-restores.ts";
-import { placeText, type SavedStream } from "../safety/saved-stream.ts";
+import type { OpenNote, PendingRestores } from "./pending/pending-restores.ts";
+import { placeText, type SavedStream } from "./safety/saved-stream.ts";
 import type { BegunSwap, SwapJournal, UnfinishedMerge } from "./swap-journal.ts";
 
 /** The journal in the state directory. Each note has a copy beside its safety backup, for other hosts and for people. */

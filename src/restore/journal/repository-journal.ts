@@ -17,7 +17,7 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import { inParallel } from "../../system/in-parallel.ts";
-import type { SavedStream } from "../safety/saved-stream.ts";
+import type { SavedStream } from "./safety/saved-stream.ts";
 import type { BegunSwap, SwapJournal, UnfinishedMerge } from "./swap-journal.ts";
 
 /** Reports are named by the store's clock, and one may be written a while after it got its name. */

@@ -1,8 +1,8 @@
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { RestoredState } from "../../repository/restores/restore-records.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
-import type { RestoredInstead } from "../pending/pending-restore.ts";
-import type { SavedStream } from "../safety/saved-stream.ts";
+import type { RestoredInstead } from "./pending/pending-restore.ts";
+import type { SavedStream } from "./safety/saved-stream.ts";
 
 /** A swap that has begun. */
 export interface BegunSwap {

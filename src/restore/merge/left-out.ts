@@ -10,7 +10,7 @@ import { type History, readOnly } from "../../source/merge/history.ts";
 import type { LeftOut } from "../../source/merge/merge-histories.ts";
 import { drain } from "../../source/read-edited.ts";
 import { type Context, currentDate } from "../../system/context.ts";
-import { fieldOf } from "../publish/acted-upon-headers.ts";
+import { fieldOf } from "../send/publish/acted-upon-headers.ts";
 import { findAppended, type KnownAppends } from "./append/earlier-appends.ts";
 import { nanosecondsOf } from "./keys/plan-keys.ts";
 import { serverNow } from "./keys/prepare-keys.ts";

@@ -4,10 +4,10 @@ import { ifWritable, listReports } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readMergeReports, unfinishedMerges, writeMergeNotes } from "../../repository/restores/merge-notes.ts";
 import { readRestores } from "../../repository/restores/restore-records.ts";
+import type { Ground, RestoreJob } from "../job/restore-job.ts";
 import { HostJournal } from "../journal/host-journal.ts";
-import type { Ground, RestoreJob } from "../restore-job.ts";
-import { inDirectories } from "../safety/in-directories.ts";
-import { SafetyBackups } from "../safety/safety-backups.ts";
+import { inDirectories } from "../journal/safety/in-directories.ts";
+import { SafetyBackups } from "../journal/safety/safety-backups.ts";
 import { type SwapSafety, safetyInRepository } from "../swap/swap-safety.ts";
 
 /**

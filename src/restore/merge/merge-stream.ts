@@ -1,11 +1,11 @@
 import { limitOf } from "../../jetstream/limit-of.ts";
 import { followsLiveMessages, verifyMerge } from "../../source/merge/merge-histories.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
-import { type ExecutedRestore, replicaNotes, restartNotes } from "../execute-restore.ts";
+import { placeFields } from "../journal/safety/saved-stream.ts";
 import { refusal } from "../plan/prepare-restore.ts";
 import { replicaWait } from "../plan/replicas-behind.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
-import { placeFields } from "../safety/saved-stream.ts";
+import { type ExecutedRestore, replicaNotes, restartNotes } from "../send/execute-restore.ts";
 import { Swap } from "../swap/swap.ts";
 import { planOutdated } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";

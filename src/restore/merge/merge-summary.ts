@@ -15,7 +15,7 @@ import { isOrdered } from "../plan/plan-consumers.ts";
 import type { MergePlan, MessageSpan, RestoreTarget } from "../plan/restore-plan.ts";
 import { roomForSwap } from "../plan/room-needed.ts";
 import { withWaitingPulls } from "../plan/workers-in-use.ts";
-import { losesPosition } from "../publish/recreate-consumers.ts";
+import { losesPosition } from "../send/publish/recreate-consumers.ts";
 import { foreignOriginWarnings } from "../swap/keep-at-origins.ts";
 import type { LiveHistory } from "./live-history.ts";
 

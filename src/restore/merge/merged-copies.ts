@@ -4,10 +4,10 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import type { History } from "../../source/merge/history.ts";
 import type { Context } from "../../system/context.ts";
 import { nameList } from "../../text/text.ts";
-import { setCopyStarts, wakeCopies } from "../copies/continue-copies.ts";
 import { copiesNow, copyName, type LiveCopy } from "../plan/live-copies.ts";
 import { copyText, keepsCreated, planCopies } from "../plan/plan-copies.ts";
 import type { PlannedCopy, RestorePlan } from "../plan/restore-plan.ts";
+import { setCopyStarts, wakeCopies } from "../send/copies/continue-copies.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 
 /** The live copies of a stream during its swap. */

@@ -3,10 +3,10 @@ import type { Appended } from "../../repository/restores/appended.ts";
 import { restoredState } from "../../repository/restores/restore-records.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
+import type { LoggedStream } from "../job/restore-log.ts";
+import { sourceText } from "../job/restored-stream.ts";
+import type { RunOptions } from "../job/run-options.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
-import type { LoggedStream } from "../restore-log.ts";
-import { sourceText } from "../restored-stream.ts";
-import type { RunOptions } from "../run-options.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 
 export interface MergeEnd {

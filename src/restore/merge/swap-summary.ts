@@ -1,6 +1,6 @@
 import { countText } from "../../text/text.ts";
 import type { MergePlan } from "../plan/restore-plan.ts";
-import { overtakenNotes } from "../publish/recreate-consumers.ts";
+import { overtakenNotes } from "../send/publish/recreate-consumers.ts";
 import type { Swapped } from "../swap/swap.ts";
 import { summaryOf, withLateRepeats } from "./merge-summary.ts";
 import type { MergedContent } from "./merged-content.ts";

@@ -2,12 +2,12 @@ import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { ConsumerOutcome } from "../../source/backup-source.ts";
-import { type ComparedConsumer, withPosition } from "../compare/compare-consumers.ts";
-import { compareStream } from "../compare/compare-stream.ts";
-import { type Deviation, judgeDeviations } from "../compare/deviation.ts";
 import type { Fault } from "../plan/fault.ts";
 import { idleLimit } from "../plan/plan-lifetimes.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
+import { type ComparedConsumer, withPosition } from "./compare/compare-consumers.ts";
+import { compareStream } from "./compare/compare-stream.ts";
+import { type Deviation, judgeDeviations } from "./compare/deviation.ts";
 
 export interface RestoreOutcome {
   /** Differences that make the restore a failure. */

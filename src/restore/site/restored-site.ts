@@ -1,5 +1,5 @@
 import type { RelightError } from "../../errors.ts";
-import { hasFaults } from "../restore-result.ts";
+import { hasFaults } from "../job/restore-result.ts";
 import type { SiteComparison } from "./compare-site.ts";
 import type { Remainder, SitePlan } from "./site-plan.ts";
 import type { SiteStreamResult } from "./site-run.ts";

@@ -18,7 +18,7 @@ import { readContent } from "../plan/read-content.ts";
 import { noWayBack } from "../plan/restore-checks.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
 import { originNames } from "../plan/schedule.ts";
-import { interimConfig } from "../publish/interim-config.ts";
+import { interimConfig } from "../send/publish/interim-config.ts";
 
 /**
  * Asks the server what no plan can see, before the existing stream is deleted: the user's permissions and the server's

@@ -2,7 +2,7 @@ import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StreamLock } from "../../jetstream/stream-lock.ts";
-import type { ExecutedRestore } from "../execute-restore.ts";
+import type { ExecutedRestore } from "../send/execute-restore.ts";
 import type { SendBackupOptions } from "../send/send-backup.ts";
 import { markOf } from "./stream-mark.ts";
 import { type OfKind, type Planned, type Saved, type SwapFact, savedStreams } from "./swap-facts.ts";

@@ -1,8 +1,8 @@
 import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { SavedStream } from "../journal/safety/saved-stream.ts";
 import type { BegunSwap } from "../journal/swap-journal.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
-import type { SavedStream } from "../safety/saved-stream.ts";
 import type { LiveStream } from "./next-step.ts";
 import type { Planned } from "./swap-facts.ts";
 

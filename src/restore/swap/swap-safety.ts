@@ -1,9 +1,9 @@
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { RepositoryJournal } from "../journal/repository-journal.ts";
+import { inRepository } from "../journal/safety/in-repository.ts";
+import { SafetyBackups } from "../journal/safety/safety-backups.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
-import { inRepository } from "../safety/in-repository.ts";
-import { SafetyBackups } from "../safety/safety-backups.ts";
 
 /** Where swaps keep the streams that they delete, and their notes of that. */
 export interface SwapSafety {

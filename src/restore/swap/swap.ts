@@ -1,11 +1,11 @@
 import { asRelightError, isRelightError, type RelightError } from "../../errors.ts";
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
 import { type Context, clockOf, type EventContext } from "../../system/context.ts";
-import type { ExecutedRestore } from "../execute-restore.ts";
+import { placeFields } from "../journal/safety/saved-stream.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
 import { type Fault, joinFindings, notesWithFaults } from "../plan/fault.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
-import { placeFields } from "../safety/saved-stream.ts";
+import type { ExecutedRestore } from "../send/execute-restore.ts";
 import type { SwapAim } from "./next-step.ts";
 import { runSwap } from "./run-swap.ts";
 import { ServerSteps } from "./server-steps.ts";

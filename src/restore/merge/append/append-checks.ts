@@ -10,7 +10,7 @@ import { formatBytes, shortNameList } from "../../../text/text.ts";
 import type { Fault } from "../../plan/fault.ts";
 import { copyName, type LiveCopy } from "../../plan/live-copies.ts";
 import type { Refusal } from "../../plan/restore-plan.ts";
-import { fieldOf } from "../../publish/acted-upon-headers.ts";
+import { fieldOf } from "../../send/publish/acted-upon-headers.ts";
 
 const refusal = (text: string, hint = `A swap brings them back: pass ${Flag.noAppend}.`): Refusal => ({
   code: "append",

@@ -17,7 +17,7 @@ import { countText } from "../../../text/text.ts";
 import { consumerNames } from "../../plan/consumer-names.ts";
 import type { Fault, Findings } from "../../plan/fault.ts";
 import type { StreamRestoreEvent } from "../../plan/restore-plan.ts";
-import { recreatedConsumer } from "../../publish/recreate-consumers.ts";
+import { recreatedConsumer } from "../../send/publish/recreate-consumers.ts";
 import { findLed } from "../../swap/find-led.ts";
 import { againHint, planOutdated, withOutcome } from "../../swap/swap-errors.ts";
 import { serverNow } from "../keys/prepare-keys.ts";

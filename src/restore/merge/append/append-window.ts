@@ -5,7 +5,7 @@ import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { ackIn, permissionDenied, subscriptionError } from "../../../jetstream/permission-denied.ts";
 import { onRefusedPublish } from "../../../jetstream/wire/wire.ts";
 import { type Context, clockOf } from "../../../system/context.ts";
-import { rawHeaders } from "../../publish/message-publisher.ts";
+import { rawHeaders } from "../../send/publish/message-publisher.ts";
 import { type Appending, appendedHeaders } from "./appended-message.ts";
 import { anyReceiptSubject, receiptSubject } from "./receipts.ts";
 import { mapped } from "./subject-proof.ts";

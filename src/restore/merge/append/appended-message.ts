@@ -2,7 +2,7 @@ import { isoTime } from "../../../formats/directory/archive-facts.ts";
 import type { Message } from "../../../formats/message-batches.ts";
 import { messageTtl } from "../../../formats/message-ttl.ts";
 import { parseRfc3339 } from "../../../formats/rfc3339.ts";
-import { fieldOf } from "../../publish/acted-upon-headers.ts";
+import { fieldOf } from "../../send/publish/acted-upon-headers.ts";
 import { userHeaders } from "../keys/entry-headers.ts";
 
 /** What an appended message was before. Servers before 2.11 would find "Nats-Msg-Id" inside a longer name. */

@@ -17,7 +17,7 @@ import { type Fault, notesWithFaults } from "../../plan/fault.ts";
 import { fullWarnings } from "../../plan/full-stream.ts";
 import type { Reach } from "../../plan/receiving-streams.ts";
 import type { Refusal, RestoreTarget } from "../../plan/restore-plan.ts";
-import { fieldOf } from "../../publish/acted-upon-headers.ts";
+import { fieldOf } from "../../send/publish/acted-upon-headers.ts";
 import { serverNow } from "../keys/prepare-keys.ts";
 import {
   appendWarnings,

@@ -14,7 +14,7 @@ import { type Appended, joinAppended } from "../../../repository/restores/append
 import type { Context } from "../../../system/context.ts";
 import { retry } from "../../../system/until.ts";
 import { limitsFor } from "../../plan/account-limits.ts";
-import { rawHeaders } from "../../publish/message-publisher.ts";
+import { rawHeaders } from "../../send/publish/message-publisher.ts";
 import { findLed } from "../../swap/find-led.ts";
 import type { Original } from "./appended-message.ts";
 

@@ -2,7 +2,7 @@ import type { BucketKind } from "../../../archive/read/bucket-content.ts";
 import type { Message } from "../../../formats/message-batches.ts";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
-import { fieldOf } from "../../publish/acted-upon-headers.ts";
+import { fieldOf } from "../../send/publish/acted-upon-headers.ts";
 import { type BucketEntry, entryOf, nuidOf } from "./bucket-entry.ts";
 import { replacesHeader } from "./entry-headers.ts";
 

@@ -11,7 +11,7 @@ import { timings } from "../../../jetstream/timings.ts";
 import type { Context } from "../../../system/context.ts";
 import { retry } from "../../../system/until.ts";
 import type { LeftKey } from "../../plan/keys-plan.ts";
-import { rawHeaders } from "../../publish/message-publisher.ts";
+import { rawHeaders } from "../../send/publish/message-publisher.ts";
 import { entryPrefix } from "./bucket-entry.ts";
 import { withoutExpectingNew } from "./entry-headers.ts";
 

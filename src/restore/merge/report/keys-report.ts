@@ -2,10 +2,10 @@ import { Flag } from "../../../hints/flag.ts";
 import { countText, formatBytes, groupDigits, nameList, shortNameList, timeText } from "../../../text/text.ts";
 import { visibleText } from "../../../text/visible-text.ts";
 import { formatSeconds } from "../../../time/duration.ts";
-import type { ExecutedRestore } from "../../execute-restore.ts";
 import { faultLines } from "../../plan/fault.ts";
 import { entryWord, isWrite, type KeysOutcome, type KeysPlan, type PlannedKey } from "../../plan/keys-plan.ts";
 import type { RestorePlan } from "../../plan/restore-plan.ts";
+import type { ExecutedRestore } from "../../send/execute-restore.ts";
 
 /** So many keys of each group get a line. */
 const shownKeys = 25;

@@ -3,11 +3,11 @@ import { Flag } from "../../../hints/flag.ts";
 import { countText, groupDigits, timeText } from "../../../text/text.ts";
 import { formatSeconds, spanText } from "../../../time/duration.ts";
 import type { Accident } from "../../choose/find-accidents.ts";
-import type { ExecutedRestore } from "../../execute-restore.ts";
 import { consumerNames } from "../../plan/consumer-names.ts";
 import { faultLines } from "../../plan/fault.ts";
 import type { MergePlan, MessageSpan, RestorePlan } from "../../plan/restore-plan.ts";
 import { roomText } from "../../plan/room-needed.ts";
+import type { ExecutedRestore } from "../../send/execute-restore.ts";
 
 /** So many consumers get a line of their own. */
 const shownConsumers = 8;

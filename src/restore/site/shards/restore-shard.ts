@@ -8,6 +8,7 @@ import { listOwn } from "../../../repository/store/object-names.ts";
 import { isRefusal } from "../../../repository/store/store.ts";
 import type { EventContext } from "../../../system/context.ts";
 import { readAhead } from "../../../system/in-parallel.ts";
+import type { StreamRestoreResult } from "../../job/restore-result.ts";
 import {
   listProgress,
   type ProgressNote,
@@ -17,7 +18,6 @@ import {
   readProgress,
 } from "../../journal/progress-objects.ts";
 import { StreamJournal } from "../../journal/stream-journal.ts";
-import type { StreamRestoreResult } from "../../restore-result.ts";
 import { type AwaitEvent, AwaitedOrigins } from "./awaited-origins.ts";
 import type { PlannedPart } from "./plan-parts.ts";
 import { agreeOnPlan, newestPlan, type PartReader, type PlanRequest, type SharedPlan } from "./shared-plan.ts";

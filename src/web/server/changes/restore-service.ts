@@ -14,10 +14,10 @@ import {
   selectBackups,
 } from "../../../restore/choose/choose-backups.ts";
 import { acrossSites, chooseSites, isGuarded } from "../../../restore/choose/choose-sites.ts";
+import { defaultNotesDirectory } from "../../../restore/journal/pending/note-files.ts";
+import { type RestoredFrom, restoreWords } from "../../../restore/journal/pending/pending-restore.ts";
+import { PendingRestores } from "../../../restore/journal/pending/pending-restores.ts";
 import { accidentText } from "../../../restore/merge/report/merge-report.ts";
-import { defaultNotesDirectory } from "../../../restore/pending/note-files.ts";
-import { type RestoredFrom, restoreWords } from "../../../restore/pending/pending-restore.ts";
-import { PendingRestores } from "../../../restore/pending/pending-restores.ts";
 import type { RestorePlan } from "../../../restore/plan/restore-plan.ts";
 import {
   type RestoreStreamsOptions,

@@ -1,8 +1,8 @@
 import { Flag } from "../../../hints/flag.ts";
-import type { ExecutedRestore } from "../../../restore/execute-restore.ts";
 import { keysPlanText, keysResultText } from "../../../restore/merge/report/keys-report.ts";
 import { mergePlanText, mergeResultText } from "../../../restore/merge/report/merge-report.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../../../restore/plan/restore-plan.ts";
+import type { ExecutedRestore } from "../../../restore/send/execute-restore.ts";
 import { countText } from "../../../text/text.ts";
 import type { RunningJob } from "./jobs.ts";
 

@@ -1,0 +1,254 @@
+import { RelightError } from "../../errors.ts";
+import { hasErrCode } from "../../jetstream/api-error.ts";
+import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
+import { withoutAside } from "../../jetstream/aside.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import type { Ground, RestoreJob, StreamTask, Work } from "../job/restore-job.ts";
+import { known, type StreamRestoreResult } from "../job/restore-result.ts";
+import { restoredStream } from "../job/restored-stream.ts";
+import { inOrder, streamTask } from "../job/schedule.ts";
+import { HostJournal } from "../journal/host-journal.ts";
+import { inDirectories } from "../journal/safety/in-directories.ts";
+import { inRepository } from "../journal/safety/in-repository.ts";
+import { SafetyBackups } from "../journal/safety/safety-backups.ts";
+import { type PreparedRestore, refusal, withContent } from "../plan/prepare-restore.ts";
+import { verifyRestore } from "../plan/read-content.ts";
+import { replicaWait } from "../plan/replicas-behind.ts";
+import { originNames } from "../plan/schedule.ts";
+import { asTight, reservationPriority } from "../plan/share-quota.ts";
+import { targetStreams } from "../plan/target-streams.ts";
+import type { ExecutedRestore } from "../send/execute-restore.ts";
+import { RestoredOrigins } from "../send/restored-origins.ts";
+import { PlanChanged, verifiesWhileSending } from "../send/send-backup.ts";
+import { leftPlaceholders, withoutStreams } from "../swap/name-keeper.ts";
+import { createStream } from "./creation.ts";
+import { isNameTaken, planJob } from "./plan-job.ts";
+import { type ReplaceJob, Replacement } from "./replacement.ts";
+
+/** A large stream keeps both cores busy, and holds some 50 MiB while it is sent. */
+const weights = { all: 8, large: 4 };
+const largeBytes = 8 * 1024 * 1024;
+
+/** Plans the streams of a job that creates, skips or replaces them. Throws CANCELLED. */
+export async function planRestores(job: RestoreJob, ground: Ground): Promise<Work> {
+  const { session, options, context } = job;
+  const { sources, pending } = ground;
+  const onFailure = (stream: string, thrown: unknown): void => {
+    const error = known(thrown, context.signal);
+    if (error.code === "CANCELLED") throw error;
+    job.fail(stream, error);
+  };
+  // A killed swap may still hold the subjects with a temporary stream.
+  const names =
+    options.as === undefined && options.ifExists !== "side-by-side" ? sources.map(({ stream }) => stream) : [];
+  const left = leftPlaceholders(ground.target, names);
+  const target = withoutStreams(ground.target, [...left.values()]);
+  const planned = await planJob(session.api, sources, target, {
+    isOfMany: sources.length > 1,
+    ...options,
+    pending,
+    onFailure,
+  });
+  return new Restores(job, { ...ground, target }, planned, left);
+}
+
+class Restores implements Work {
+  readonly asked = [];
+  readonly capacity = weights.all;
+  readonly #job: RestoreJob;
+  readonly #ground: Ground;
+  readonly #tasks: readonly (StreamTask & { readonly prepared: PreparedRestore })[];
+  readonly #placeholders: ReadonlyMap<string, string>;
+  readonly #shared: ReplaceJob;
+  readonly #verified = new Map<BackupSource, PreparedRestore>();
+  /** Copies that were deleted ahead of their origins, or why that has failed. */
+  readonly #away = new Map<BackupSource, Promise<Replacement>>();
+  #isCancelled = false;
+
+  constructor(
+    job: RestoreJob,
+    ground: Ground,
+    planned: readonly PreparedRestore[],
+    placeholders: ReadonlyMap<string, string>,
+  ) {
+    const { session, options, lock, connections } = job;
+    const { chunkSize, inFlight } = options;
+    const origins = new RestoredOrigins(options.restored);
+    const keys = new Set<string>();
+    this.#job = job;
+    this.#ground = ground;
+    this.#placeholders = placeholders;
+    this.#shared = {
+      session,
+      lock,
+      origins,
+      journal: new HostJournal(ground.pending),
+      safety: replaceSafety(job),
+      sending: { connections, chunkSize, inFlight, restored: origins.restored },
+      wait: replicaWait(),
+      isHalfMade: (stream) =>
+        ground.pending.found.some((one) => one.state === "half-made" && one.restore.stream === stream),
+    };
+    this.#tasks = inOrder(
+      planned.map((prepared, at) => {
+        const { key, after } = streamTask(prepared.plan.config);
+        // Two backups may want one name. The second one then fails by itself.
+        const isSecond = keys.has(key);
+        keys.add(key);
+        return {
+          key: isSecond ? `${key} ${at}` : key,
+          after: isSecond ? [key] : after,
+          prepared,
+          plan: prepared.plan,
+          priority:
+            (options.priority?.(prepared.source) ?? 0) +
+            (prepared.target.tight ? 0 : reservationPriority(prepared.plan.config)),
+          weight: weightOf(prepared, options.parallel),
+          run: () => this.#restore(prepared),
+        };
+      }),
+    );
+  }
+
+  async begin(): Promise<readonly StreamTask[]> {
+    const { session, lock, log, options } = this.#job;
+    const { dryRun, journal, sharedLog } = options;
+    if (dryRun) return this.#tasks;
+    const ordered = this.#tasks.map(({ prepared }) => prepared);
+    const changed = ordered.filter(({ plan }) => plan.action === "create" || plan.action === "replace");
+    await lock?.take(changed.map(({ plan }) => plan.stream));
+    // Use the sequence of the backup: a restored origin may have new messages already, which copies still need.
+    for (const one of [...changed, ...ordered.filter(({ source }) => journal?.finished.has(source.stream))]) {
+      this.#shared.origins.willRestore(one);
+    }
+    // A notice for each of a thousand calls would cost more than the moment between a creation and its record.
+    await log.announce(changed.flatMap(({ plan }) => (plan.action === "replace" || !sharedLog ? plan.stream : [])));
+    await journal?.begin(ordered);
+    for (const name of changed.flatMap(({ plan }) => this.#placeholders.get(plan.stream) ?? [])) {
+      await session.api.deleteStream(name);
+    }
+    await this.#takeCopiesAway(changed.filter(({ plan }) => plan.action === "replace"));
+    return this.#tasks;
+  }
+
+  async end(): Promise<void> {
+    await this.#shared.journal.close();
+  }
+
+  /**
+   * If both a stream and its origin are replaced, the copy is deleted before its origin is touched. Otherwise it may copy
+   * everything from the new origin again, and its limits would then delete messages that only it has.
+   */
+  async #takeCopiesAway(ordered: readonly PreparedRestore[]): Promise<void> {
+    const { context } = this.#job;
+    const replaced = new Map(ordered.map((one) => [one.plan.stream, one]));
+    // A stream that fails its verification is not touched. Its own turn reports that.
+    const willReplace = async (one: PreparedRestore | undefined): Promise<boolean> =>
+      one !== undefined && (await this.#verify(one).catch(() => undefined))?.plan.action === "replace";
+    for (const [stream, copy] of [...replaced].reverse()) {
+      const live = targetStreams(this.#ground.target).byName.get(stream)?.config;
+      let isNeeded = false;
+      for (const name of live ? originNames(withoutAside(live)) : [])
+        isNeeded ||= await willReplace(replaced.get(name));
+      if (!isNeeded || context.signal?.aborted || !(await willReplace(copy))) continue;
+      const away = Replacement.prepare(context, this.#shared, await this.#verify(copy)).then(async (replacement) => {
+        await replacement.takeAway();
+        return replacement;
+      });
+      this.#away.set(copy.source, away);
+      await away.catch(() => {});
+    }
+  }
+
+  async #restore(given: PreparedRestore): Promise<StreamRestoreResult | undefined> {
+    const { session, context, options } = this.#job;
+    const { source } = given;
+    let result: StreamRestoreResult;
+    try {
+      // Streams that were not started stay unchanged. Only one result reports the cancellation.
+      if (context.signal?.aborted && !this.#away.has(source)) {
+        if (this.#isCancelled) return undefined;
+        throw new RelightError("CANCELLED", "the restore was cancelled");
+      }
+      const isReadLater = options.dryRun ? !given.backup.archive : verifiesWhileSending(session, given);
+      const isDecided = isNameTaken(given.plan) || (given.plan.action === "refuse" && !given.backup.archive);
+      result = await this.#carryOut(isReadLater || isDecided ? given : await this.#verify(given));
+    } catch (thrown) {
+      const error = known(thrown, context.signal);
+      const { plan } = this.#verified.get(source) ?? given;
+      this.#isCancelled ||= error.code === "CANCELLED";
+      result = { stream: plan.stream, status: "failed", plan, error };
+    }
+    if ("error" in result && given.plan.action !== "refuse") this.#shared.origins.failed(given);
+    this.#verified.delete(source);
+    this.#shared.safety.forget(given.plan.stream);
+    await source.close().catch(() => {});
+    return result;
+  }
+
+  async #verify(given: PreparedRestore): Promise<PreparedRestore> {
+    const verified = this.#verified.get(given.source) ?? (await verifyRestore(given, this.#job.context));
+    this.#verified.set(given.source, verified);
+    return verified;
+  }
+
+  async #carryOut(prepared: PreparedRestore): Promise<StreamRestoreResult> {
+    const { context, log, options } = this.#job;
+    const { journal, dryRun } = options;
+    const { plan, source, content } = prepared;
+    const { stream } = plan;
+    const { origins } = this.#shared;
+    context.onEvent?.({ kind: "planned", plan });
+    if (plan.action === "skip") {
+      return { stream, status: "skipped", plan, isEarlier: journal?.finished.has(source.stream) ?? false };
+    }
+    if (plan.action === "refuse") return { stream, status: "refused", plan, error: refusal(prepared) };
+    if (dryRun) return { stream, status: "planned", plan, isVerified: content.basis === "verified" };
+    origins.willRestore({ plan });
+    await journal?.starts(prepared);
+    try {
+      const done = plan.action === "replace" ? await this.#replace(prepared) : await this.#create(prepared);
+      origins.willRestore(done);
+      await journal?.finishes(prepared, done.info);
+      log.add(restoredStream(prepared, done));
+      return { stream, status: "restored", plan: done.plan, done };
+    } catch (error) {
+      if (error instanceof PlanChanged) return await this.#carryOut(error.verified);
+      // The server may have room for `max_bytes`, but not for the archive beside it.
+      const target =
+        plan.action === "create" && isOutOfRoom(error) ? asTight(prepared.target, plan.config) : prepared.target;
+      if (target === prepared.target || prepared.target.tight?.has(stream)) throw error;
+      return await this.#carryOut(withContent({ ...prepared, target }, content));
+    }
+  }
+
+  #create(prepared: PreparedRestore): Promise<ExecutedRestore> {
+    const { context, openedAt: lockedAt } = this.#job;
+    return createStream(context, { ...this.#shared, lockedAt, pending: this.#ground.pending }, prepared);
+  }
+
+  async #replace(prepared: PreparedRestore): Promise<ExecutedRestore> {
+    const begun = this.#away.get(prepared.source) ?? Replacement.prepare(this.#job.context, this.#shared, prepared);
+    return await (await begun).finish();
+  }
+}
+
+const isOutOfRoom = hasErrCode(ApiErrorCode.storageExceeded, ApiErrorCode.insufficientResources);
+
+/** A directory, unless a snapshot was asked for or no directory can be written. */
+function replaceSafety({ session, place, context, options }: RestoreJob): SafetyBackups {
+  const { repository, safetySnapshot, tool } = options;
+  const { onEvent } = context;
+  const directories = repository && safetySnapshot ? [] : [inDirectories(session, { tool, place, onEvent })];
+  const snapshots = repository ? [inRepository(session, { repository, tool, onEvent, beforeReplacing: true })] : [];
+  return new SafetyBackups([...directories, ...snapshots], { passesOver: ({ code }) => code === "FILE_SYSTEM" });
+}
+
+function weightOf({ plan: { action, route }, facts, target }: PreparedRestore, parallel: number | undefined): number {
+  if (action === "skip" || action === "refuse") return 1;
+  // Tight streams fit only in their order.
+  if (target.tight) return Number.POSITIVE_INFINITY;
+  // Putting a replaced stream back must find the room that it had. All three create and delete streams out of turn.
+  if (action === "replace" || route === "by-message" || route === "through-mirror") return Number.POSITIVE_INFINITY;
+  return parallel === undefined && facts.decodedBytes > largeBytes ? weights.large : 1;
+}

@@ -1,0 +1,131 @@
+import { ignoring } from "../../../errors.ts";
+import type { AccountInfo, ConsumerInfo, StreamInfo } from "../../../jetstream/api-types.ts";
+import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
+import type { Context } from "../../../system/context.ts";
+import { consumerNames } from "../../plan/consumer-names.ts";
+import { type Findings, joinFindings } from "../../plan/fault.ts";
+import { type Reach, receivingStreams, republishingInto } from "../../plan/receiving-streams.ts";
+import type { RestorePlan } from "../../plan/restore-plan.ts";
+import { originNames } from "../../plan/schedule.ts";
+import { isListening, isReader } from "../../plan/workers-in-use.ts";
+import { type CopyPatience, checkCopies, checkOvertaken } from "./check-copies.ts";
+import { checkAccount, checkAppended, checkRemoved, checkRoom, type Room, readRoom } from "./check-room.ts";
+import { checkSender, type Swapped } from "./check-sender.ts";
+
+/** What depends on a live stream, before a restore changes it. */
+export interface Surroundings {
+  readonly own: Room;
+  /** Undefined if it cannot be read. */
+  readonly account: AccountInfo | undefined;
+  /** Undefined if they cannot be listed. */
+  readonly consumers: readonly ConsumerInfo[] | undefined;
+  /** Undefined if the streams cannot be listed. */
+  readonly copies: readonly StreamInfo[] | undefined;
+  /** The streams whose `republish` it stores. */
+  readonly senders: readonly StreamInfo[];
+  /** Of its copies, of the streams that store what it republishes, and of those that get its messages through them. */
+  readonly rooms: readonly Room[];
+}
+
+/** A stream after a restore has changed it. */
+interface Changed extends Swapped {
+  readonly info: StreamInfo;
+  /** Set for an append. */
+  readonly reach?: Reach | undefined;
+  readonly patience: CopyPatience;
+}
+
+/** `streams`: those of the account that the restore leaves alone. It changes nothing, and never throws. */
+export async function noteSurroundings(
+  api: JetStreamApi,
+  stream: StreamInfo,
+  streams: readonly StreamInfo[] | undefined,
+): Promise<Surroundings> {
+  const { config, state } = stream;
+  const listed = state.consumer_count > 0 ? await api.consumers(config.name).catch(ignoring()) : { consumers: [] };
+  return {
+    own: await readRoom(api, stream),
+    account: await api.accountInfo().catch(ignoring()),
+    consumers: listed?.consumers.filter(isReader),
+    copies: streams?.filter((one) => originNames(one.config).includes(config.name) && !one.config.sealed),
+    senders: republishingInto(stream, streams ?? []),
+    rooms: await Array.fromAsync(receivingStreams(config, streams ?? []), (one) => readRoom(api, one)),
+  };
+}
+
+/**
+ * Asks the server what has become of a changed stream's surroundings: is each consumer there, is each copy moving, and can
+ * the stream take a message? It publishes nothing, and never throws.
+ */
+export async function checkSurroundings(
+  context: Context,
+  api: JetStreamApi,
+  before: Surroundings,
+  { plan, info, blocked, reach, patience }: Changed,
+): Promise<Findings> {
+  const roomOf = async (other: Room): Promise<Partial<Findings>> => {
+    const { name } = other.info.config;
+    const found = await api.findStream(name).catch(ignoring());
+    if (!found) return { notes: [`it is unknown whether "${name}" takes messages`] };
+    const now = await readRoom(api, found);
+    const areKeys = plan.keys !== undefined;
+    const hasPublished = areKeys || plan.merge?.way === "append";
+    if (!hasPublished) return checkRoom(other, now);
+    const further = before.rooms.map((one) => one.info).filter(({ config }) => originNames(config).includes(name));
+    const ofCopies = await checkCopies(context, api, found, further, { ...patience });
+    return joinFindings([checkRoom(other, now), checkRemoved(other, now, { areKeys, ...reach?.get(name) }), ofCopies]);
+  };
+  const { copies = [] } = before;
+  const own = await readRoom(api, info);
+  return joinFindings([
+    await checkConsumers(api, before, plan),
+    ...(wasDeleted(plan)
+      ? await Promise.all(before.senders.map((one) => checkSender(context, api, one, { plan, blocked })))
+      : []),
+    plan.merge?.way === "append" ? checkAppended(before.own, own) : {},
+    checkRoom(before.own, own),
+    before.copies ? {} : { notes: ["it is unknown whether other streams copy from it: they cannot be listed"] },
+    await checkCopies(context, api, info, copies, patience),
+    plan.keys ? checkOvertaken(before.own.info, info, copies) : {},
+    checkAccount(before.account, await api.accountInfo().catch(ignoring()), info),
+    ...(await Promise.all(before.rooms.filter((one) => reach?.get(one.info.config.name)?.messages !== 0).map(roomOf))),
+  ]);
+}
+
+const wasDeleted = ({ action, merge }: RestorePlan): boolean => action === "replace" || merge?.way === "swap";
+
+async function checkConsumers(api: JetStreamApi, before: Surroundings, plan: RestorePlan): Promise<Partial<Findings>> {
+  if (before.consumers?.length === 0) return {};
+  const now = await api.consumers(plan.stream).catch(ignoring());
+  if (!before.consumers || !now)
+    return { notes: ["it is unknown whether its consumers are all there: they cannot be listed"] };
+  const there = new Set([...now.consumers.map(({ name }) => name), ...now.missing]);
+  // A consumer that nobody uses may expire at any time.
+  const hadToStay = (one: ConsumerInfo): boolean =>
+    (one.config.durable_name !== undefined && !one.config.inactive_threshold) || (wasDeleted(plan) && isListening(one));
+  const gone = before.consumers.filter((one) => !there.has(one.name) && hadToStay(one));
+  const {
+    planned = [],
+    lost = [],
+    ephemeral = [],
+  } = Object.groupBy(gone, ({ name, config }) => {
+    if (plan.action === "replace" && !plan.expected.consumers.includes(name)) return "planned";
+    return config.durable_name ? "lost" : "ephemeral";
+  });
+  const silent = now.missing.map((name) => ({ name }));
+  return {
+    faults: lost.map(({ name }) => ({
+      text: `consumer "${name}" is gone`,
+      hint: "Restart its application, or create it again. The safety backup has its position.",
+    })),
+    notes: [
+      ...(planned.length > 0
+        ? [`${consumerNames(planned)}: not in the backup, and so deleted with the old stream`]
+        : []),
+      ...(ephemeral.length > 0
+        ? [`ephemeral ${consumerNames(ephemeral)}: gone; restart a client that has not ended that itself`]
+        : []),
+      ...(silent.length > 0 ? [`${consumerNames(silent)}: no answer yet, so the state is unknown`] : []),
+    ],
+  };
+}

@@ -1,0 +1,180 @@
+import { ignoring, isRelightError, RelightError } from "../../errors.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { StreamLock } from "../../jetstream/stream-lock.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import { clockOf, type EventContext } from "../../system/context.ts";
+import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
+import { ResourceStack } from "../../system/resource-stack.ts";
+import type { PendingRestores } from "../journal/pending/pending-restores.ts";
+import { SafetyPlace } from "../journal/safety/safety-place.ts";
+import { joinFindings } from "../plan/fault.ts";
+import type { PreparedRestore } from "../plan/prepare-restore.ts";
+import type { RestorePlan, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
+import { Connections } from "../send/connections.ts";
+import { withStoppedStreams } from "../send/full-disk.ts";
+import type { CopyPatience } from "./around/check-copies.ts";
+import { checkSurroundings, noteSurroundings, type Surroundings } from "./around/surroundings.ts";
+import { JobMeter } from "./job-meter.ts";
+import { RestoreLog } from "./restore-log.ts";
+import { known, type StreamRestoreResult } from "./restore-result.ts";
+import type { RunOptions } from "./run-options.ts";
+import { inOrder, runTasks, type Task } from "./schedule.ts";
+
+/** What a job does to one stream. */
+export interface StreamTask extends Task {
+  readonly plan: RestorePlan;
+  /** What counts for the progress of the whole job. */
+  readonly prepared?: PreparedRestore | undefined;
+  /** Undefined: the stream gets no result. What it throws becomes its result. */
+  run(): Promise<StreamRestoreResult | undefined>;
+}
+
+/** Planned work on some streams of a job. Planning has changed nothing. */
+export interface Work {
+  /** The plans that a person has to agree to. */
+  readonly asked: readonly RestorePlan[];
+  /** How many tasks of weight 1 run at once, unless the user says so. */
+  readonly capacity: number;
+  /** Does what must come before the first stream is touched. */
+  begin(): Promise<readonly StreamTask[]>;
+  /** Called once `begin` was, also if that has failed. */
+  end(): Promise<void>;
+}
+
+/** What the streams of one call of `restoreStreams` share, whatever is done to them. */
+export class RestoreJob implements AsyncDisposable {
+  readonly session: Session;
+  readonly options: RunOptions;
+  /** It passes the events of streams on, and adds them up. */
+  readonly context: EventContext<StreamRestoreEvent>;
+  readonly log: RestoreLog;
+  /** Undefined in a dry run. */
+  readonly lock: StreamLock | undefined;
+  readonly connections: Connections | undefined;
+  /** Where safety backups go that are directories. */
+  readonly place: SafetyPlace;
+  readonly results: StreamRestoreResult[] = [];
+  /** By the monotonic clock. */
+  readonly openedAt: number;
+  readonly #opened = new ResourceStack();
+  /** Counts streams. V8 would let the heap of thousands grow to several times what it holds. */
+  readonly #garbage = new GarbageNudge({ everyBytes: 100 });
+  readonly #copyPatience: CopyPatience = { leftMs: 3_000 };
+  #meter: JobMeter | undefined;
+
+  constructor(session: Session, options: RunOptions) {
+    const { signal, clock, dryRun } = options;
+    const onEvent = (event: StreamRestoreEvent): void => {
+      options.onEvent?.(event);
+      if (event.kind !== "planned") this.#meter?.see(event.stream, event);
+    };
+    this.session = session;
+    this.openedAt = clockOf(options).monotonic();
+    this.options = options;
+    this.context = { signal, clock, onEvent };
+    this.lock = dryRun ? undefined : this.#opened.use(new StreamLock(this.context, session.api));
+    this.connections = this.lock && this.#opened.use(new Connections(this.lock));
+    this.log = options.sharedLog ?? this.#opened.use(new RestoreLog(session, options));
+    this.place = options.safety ?? new SafetyPlace(options);
+  }
+
+  settle(given: StreamRestoreResult): void {
+    const result = "error" in given ? { ...given, error: withStoppedStreams(given.error) } : given;
+    this.results.push(result);
+    this.options.onResult?.(result);
+    this.#garbage.used(1);
+  }
+
+  fail(stream: string, thrown: unknown, plan?: RestorePlan): void {
+    this.settle({ stream, status: "failed", plan, error: known(thrown, this.context.signal) });
+  }
+
+  /** Carries the work out. Throws what its `begin` and `end` throw. */
+  async run(work: Work): Promise<void> {
+    const { dryRun, parallel = work.capacity, onProgress } = this.options;
+    try {
+      const tasks = await work.begin();
+      const before = this.results.length;
+      const sizes = tasks.flatMap(({ prepared, plan: { stream, action } }) =>
+        prepared && action !== "skip" && action !== "refuse" ? [[stream, prepared.backup.storedBytes] as const] : [],
+      );
+      this.#meter = new JobMeter(sizes, onProgress);
+      const changed = new Set(tasks.map(({ plan }) => plan.stream));
+      let listing: ReturnType<Bystanders["streams"]> | undefined;
+      // Listed only now, because streams may have come while the plan was shown.
+      const bystanders: Bystanders = {
+        changed,
+        streams: () => (listing ??= this.session.api.streams().then(({ streams }) => streams, ignoring())),
+      };
+      await runTasks(tasks, { capacity: dryRun ? 1 : parallel, work: (task) => this.#runTask(task, bystanders) });
+      const places = new Map(inOrder(tasks).map(({ plan }, at) => [plan.stream, at]));
+      const placeOf = ({ stream }: StreamRestoreResult): number => places.get(stream) ?? 0;
+      for (const result of this.results.splice(before).sort((a, b) => placeOf(a) - placeOf(b)))
+        this.results.push(result);
+    } finally {
+      await work.end();
+    }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#opened.disposeAsync();
+  }
+
+  async #runTask({ plan, run }: StreamTask, bystanders: Bystanders): Promise<void> {
+    try {
+      const before = await this.#surroundingsOf(plan, bystanders);
+      const result = await run().catch(async (error: unknown) => {
+        throw before && isRelightError(error, "NO_ROOM_LEFT") ? await this.#withFaults(error, plan, before) : error;
+      });
+      if (result) this.settle(before && result.status === "restored" ? await this.#checked(result, before) : result);
+    } catch (error) {
+      this.fail(plan.stream, error, plan);
+    }
+    this.#meter?.finish(plan.stream);
+  }
+
+  /** Undefined unless the plan changes a live stream. A copy that the job restores too has a result of its own. */
+  async #surroundingsOf({ stream, action }: RestorePlan, bystanders: Bystanders): Promise<Surroundings | undefined> {
+    if (this.options.dryRun || (action !== "merge" && action !== "replace")) return undefined;
+    const streams = await bystanders.streams();
+    const { api } = this.session;
+    const live =
+      streams?.find(({ config }) => config.name === stream) ?? (await api.findStream(stream).catch(ignoring()));
+    const others = streams?.filter(({ config }) => !bystanders.changed.has(config.name));
+    return live && (await noteSurroundings(api, live, others));
+  }
+
+  /** An append that has stopped halfway has still published messages. */
+  async #withFaults(error: RelightError, plan: RestorePlan, before: Surroundings): Promise<RelightError> {
+    const { api } = this.session;
+    const info = await api.findStream(plan.stream).catch(ignoring());
+    if (!info) return error;
+    const { faults } = await checkSurroundings(this.context, api, before, { plan, info, patience: this.#copyPatience });
+    const message = [error.message, ...faults.map(({ text }) => text)].join("; ");
+    return new RelightError(error.code, message, { context: error.context });
+  }
+
+  async #checked(result: Restored, before: Surroundings): Promise<Restored> {
+    const { done } = result;
+    const after = { ...done, plan: result.plan, patience: this.#copyPatience };
+    const found = joinFindings([done.outcome, await checkSurroundings(this.context, this.session.api, before, after)]);
+    return { ...result, done: { ...done, outcome: { ...done.outcome, ...found } } };
+  }
+}
+
+type Restored = Extract<StreamRestoreResult, { readonly status: "restored" }>;
+
+interface Bystanders {
+  /** The names of the streams that the job changes. */
+  readonly changed: ReadonlySet<string>;
+  /** All streams of the account, or undefined if they cannot be listed. */
+  readonly streams: () => Promise<readonly StreamInfo[] | undefined>;
+}
+
+/** The account, and what killed restores have noted of it, once the job holds its streams. */
+export interface Ground {
+  readonly sources: readonly BackupSource[];
+  readonly target: RestoreTarget;
+  readonly pending: PendingRestores;
+}

@@ -1,0 +1,122 @@
+import { asRelightError } from "../../errors.ts";
+import { accountName } from "../../jetstream/accounts/account-name.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { siteOf } from "../../jetstream/site-of.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { type RestoredStream, recordRestore } from "../../repository/restores/restore-records.ts";
+import { announceRestore } from "../../repository/restores/restores-under-way.ts";
+import { type Context, clockOf } from "../../system/context.ts";
+import { ResourceStack } from "../../system/resource-stack.ts";
+
+export interface LogOptions extends Pick<Context, "clock"> {
+  /** Where restores are recorded. Undefined: nowhere. */
+  readonly repository?: Repository | undefined;
+  /** The same, for a restore that must keep nothing else there. */
+  readonly recordIn?: Repository | undefined;
+  /** The id of the site that the backups are from, if that is another one. */
+  readonly fromSite?: string | undefined;
+  /** Gets one warning if the repository cannot be written. The restore goes on. */
+  readonly onUnrecorded?: ((warning: string) => void) | undefined;
+}
+
+export interface LoggedStream extends Omit<RestoredStream, "account" | "site"> {
+  /** The account that `backups` are of, if it may be another one. */
+  readonly backupsOf?: string | undefined;
+  /** The `takenAt` of safety snapshots that it brought back whole. They are always of the restored account. */
+  readonly saved?: readonly string[] | undefined;
+}
+
+/** Streams that are complete within this time share a report, so that 1,000 streams need only a few. */
+const gatherMs = 3_000;
+
+/** Tells the repository what one run restores. No method throws. Disposing it writes what is left. */
+export class RestoreLog implements AsyncDisposable {
+  readonly #session: Session;
+  readonly #options: LogOptions;
+  readonly #notices = new ResourceStack();
+  readonly #announced = new Set<string>();
+  #account: Promise<string> | undefined;
+  #waiting: LoggedStream[] = [];
+  #stopTimer: (() => void) | undefined;
+  #writing: Promise<void> = Promise.resolve();
+  #hasWarned = false;
+
+  constructor(session: Session, options: LogOptions) {
+    this.#session = session;
+    const { repository = options.recordIn } = options;
+    const fromSite = repository?.target === repository ? options.fromSite : repository?.site?.id;
+    this.#options = { ...options, repository: repository?.target, fromSite };
+  }
+
+  /** Call it before streams are changed. Until the log is disposed, backups do not take their changes for losses. */
+  async announce(streams: readonly string[]): Promise<void> {
+    if (streams.length === 0) return;
+    for (const stream of streams) this.#announced.add(stream);
+    await this.#write(async (repository, place) => {
+      this.#notices.use(await announceRestore(repository, { ...place, streams }, this.#options));
+    });
+  }
+
+  /** Call it when a stream is complete. */
+  add(restored: LoggedStream): void {
+    if (!this.#options.repository) return;
+    this.#waiting.push(restored);
+    this.#stopTimer ??= clockOf(this.#options).after(gatherMs, () => this.#flush());
+  }
+
+  /** Waits until all that was added is written. Returns whether a repository has all of it. */
+  async settled(): Promise<boolean> {
+    this.#flush();
+    await this.#writing;
+    return this.#options.repository !== undefined && !this.#hasWarned;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.settled();
+    await this.#notices.disposeAsync();
+  }
+
+  #flush(): void {
+    this.#stopTimer?.();
+    this.#stopTimer = undefined;
+    this.#writing = this.#writing.then(async () => {
+      const streams = this.#waiting.splice(0);
+      if (streams.length === 0) return;
+      // Backups must wait until the record is written. Otherwise one can miss it, and the loss stays open.
+      const unknown = streams.filter(({ stream, action }) => action !== "create" && !this.#announced.has(stream));
+      await this.announce(unknown.map(({ stream }) => stream));
+      await this.#write((repository, place) =>
+        recordRestore(
+          repository,
+          streams.map(({ backupsOf = place.account, saved = [], ...one }) => {
+            const { fromSite: id } = this.#options;
+            const backups = backupsOf === place.account ? one.backups : [];
+            return {
+              ...one,
+              ...place,
+              backups: [...(id === undefined ? backups : []), ...saved],
+              fromAccount: backupsOf === place.account ? undefined : backupsOf,
+              fromSite: id === undefined ? undefined : { id, backups },
+            };
+          }),
+        ),
+      );
+    });
+  }
+
+  async #write(
+    write: (repository: Repository, place: { account: string; site: readonly string[] }) => Promise<void>,
+  ): Promise<void> {
+    const { repository, onUnrecorded } = this.#options;
+    if (!repository) return;
+    const { api } = this.#session;
+    try {
+      this.#account ??= accountName(api);
+      await write(repository, { account: await this.#account, site: repository.site ? [] : siteOf(api) });
+    } catch (error) {
+      const { message } = asRelightError(error);
+      if (!this.#hasWarned) onUnrecorded?.(`the restore is not recorded, so the next backup may report it: ${message}`);
+      this.#hasWarned = true;
+    }
+  }
+}

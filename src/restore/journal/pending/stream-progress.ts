@@ -1,0 +1,40 @@
+import { isRelightError } from "../../../errors.ts";
+import type { StreamInfo } from "../../../jetstream/api-types.ts";
+import { asideStage } from "../../../jetstream/aside.ts";
+import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
+import { restoreLeftover } from "../../../jetstream/restore-leftovers.ts";
+import { askedOn, expectEnds, judgeStream, type StreamEnds } from "../../../source/judge-stream.ts";
+import type { LastMessage, OriginalStream, PendingRestore } from "./pending-restore.ts";
+
+export type StreamProgress = "stands" | "missing" | "half-made";
+
+/** Checks whether the stream of a note is complete now. Undefined if the server does not say. */
+export async function streamProgress(
+  api: JetStreamApi,
+  { stream, before, after, merge }: PendingRestore,
+): Promise<StreamProgress | undefined> {
+  try {
+    const info = await api.findStream(stream);
+    if (!info) return "missing";
+    // Only a merge can tell whether the stream has all that an earlier one saved.
+    if (merge || asideStage(info.config) || restoreLeftover(info.config)) return "half-made";
+    if (before && (await isAsBefore(api, info, before))) return "stands";
+    const verdict = await judgeStream(askedOn(api, info), expectEnds(endsOf(after)));
+    return verdict === "back" || verdict === "unproven" ? "stands" : "half-made";
+  } catch (error) {
+    if (isRelightError(error)) return undefined;
+    throw error;
+  }
+}
+
+/** Whether the original stream was never deleted, or was restored. */
+export async function isAsBefore(api: JetStreamApi, info: StreamInfo, before: OriginalStream): Promise<boolean> {
+  const created = before.created === null ? [] : [before.created];
+  return (await judgeStream(askedOn(api, info), expectEnds({ ...endsOf(before), created }))) === "back";
+}
+
+/** What a note knows of a stream, for the judge. Pure. */
+export const endsOf = ({ streamLastSequence, lastSequence, lastTime }: LastMessage): StreamEnds => ({
+  lastSequence: streamLastSequence,
+  last: { sequence: lastSequence, time: lastTime },
+});

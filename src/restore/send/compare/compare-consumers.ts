@@ -1,0 +1,70 @@
+import type { ConsumerInfo } from "../../../jetstream/api-types.ts";
+import { countText } from "../../../text/text.ts";
+import type { Deviation } from "./deviation.ts";
+
+/** Sequences of the stream. */
+export interface ConsumerPosition {
+  readonly delivered: number;
+  readonly ackFloor: number;
+  /** How many messages wait for an acknowledgement. */
+  readonly unacknowledged?: number;
+}
+
+/** Only what both sides tell is compared. So a consumer without a position only has to exist. */
+export interface ComparedConsumer {
+  readonly name: string;
+  readonly position?: ConsumerPosition | undefined;
+}
+
+export const withPosition = ({ name, delivered, ack_floor, num_ack_pending }: ConsumerInfo): ComparedConsumer => ({
+  name,
+  position: { delivered: delivered.stream_seq, ackFloor: ack_floor.stream_seq, unacknowledged: num_ack_pending },
+});
+
+/** `silent`: the names of consumers that exist and do not answer. `firstSequence`: of the found stream. Pure. */
+export function compareConsumers(
+  expected: readonly ComparedConsumer[],
+  found: readonly ComparedConsumer[],
+  silent: readonly string[],
+  firstSequence = 0,
+): readonly Deviation[] {
+  const deviations = silent.map((name) => about(name, "consumer-silent", "does not answer"));
+  const others = new Map(found.map((one) => [one.name, one]));
+  for (const { name, position: was } of expected) {
+    const is = others.get(name);
+    others.delete(name);
+    if (!is && !silent.includes(name)) deviations.push(about(name, "consumer-missing", "is missing"));
+    if (was && is?.position && !skipsOnlyGone(was, is.position, firstSequence - 1))
+      deviations.push(...comparePositions(name, was, is.position));
+  }
+  for (const name of others.keys()) deviations.push(about(name, "consumer-added", "was not there before"));
+  return deviations;
+}
+
+/** A server moves a consumer past messages that have expired. `gone`: the last sequence before the stream's first. */
+const skipsOnlyGone = (was: ConsumerPosition, is: ConsumerPosition, gone: number): boolean =>
+  was.ackFloor < gone && is.ackFloor === gone && is.delivered === Math.max(was.delivered, gone);
+
+function comparePositions(name: string, was: ConsumerPosition, is: ConsumerPosition): readonly Deviation[] {
+  const { unacknowledged: waited = is.unacknowledged ?? 0 } = was;
+  const { unacknowledged: waiting = waited } = is;
+  if (is.delivered === was.delivered && is.ackFloor === was.ackFloor && waiting === waited) return [];
+  const isAtFloor = is.delivered === was.ackFloor && is.ackFloor === was.ackFloor && waiting === 0;
+  if (isAtFloor && was.unacknowledged !== undefined) {
+    const again = `${countText(waited, "message")} delivered again`;
+    return [about(name, "consumer-at-floor", `resumes at its acknowledgement floor: ${again}`)];
+  }
+  const changes = [`delivered ${was.delivered} → ${is.delivered}`, `ack floor ${was.ackFloor} → ${is.ackFloor}`];
+  if (waiting !== waited) changes.push(`unacknowledged ${waited} → ${waiting}`);
+  const where = `where it was (${changes.join(", ")})`;
+  const hasLostAcks = is.delivered === was.delivered && waiting > waited;
+  return is.ackFloor < was.ackFloor || is.delivered < was.delivered || hasLostAcks
+    ? [about(name, "consumer-behind", `is behind ${where}; some messages will be delivered again`)]
+    : [about(name, "consumer-ahead", `is ahead of ${where}`)];
+}
+
+const about = (consumer: string, code: Deviation["code"], text: string): Deviation => ({
+  code,
+  consumer,
+  text: `consumer "${consumer}" ${text}`,
+});

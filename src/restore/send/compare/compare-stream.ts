@@ -1,0 +1,90 @@
+import { compareOutlines, type Outline } from "../../../formats/compare-outlines.ts";
+import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
+import type { StreamConfig, StreamInfo } from "../../../jetstream/api-types.ts";
+import { comparedStream, describeFields, differingFields } from "../../../jetstream/compared-config.ts";
+import { type ComparedConsumer, compareConsumers } from "./compare-consumers.ts";
+import type { Deviation } from "./deviation.ts";
+
+/** What a restored stream should be. Each part is one depth of the comparison, and is compared only if it is given. */
+export interface ExpectedStream {
+  readonly counters?: ExpectedCounters | undefined;
+  readonly config?: ExpectedConfig | undefined;
+  readonly consumers?: readonly ComparedConsumer[] | undefined;
+  readonly outline?: Outline | undefined;
+}
+
+export interface ExpectedCounters {
+  /** How many the backup has, and how few and how many the stream may have by now. */
+  readonly messages?: { readonly backedUp: number; readonly fewest: number; readonly most?: number };
+  /** It is compared only while the stream has as many messages as the backup. */
+  readonly firstSequence?: number;
+  /** The stream may have gone on. */
+  readonly lastSequence?: number;
+}
+
+export interface ExpectedConfig {
+  readonly values: StreamConfig;
+  /** Default: all fields. */
+  readonly only?: readonly string[];
+}
+
+/** What the server has. An expected part that was not read counts as empty. */
+export interface FoundStream {
+  readonly info: Pick<StreamInfo, "config" | "state">;
+  readonly consumers?: readonly ComparedConsumer[] | undefined;
+  /** The names of consumers that exist and do not answer. */
+  readonly silentConsumers?: readonly string[] | undefined;
+  readonly outline?: Outline | undefined;
+}
+
+/** Compares a stream for restores, sites and drills. The caller decides which deviations it tolerates. Pure. */
+export function compareStream(expected: ExpectedStream, found: FoundStream): readonly Deviation[] {
+  const { counters, config, consumers, outline } = expected;
+  return [
+    ...(counters ? compareCounters(counters, found.info.state) : []),
+    ...(outline ? compareMessages(outline, found.outline) : []),
+    ...(config ? compareConfig(config, found.info.config) : []),
+    ...(consumers
+      ? compareConsumers(consumers, found.consumers ?? [], found.silentConsumers ?? [], found.info.state.first_seq)
+      : []),
+  ];
+}
+
+function compareCounters(expected: ExpectedCounters, state: StreamInfo["state"]): readonly Deviation[] {
+  const { messages, firstSequence = state.first_seq, lastSequence = 0 } = expected;
+  const deviations = messages ? compareCount(messages, state.messages) : [];
+  if (state.last_seq < lastSequence) {
+    deviations.push({ code: "ends-earlier", text: `the last sequence is ${state.last_seq}, but was ${lastSequence}` });
+  }
+  if (state.messages > 0 && state.messages === messages?.backedUp && state.first_seq !== firstSequence) {
+    const text = `the first sequence is ${state.first_seq}, but was ${firstSequence}`;
+    deviations.push({ code: "begins-elsewhere", text });
+  }
+  return deviations;
+}
+
+function compareCount(expected: NonNullable<ExpectedCounters["messages"]>, count: number): Deviation[] {
+  const { backedUp, fewest, most = Number.POSITIVE_INFINITY } = expected;
+  const text = `the stream has ${count} messages, but the archive has ${backedUp}`;
+  if (count < fewest) return [{ code: "fewer-messages", text }];
+  if (count > most) return [{ code: "more-messages", text: `${text}: deleted messages came back` }];
+  if (count >= backedUp) return [];
+  const reasons = "by max_age, limits or a TTL, or because they were acknowledged";
+  return [{ code: "removed-messages", text: `${backedUp - count} of ${backedUp} messages were removed: ${reasons}` }];
+}
+
+function compareMessages(expected: Outline, found: Outline | undefined): readonly Deviation[] {
+  const texts = compareOutlines(expected, found ?? { sequences: new SequenceRanges(), runs: [] });
+  return texts.map((text) => ({ code: "other-messages", text }));
+}
+
+function compareConfig({ values, only }: ExpectedConfig, found: StreamConfig): readonly Deviation[] {
+  const fields = differingFields(comparable(values), comparable(found)).filter((one) => only?.includes(one) ?? true);
+  if (fields.length === 0) return [];
+  const text = `its configuration differs: ${describeFields(fields, values, found).join("; ")}`;
+  return [{ code: "configuration", text }];
+}
+
+/** A restore may set where a source starts, and says so itself. */
+const comparable = (config: StreamConfig): ReturnType<typeof comparedStream> =>
+  comparedStream({ ...config, sources: config.sources?.map(({ opt_start_seq: _, ...source }) => source) ?? null });

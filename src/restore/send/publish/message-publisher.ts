@@ -1,0 +1,241 @@
+import { createInbox, type MsgHdrs, type NatsConnection } from "@nats-io/nats-core";
+import { RelightError } from "../../../errors.ts";
+import { parseAck, permissionDenied, refusedSubject } from "../../../jetstream/permission-denied.ts";
+import { Silence } from "../../../jetstream/silence.ts";
+import { timings } from "../../../jetstream/timings.ts";
+import type { Clock } from "../../../system/clock.ts";
+import { type Context, clockOf, uncancelled } from "../../../system/context.ts";
+import { until } from "../../../system/until.ts";
+import { fieldOf } from "./acted-upon-headers.ts";
+
+/** A stream's queue accepts this much without refusing messages. */
+const mostInFlight = 1_000;
+const mostBytesInFlight = 8 * 1024 * 1024;
+const silenceMs = 30_000;
+
+/** The shortest duplicate window that servers accept. */
+export const shortestDuplicateWindowNs = 100_000_000;
+/** A server usually forgets a message id after this time, and a busy one later. */
+const forgottenMs = 350;
+const rememberedMs = 5_000;
+/** How often to send a message again that the server takes for a duplicate. */
+const mostTries = 100;
+
+/** Headers that make every stream refuse the message. */
+const refusedByAll = new TextEncoder().encode("NATS/1.0\r\nNats-Expected-Stream: .\r\n\r\n");
+
+interface Ack {
+  readonly stream?: string;
+  readonly seq?: number;
+  readonly duplicate?: boolean;
+  readonly error?: { readonly description?: string };
+}
+
+export interface Publishing {
+  readonly stream: string;
+  /** The sequence that the first message must get; each further one must get the next. */
+  readonly first: number;
+  readonly inboxPrefix?: string | undefined;
+}
+
+/**
+ * Publishes messages to a stream without other publishers, many at a time, and checks that each one gets the right
+ * sequence.
+ * Throws RESTORE_FAILED, PERMISSION_DENIED, TIMEOUT, CONNECTION_LOST, CANCELLED.
+ */
+export class MessagePublisher {
+  readonly #context: Context;
+  readonly #clock: Clock;
+  readonly #nc: NatsConnection;
+  readonly #options: Publishing;
+  readonly #inbox: string;
+  readonly #subscription: { unsubscribe(): void };
+  readonly #statuses: { stop(): void };
+  readonly #sizes = new Map<number, number>();
+  readonly #recentIds = new Map<string, number>();
+  #next: number;
+  #bytes = 0;
+  readonly #silence: Silence;
+  #silent = false;
+  /** A message that is sent alone, because the server may take it for a duplicate. */
+  #again: { readonly send: () => void; left: number } | undefined;
+  #error: unknown;
+  #wake: (() => void) | undefined;
+  /** The condition that `#until` waits for. */
+  #condition: (() => boolean) | undefined;
+
+  constructor(context: Context, nc: NatsConnection, options: Publishing) {
+    this.#context = context;
+    this.#clock = clockOf(context);
+    this.#nc = nc;
+    this.#options = options;
+    this.#next = options.first;
+    this.#inbox = createInbox(options.inboxPrefix);
+    this.#subscription = nc.subscribe(`${this.#inbox}.*`, {
+      callback: (error, message) => {
+        if (error) this.#fail(new RelightError("RESTORE_FAILED", error.message, { cause: error }));
+        else this.#receive(message.subject, message.headers?.code === 503 ? undefined : message.data);
+      },
+    });
+    this.#silence = new Silence(silenceMs, (tooLong) => {
+      this.#silent = tooLong;
+      this.#notify();
+    });
+    // The client's iterables can be stopped; its types do not say so.
+    const statuses = nc.status() as ReturnType<NatsConnection["status"]> & { stop(): void };
+    this.#statuses = statuses;
+    void this.#watch(statuses);
+  }
+
+  /** Fails on a disconnect: messages in flight are lost, and the next ones would get their sequences. */
+  async #watch(statuses: ReturnType<NatsConnection["status"]>): Promise<void> {
+    for await (const status of statuses) {
+      if (status.type === "disconnect") this.#fail(this.#lost());
+      const refused = status.type === "error" ? refusedSubject(status.error.message) : undefined;
+      if (refused?.operation === "publish") this.#fail(permissionDenied(refused));
+    }
+  }
+
+  #lost(): RelightError {
+    const { stream } = this.#options;
+    return new RelightError("CONNECTION_LOST", `the connection was lost during the restore of "${stream}"`);
+  }
+
+  /** The sequence that the next message gets. */
+  get next(): number {
+    return this.#next;
+  }
+
+  /** Sends a message as soon as there is room. It is stored when {@link drained} resolves. */
+  async publish(subject: string, headers: Uint8Array, payload: Uint8Array): Promise<void> {
+    const id = fieldOf(headers, "Nats-Msg-Id");
+    const repeated = id !== undefined && (await this.#repeats(id));
+    if (this.#next === this.#options.first) await this.#reached(subject);
+    if (this.#sizes.size >= mostInFlight || this.#bytes >= mostBytesInFlight) {
+      // Wait until half is free, so that not every acknowledgement wakes this up.
+      await this.#until(() => this.#sizes.size < mostInFlight / 2 && this.#bytes < mostBytesInFlight / 2);
+    }
+    if (this.#error !== undefined) throw this.#error;
+    const size = headers.length + payload.length;
+    if (this.#sizes.size === 0) this.#silence.heard();
+    this.#sizes.set(this.#next, size);
+    this.#bytes += size;
+    const options = { reply: `${this.#inbox}.${this.#next++}`, ...rawHeaders(headers) };
+    const send = (): void => this.#nc.publish(subject, payload, options);
+    send();
+    if (!repeated) return;
+    this.#again = { send, left: mostTries };
+    await this.drained();
+    this.#again = undefined;
+  }
+
+  /** Waits until everything is stored. */
+  drained(): Promise<void> {
+    return this.#until(() => this.#sizes.size === 0);
+  }
+
+  close(): void {
+    this.#silence[Symbol.dispose]();
+    this.#statuses.stop();
+    if (!this.#nc.isClosed()) this.#subscription.unsubscribe();
+  }
+
+  /** Whether the server may still remember this message id. If so, waits until all earlier messages are stored. */
+  async #repeats(id: string): Promise<boolean> {
+    const before = this.#recentIds.get(id) ?? Number.NEGATIVE_INFINITY;
+    const repeats = this.#clock.monotonic() - before < rememberedMs;
+    if (repeats) {
+      await this.drained();
+      await this.#clock.sleep(before + forgottenMs - this.#clock.monotonic());
+    }
+    this.#recentIds.delete(id);
+    this.#recentIds.set(id, this.#clock.monotonic());
+    for (const [old, time] of this.#recentIds) {
+      if (this.#clock.monotonic() - time < rememberedMs) break;
+      this.#recentIds.delete(old);
+    }
+    return repeats;
+  }
+
+  /** Waits until the stream answers. It sends a message that the stream has to refuse. */
+  async #reached(subject: string): Promise<void> {
+    if (!this.#nc.info?.cluster) return;
+    const answers = (): Promise<boolean> =>
+      this.#nc.request(subject, "", { timeout: 500, ...rawHeaders(refusedByAll) }).then(
+        () => true,
+        () => false,
+      );
+    await until(uncancelled(this.#context), timings.assignment, answers, (heard) => heard || this.#error !== undefined);
+  }
+
+  #receive(subject: string, data: Uint8Array | undefined): void {
+    const { stream } = this.#options;
+    const sequence = Number(subject.slice(this.#inbox.length + 1));
+    this.#silence.heard();
+    if (this.#again && data && /"duplicate": ?true/.test(Buffer.from(data).toString()) && --this.#again.left > 0) {
+      this.#clock.after(forgottenMs, this.#again.send);
+      return;
+    }
+    this.#bytes -= this.#sizes.get(sequence) ?? 0;
+    this.#sizes.delete(sequence);
+    if (data === undefined) {
+      this.#refuse(`no stream accepts the message for sequence ${sequence}`);
+    } else {
+      try {
+        const ack = parseAck(Buffer.from(data).toString("utf8")) as Ack;
+        if (ack.error) this.#refuse(`message ${sequence} was refused: ${ack.error.description}`);
+        else if (ack.duplicate) this.#refuse(`message ${sequence} was rejected as a duplicate of ${ack.seq}`);
+        else if (ack.stream !== stream || ack.seq !== sequence) {
+          const where = `sequence ${ack.seq} of "${ack.stream}"`;
+          this.#refuse(`message ${sequence} was stored as ${where}: another client publishes to the stream`);
+        }
+      } catch (error) {
+        this.#fail(
+          new RelightError("RESTORE_FAILED", `"${stream}": an acknowledgement is not valid JSON`, { cause: error }),
+        );
+      }
+    }
+    if (this.#error !== undefined || this.#condition?.()) this.#notify();
+  }
+
+  #refuse(reason: string): void {
+    const { stream } = this.#options;
+    this.#fail(new RelightError("RESTORE_FAILED", `restore of "${stream}": ${reason}`, { context: { stream } }));
+  }
+
+  #fail(error: unknown): void {
+    this.#error ??= error;
+    this.#notify();
+  }
+
+  #notify(): void {
+    this.#wake?.();
+    this.#wake = undefined;
+  }
+
+  async #until(condition: () => boolean): Promise<void> {
+    const { stream } = this.#options;
+    const { signal } = this.#context;
+    for (;;) {
+      if (this.#error !== undefined) throw this.#error;
+      if (signal?.aborted) {
+        throw new RelightError("CANCELLED", `the restore of "${stream}" was cancelled`, { cause: signal.reason });
+      }
+      if (condition()) return;
+      if (this.#nc.isClosed()) throw this.#lost();
+      if (this.#silent && this.#sizes.size > 0) {
+        throw new RelightError("TIMEOUT", `restore of "${stream}": the server stopped accepting messages`);
+      }
+      const woken = Promise.withResolvers<void>();
+      this.#wake = woken.resolve;
+      this.#condition = condition;
+      await woken.promise;
+      this.#condition = undefined;
+    }
+  }
+}
+
+/** Passes raw headers to the client, which only calls encode() on them. */
+export function rawHeaders(block: Uint8Array): { headers?: MsgHdrs } {
+  return block.length === 0 ? {} : { headers: { encode: () => block } as unknown as MsgHdrs };
+}

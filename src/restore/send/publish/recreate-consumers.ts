@@ -1,0 +1,101 @@
+import { ignoring, isRelightError } from "../../../errors.ts";
+import type { ArchiveFacts, ConsumerFacts } from "../../../formats/directory/archive-facts.ts";
+import { adaptConsumer, withFields } from "../../../jetstream/adapt-consumer.ts";
+import { gotNoAnswer } from "../../../jetstream/api-error.ts";
+import type { StreamConfig } from "../../../jetstream/api-types.ts";
+import { isLasting } from "../../../jetstream/held-consumer.ts";
+import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
+import type { ServerVersion } from "../../../jetstream/server-version.ts";
+import { timings } from "../../../jetstream/timings.ts";
+import { versionRules } from "../../../jetstream/version-rules.ts";
+import { retry } from "../../../system/until.ts";
+import { consumerNames } from "../../plan/consumer-names.ts";
+import type { PreparedRestore } from "../../plan/prepare-restore.ts";
+import { startWithin } from "./start-within.ts";
+
+/**
+ * The configuration to create a consumer again. If it had started, it now starts after its acknowledgement floor,
+ * because no request can set a position. It needs no start if its acknowledged messages are gone, as in a work queue. Its
+ * application can then go on updating it with its own deliver policy. Pure.
+ */
+export function recreatedConsumer(
+  { name, config, state }: ConsumerFacts,
+  stream: StreamConfig,
+  version: ServerVersion,
+  firstSequence = 1,
+): Readonly<Record<string, unknown>> {
+  const { metadata, ...rest } = config as { readonly metadata?: Readonly<Record<string, string>> | null };
+  const made: Record<string, unknown> = { ...rest, name };
+  const kept = Object.entries(metadata ?? {}).filter(([key]) => !key.startsWith("_nats."));
+  if (kept.length > 0) made.metadata = Object.fromEntries(kept);
+  const adapted = withFields(made, adaptConsumer(made, { stream, version }).fields);
+  const floor = state?.ack_floor.stream_seq ?? 0;
+  // A consumer of new messages may have started without receiving any yet.
+  const begun = floor >= firstSequence || (state !== undefined && (config.deliver_policy ?? "all") !== "all");
+  if (begun && stream.retention !== "workqueue") {
+    return {
+      ...withFields(adapted, { opt_start_time: null }),
+      deliver_policy: "by_start_sequence",
+      opt_start_seq: floor + 1,
+    };
+  }
+  return adapted;
+}
+
+/** Creates the consumers of an archive. Returns a sentence if somebody else was quicker. Throws what the API throws. */
+export async function recreateConsumers(
+  api: JetStreamApi,
+  stream: StreamConfig,
+  facts: Pick<ArchiveFacts, "consumers" | "streamLastSequence" | "messages" | "firstSequence">,
+): Promise<string[]> {
+  const { consumers, streamLastSequence } = facts;
+  const first = facts.messages > 0 ? facts.firstSequence : Number.POSITIVE_INFINITY;
+  const taken: string[] = [];
+  for (const consumer of consumers) {
+    const config = startWithin(recreatedConsumer(consumer, stream, api.serverVersion, first), streamLastSequence);
+    if ((await createConsumer(api, stream.name, consumer.name, config)) > 1) taken.push(consumer.name);
+  }
+  return overtakenNotes(taken);
+}
+
+export function overtakenNotes(names: readonly string[]): string[] {
+  if (names.length === 0) return [];
+  const which = consumerNames(names.map((name) => ({ name })));
+  return [`a client or an election reset ${which} during the restore; more messages than counted may arrive twice`];
+}
+
+/** A controller may be quicker each time. */
+const attempts = 5;
+
+/**
+ * A controller may have created the consumer already, at the start of the stream. No update can change that. Returns the
+ * number of attempts.
+ */
+async function createConsumer(api: JetStreamApi, stream: string, name: string, config: object): Promise<number> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await api.request(`CONSUMER.CREATE.${stream}.${name}`, { stream_name: stream, config });
+      return attempt;
+    } catch (error) {
+      if (attempt === attempts || !isRelightError(error) || error.context.errCode === undefined) throw error;
+      await api.request(`CONSUMER.DELETE.${stream}.${name}`).catch(() => Promise.reject(error));
+    }
+  }
+}
+
+/** A durable consumer in memory forgets its position in a restore, unless its server can be told where it was. Pure. */
+export const losesPosition = (config: ConsumerFacts["config"], version: ServerVersion): boolean =>
+  config.mem_storage === true &&
+  !(versionRules(version).resetsConsumers && /^(all|by_start_.*)$/.test(String(config.deliver_policy ?? "all")));
+
+/** Sets such consumers to their acknowledgement floors. The comparison names those for which that fails. */
+export async function resetInMemory(api: JetStreamApi, { plan, facts }: PreparedRestore): Promise<void> {
+  for (const { name, config, state } of facts.consumers) {
+    const floor = state?.ack_floor.stream_seq ?? 0;
+    const isWanted = isLasting(config) && config.mem_storage === true && plan.expected.consumers.includes(name);
+    if (!isWanted || floor === 0 || losesPosition(config, api.serverVersion)) continue;
+    // In a cluster, nobody listens until the consumer has a leader.
+    const reset = (): Promise<unknown> => api.request(`CONSUMER.RESET.${plan.stream}.${name}`, { seq: floor + 1 });
+    await retry({}, timings.assignment, reset, gotNoAnswer).catch(ignoring());
+  }
+}
