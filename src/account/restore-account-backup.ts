@@ -58,9 +58,9 @@ export async function restoreAccountBackup(
   const updateExisting = async (sources: () => readonly UpdateSource[]): Promise<readonly UpdateResult[]> =>
     update
       ? await updateStreams(session, sources(), {
-          ...options,
+          ...options.choices,
           agree: update.agree,
-          dryRun: options.dryRun ?? false,
+          dryRun: options.choices.dryRun ?? false,
           signal,
           onResult,
         })

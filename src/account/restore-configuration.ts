@@ -6,30 +6,21 @@ import { shellCommand } from "../hints/shell-command.ts";
 import type { StreamConfig } from "../jetstream/api-types.ts";
 import type { Session } from "../jetstream/session.ts";
 import { versionRules } from "../jetstream/version-rules.ts";
+import type { RunOptions } from "../restore/job/run-options.ts";
 import { runTasks, streamTask } from "../restore/job/schedule.ts";
-import type { PendingRestores } from "../restore/journal/pending/pending-restores.ts";
 import { SafetyPlace } from "../restore/journal/safety/safety-place.ts";
 import { configRefusals, sourceRefusals } from "../restore/plan/config-refusals.ts";
 import { withRoomForConsumers } from "../restore/plan/consumer-fit.ts";
 import { observeAllowed } from "../restore/plan/observe-target.ts";
 import { planConfig } from "../restore/plan/plan-config.ts";
-import type { RestoreOptions, RestoreTarget, StreamRestoreEvent } from "../restore/plan/restore-plan.ts";
+import type { RestoreTarget } from "../restore/plan/restore-plan.ts";
 import { restoreStreams } from "../restore/restore-streams.ts";
 import { startNote, startWithin } from "../restore/send/publish/start-within.ts";
 import { directorySources } from "../source/directory-source.ts";
-import type { EventContext } from "../system/context.ts";
 import { consumerToSend } from "./plan-consumer-updates.ts";
 
-export interface ConfigurationRestoreOptions extends RestoreOptions, EventContext<StreamRestoreEvent> {
+export interface ConfigurationRestoreOptions extends Omit<RunOptions, "onResult" | "agree"> {
   readonly streams: readonly StoredConfiguration[];
-  readonly dryRun?: boolean | undefined;
-  /** Directory for safety backups of replaced streams. Default: next to the backup. */
-  readonly safetyDirectory?: string | undefined;
-  /** The directory of the backup. */
-  readonly from?: string;
-  /** See {@link restoreStreams}. */
-  readonly pending?: PendingRestores | undefined;
-  readonly tool: string;
   readonly onResult?: (result: ConfigurationRestoreResult) => void;
 }
 
@@ -58,7 +49,7 @@ export async function restoreConfiguration(
   if (options.streams.length === 0) return results;
   const restored = new Map<string, number>();
   const target = await observeAllowed(session);
-  const safety = new SafetyPlace(options);
+  const safety = new SafetyPlace({ ...options, ...options.choices });
   const tasks = options.streams.map((stored) => ({ ...streamTask(stored.config), stored }));
   await runTasks(tasks, {
     capacity: 1,
@@ -86,10 +77,10 @@ async function restoreOne(
   options: RestoreOneOptions,
 ): Promise<ConfigurationRestoreResult> {
   const { stream } = stored;
-  const { ifExists } = options;
+  const { ifExists, dryRun } = options.choices;
   const existing = await session.api.findStream(stream);
   // Do not skip a half-made stream: the restore plan decides about it.
-  const halfMade = options.pending?.found.some(
+  const halfMade = options.shared?.pending?.found.some(
     ({ restore, state }) => restore.stream === stream && state === "half-made",
   );
   if (existing && ifExists === "skip" && !(halfMade && stored.data)) {
@@ -109,7 +100,7 @@ async function restoreOne(
     });
   }
   const { config, changes } = plannedConfig(stored, options);
-  if (options.dryRun) {
+  if (dryRun) {
     return {
       stream,
       status: "planned",
@@ -130,8 +121,8 @@ async function restoreData(
   const { stream, data } = stored;
   const [result] = await restoreStreams(session, {
     ...options,
+    shared: { ...options.shared, place: options.safety, restored: options.restored },
     sources: directorySources(data ? [data] : []),
-    target: undefined,
     onResult: () => {},
   });
   switch (result?.status) {
@@ -196,12 +187,12 @@ const consumerNames = (stored: StoredConfiguration): string[] =>
 /** The configuration of a stream without messages. Throws RESTORE_REFUSED if the server would refuse it. */
 function plannedConfig(
   { config: backup, consumers }: StoredConfiguration,
-  { target, ...options }: RestoreOneOptions,
+  { target, choices }: RestoreOneOptions,
 ): { readonly config: StreamConfig; readonly changes: readonly string[] } {
   const changes: string[] = [];
   const nothing = { messages: 0, firstSequence: 0, streamLastSequence: 0 };
   const { first_seq: first, ...rest } = backup;
-  const planned = planConfig({ config: rest, facts: nothing }, target, options, { changes, warnings: [] });
+  const planned = planConfig({ config: rest, facts: nothing }, target, choices, { changes, warnings: [] });
   // first_seq is safe here, because the stream is empty.
   const begins = first && versionRules(target.version).firstSequence ? { first_seq: first } : {};
   const config = withRoomForConsumers({ ...planned, ...begins }, consumers, target, changes);

@@ -5,6 +5,7 @@ import { describe, it } from "node:test";
 import { gzipSync } from "node:zlib";
 import { assertSameStream } from "../../test/support/compare-streams.ts";
 import { fillStream } from "../../test/support/fill.ts";
+import { restoreStreams } from "../../test/support/flat-restores.ts";
 import { openTestSession } from "../../test/support/open-test-session.ts";
 import { readStream } from "../../test/support/read-stream.ts";
 import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
@@ -12,7 +13,6 @@ import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts"
 import { LocalServer } from "../drill/servers/local-server.ts";
 import { isRelightError } from "../errors.ts";
 import { tarEnd, tarFile } from "../formats/tar/tar-writer.ts";
-import { restoreStreams } from "../restore/restore-streams.ts";
 import { directorySources } from "../source/directory-source.ts";
 import { openArchive } from "./open-archive.ts";
 import { readBackup } from "./read-backup.ts";

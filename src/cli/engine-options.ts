@@ -1,6 +1,7 @@
+import type { Choices } from "../restore/plan/choices.ts";
 import type { SourcesRequest } from "../restore/restore-sources.ts";
 import { confirmMerge } from "./confirm.ts";
-import { type RestoreFlags, restoreOptionsOf } from "./options/restore-options.ts";
+import { choicesOf, type RestoreFlags } from "./options/restore-options.ts";
 import type { SessionContext } from "./run-command.ts";
 import { tool } from "./version.ts";
 
@@ -8,15 +9,12 @@ import { tool } from "./version.ts";
 export function engineOptions(
   { signal, pending }: Pick<SessionContext, "signal" | "pending">,
   flags: RestoreFlags,
+  further: Partial<Choices> = {},
 ): Omit<SourcesRequest, "sources"> {
   return {
-    ...restoreOptionsOf(flags),
-    pending,
+    choices: { ...choicesOf(flags), ...further },
+    shared: { pending },
     tool,
-    dryRun: flags.dryRun,
-    parallel: flags.parallel,
-    first: flags.first,
-    safetyDirectory: flags.safetyDir,
     agree: async (plans) => flags.yes === true || (await confirmMerge(plans, signal)),
   };
 }

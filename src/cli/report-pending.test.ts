@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { restoreStreams } from "../../test/support/flat-restores.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 import { readBackup } from "../archive/read-backup.ts";
 import { backupStream } from "../backup/stream/backup-stream.ts";
-import { restoreStreams } from "../restore/restore-streams.ts";
 import { directorySources } from "../source/directory-source.ts";
 import { reportPending } from "./report-pending.ts";
 

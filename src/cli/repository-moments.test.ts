@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { checkedJson } from "../../test/support/checked-json.ts";
+import { restoreStreams } from "../../test/support/flat-restores.ts";
 import { publishOne } from "../../test/support/publish.ts";
 import { answer, fetchMessages } from "../../test/support/pull.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
@@ -8,7 +9,6 @@ import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
 import { openRepository } from "../library/index.ts";
 import type { RestoreOptions } from "../restore/plan/restore-plan.ts";
-import { restoreStreams } from "../restore/restore-streams.ts";
 import { repositorySources } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
 import { messagesDocument } from "../web/server/documents/messages-document.ts";

@@ -22,16 +22,15 @@ import { type StreamState, statesAt } from "../source/choose-state.ts";
 import type { Context } from "../system/context.ts";
 import { nameList } from "../text/text.ts";
 import { engineOptions } from "./engine-options.ts";
+import { type OneStreamFlags, oneStreamOptions } from "./options/one-stream-options.ts";
 import type { RestoreFlags } from "./options/restore-options.ts";
 import { printMessage } from "./output/print-text.ts";
 import type { CancelledStream, ListedAccidents, NextTry, UndoEvent, UndoneStream } from "./output/undo-report.ts";
 import type { SessionContext } from "./run-command.ts";
 
 export interface UndoFlags
-  extends Pick<
-    RestoreFlags,
-    "append" | "liftMaxAge" | "liftInactiveThreshold" | "safetyDir" | "yes" | "dryRun" | "progress" | "json"
-  > {
+  extends Pick<RestoreFlags, "safetyDir" | "yes" | "dryRun" | "progress" | "json">,
+    OneStreamFlags {
   readonly at?: Date | undefined;
   readonly key?: readonly string[] | undefined;
 }
@@ -75,7 +74,11 @@ export async function undoStream(
   if (accidents[0]) await context.onEvent({ kind: "accident", accident: accidents[0] });
   const options = await optionsToRestore(repository, chosen);
   const results = await restoreSources(context, session, {
-    ...engineOptions(context, { ...flags, ifExists: "merge" }),
+    ...engineOptions(
+      context,
+      { ...flags, ifExists: "merge" },
+      { ...chosen.choices, ...(await oneStreamOptions(flags)) },
+    ),
     ...options,
   });
   const { entry } = chosen.selected.states[0] as StreamState;

@@ -197,8 +197,7 @@ export class BackupRepository {
     }
     const results = await restoreStreams(session, {
       ...(await optionsToRestore(repository, chosen)),
-      ifExists: "fail",
-      as,
+      choices: { ...chosen.choices, ifExists: "fail", as },
       tool,
       signal,
       onUnrecorded: (text) => onWarning?.({ stream: states[0]?.entry.stream ?? "", text }),

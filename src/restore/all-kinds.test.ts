@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { restoreStreams } from "../../test/support/flat-restores.ts";
 import { backUpAccount, deleteAccount } from "../../test/support/matrix/backed-up-account.ts";
 import { differencesOf } from "../../test/support/matrix/restored-account.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
@@ -7,7 +8,6 @@ import { createStreamKinds, kindsFor } from "../../test/support/stream-kinds.ts"
 import { testedVersions } from "../../test/support/tested-versions.ts";
 import { repositorySources } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
-import { restoreStreams } from "./restore-streams.ts";
 
 describe("streams of every kind in a repository", () => {
   for (const version of testedVersions(["2.15"], "2.9", "2.10", "2.12", "2.14")) {

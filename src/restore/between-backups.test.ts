@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { assertSameStream } from "../../test/support/compare-streams.ts";
+import { restoreStreams } from "../../test/support/flat-restores.ts";
 import { publishOne } from "../../test/support/publish.ts";
 import { readStream, type StreamContents } from "../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
 import { repositorySources } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
-import { restoreStreams } from "./restore-streams.ts";
 
 describe("a time between two backups", () => {
   it("RP-41: restores the messages up to then, including those that were deleted since the earlier backup", async () => {

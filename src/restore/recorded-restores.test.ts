@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
+import { type RestoreStreamsOptions, restoreStreams } from "../../test/support/flat-restores.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
@@ -14,7 +15,6 @@ import { readOnlyStore } from "../repository/store/guarded-store.ts";
 import { repositorySources } from "../source/repository-source.ts";
 import { type StreamSelection, selectStreams } from "../source/select-streams.ts";
 import { RestoreLog } from "./job/restore-log.ts";
-import { type RestoreStreamsOptions, restoreStreams } from "./restore-streams.ts";
 
 // On 2.10 a restored stream keeps its creation time, so that it is harder to tell from the one before.
 for (const version of isLong ? ["2.10", "2.14", "2.15"] : ["2.10"]) {

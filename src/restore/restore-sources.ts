@@ -8,7 +8,8 @@ import { withFirst } from "./job/with-first.ts";
 import type { Times } from "./journal/run-place.ts";
 import { accountTarget, type RecordRequest, RunRecord, type RunWords } from "./journal/run-record.ts";
 import { StreamJournal } from "./journal/stream-journal.ts";
-import type { RestoreOptions, RestorePlan, StreamRestoreEvent } from "./plan/restore-plan.ts";
+import type { Choices } from "./plan/choices.ts";
+import type { RestorePlan, StreamRestoreEvent } from "./plan/restore-plan.ts";
 import { type RestoreStreamsOptions, restoreStreams, type StreamRestoreResult } from "./restore-streams.ts";
 
 /** It is known which run this is. `finished`: how many streams the earlier one has restored, if that is known. */
@@ -38,9 +39,7 @@ export type RestoreEvent =
 
 export interface SourcesRequest
   extends Omit<RestoreStreamsOptions, "signal" | "clock" | "onEvent" | "onProgress" | "onResult" | "onUnrecorded"> {
-  /** Patterns of the streams that come back before the others, the most important first. */
-  readonly first?: readonly string[] | undefined;
-  /** What those patterns call the account of the streams. */
+  /** What the patterns of `choices.first` call the account of the streams. */
   readonly account?: string | undefined;
   /** How many streams the whole restore has, if other calls or shards restore some of them. */
   readonly total?: number | undefined;
@@ -50,14 +49,15 @@ export interface SourcesRequest
 export async function restoreSources(
   { signal, onEvent = () => {} }: EventContext<RestoreEvent>,
   session: Session,
-  { first = [], account = "", total, ...options }: SourcesRequest,
+  { account = "", total, ...options }: SourcesRequest,
 ): Promise<StreamRestoreResult[]> {
-  const { sources, dryRun, agree } = options;
+  const { sources, choices, agree } = options;
+  const { first = [], dryRun } = choices;
   const streams = [...new Set(sources.map(({ stream }) => stream))].map((stream) => ({ account, stream }));
   // A merge takes several sources of one stream.
-  const count = total ?? (options.ifExists === "merge" ? streams : sources).length;
+  const count = total ?? (choices.ifExists === "merge" ? streams : sources).length;
   for (const flag of ["config", "as"] as const) {
-    if (options[flag] !== undefined && count !== 1)
+    if (choices[flag] !== undefined && count !== 1)
       throw new RelightError("USAGE", `--${flag} is for one stream, and these are ${count}`);
   }
   const placeOf = withFirst(first, total === undefined ? streams : undefined);
@@ -89,8 +89,12 @@ export async function restoreDirectories(
   // Without a time that moves, the note of a single stream says all.
   const isNoted = request.sources.length <= 1 && Object.keys(words.times).length === 0 && record.earlier.length === 0;
   const journal = isNoted ? undefined : opened.journal;
-  const results = await restoreSources(context, session, { ...request, cut: cutAt(request, record.times), journal });
-  if (!request.dryRun) await record.end(errorsOf(results));
+  const results = await restoreSources(context, session, {
+    ...request,
+    choices: withTimes(request.choices, record.times),
+    shared: { ...request.shared, journal },
+  });
+  if (!request.choices.dryRun) await record.end(errorsOf(results));
   return results;
 }
 
@@ -112,12 +116,13 @@ export async function openRecord(
   return { record, journal };
 }
 
-/** The cut, with the end that a relative time had in an earlier run or for another shard. Pure. */
-export function cutAt({ cut }: Pick<RestoreOptions, "cut">, { before, untilTime }: Times): RestoreOptions["cut"] {
+/** The choices, with the end that a relative time had in an earlier run or for another shard. Pure. */
+export function withTimes(choices: Choices, { before, untilTime }: Times): Choices {
+  const { cut } = choices;
   const last = parseRfc3339(untilTime ?? "");
   // `--until-time` is inclusive, and `before` is not.
   const time = last === undefined ? parseRfc3339(before ?? "") : last + 1n;
-  return time === undefined ? cut : { ...cut, select: { ...cut?.select, before: time } };
+  return time === undefined ? choices : { ...choices, cut: { ...cut, select: { ...cut?.select, before: time } } };
 }
 
 export const errorsOf = (results: readonly StreamRestoreResult[]): RelightError[] =>

@@ -27,20 +27,20 @@ export interface RestoreStreamsOptions extends RunOptions {
  */
 export async function restoreStreams(session: Session, given: RestoreStreamsOptions): Promise<StreamRestoreResult[]> {
   const options = inTargetSite(given);
-  const { sources, dryRun, journal, agree } = options;
+  const { sources, choices, shared = {}, agree } = options;
   await using opened = new ResourceStack();
   opened.defer(async () => void (await Promise.all(sources.map((source) => source.close()))));
   const job = opened.use(new RestoreJob(session, options));
   // Before the notes are read: those of a restore that still runs are no sign of a kill.
   const names = namesOnServer(options);
   await job.lock?.take(names);
-  const pending = options.pending ?? (await PendingRestores.open(session.api));
-  if (!dryRun) await journal?.settle(session);
-  const seen = options.target ?? (await observeTarget(session));
-  const ground = { sources, pending, target: dryRun ? seen : await attachLeftSources(session.api, seen) };
+  const pending = shared.pending ?? (await PendingRestores.open(session.api));
+  if (!choices.dryRun) await job.journal?.settle(session);
+  const seen = shared.target ?? (await observeTarget(session));
+  const ground = { sources, pending, target: choices.dryRun ? seen : await attachLeftSources(session.api, seen) };
 
   const works =
-    options.ifExists === "merge"
+    choices.ifExists === "merge"
       ? await planMerges(job, ground)
       : [await planRestores(job, { ...ground, target: await findLeftovers(job, ground, names) })];
   const asked = works.flatMap((work) => work.asked);
@@ -57,7 +57,7 @@ function inTargetSite(options: RestoreStreamsOptions): RestoreStreamsOptions {
 }
 
 /** The names that the streams get, as far as they are known before the plan. */
-function namesOnServer({ sources, as, config, ifExists }: RestoreStreamsOptions): readonly string[] {
+function namesOnServer({ sources, choices: { as, config, ifExists } }: RestoreStreamsOptions): readonly string[] {
   if (as !== undefined) return [as];
   if (ifExists === "side-by-side") return [];
   return config ? [config.name] : sources.map(({ stream }) => stream);

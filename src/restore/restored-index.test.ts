@@ -3,6 +3,7 @@ import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { assertSameStream } from "../../test/support/compare-streams.ts";
+import { restoreStreams } from "../../test/support/flat-restores.ts";
 import { openTestSession } from "../../test/support/open-test-session.ts";
 import { readStream, type StreamContents } from "../../test/support/read-stream.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
@@ -13,7 +14,6 @@ import { backupStream } from "../backup/stream/backup-stream.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import type { Session } from "../jetstream/session.ts";
 import { directorySources } from "../source/directory-source.ts";
-import { restoreStreams } from "./restore-streams.ts";
 
 /** The state of a stream, with the counts of its subjects and its deleted sequences. */
 async function stateOf({ api }: Session): Promise<unknown> {

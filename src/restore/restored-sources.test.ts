@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { connect } from "@nats-io/transport-node";
 import { eventually } from "../../test/support/eventually.ts";
+import { type RestoreStreamsOptions, restoreStreams } from "../../test/support/flat-restores.ts";
 import { sourcesKind } from "../../test/support/kinds/linked.ts";
 import { openTestSession } from "../../test/support/open-test-session.ts";
 import { readBackup } from "../archive/read-backup.ts";
@@ -14,7 +15,6 @@ import { LocalServer } from "../drill/servers/local-server.ts";
 import type { JetStreamApi } from "../jetstream/jetstream-api.ts";
 import type { Session } from "../jetstream/session.ts";
 import { directorySources } from "../source/directory-source.ts";
-import { type RestoreStreamsOptions, restoreStreams } from "./restore-streams.ts";
 
 const names = ["SOURCE_A", "SOURCE_B", "SOURCED"] as const;
 /** The messages from both sources, and five of its own. */

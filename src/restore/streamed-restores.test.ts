@@ -2,6 +2,11 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { assertSameStream } from "../../test/support/compare-streams.ts";
+import {
+  type RestoreStreamsOptions,
+  restoreStreams,
+  type StreamRestoreResult,
+} from "../../test/support/flat-restores.ts";
 import { readStream, type StreamContents } from "../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { StoryCluster } from "../../test/support/story-cluster.ts";
@@ -11,7 +16,6 @@ import type { Session } from "../jetstream/session.ts";
 import type { Store } from "../repository/store/store.ts";
 import { repositorySources } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
-import { type RestoreStreamsOptions, restoreStreams, type StreamRestoreResult } from "./restore-streams.ts";
 
 /** `npm run test:full` stalls for more than a minute. A server gives up after 5 s. */
 const stallMs = process.env.RELIGHT_LONG ? 65_000 : 7_000;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { restoreStreams } from "../../test/support/flat-restores.ts";
 import { openTestSession } from "../../test/support/open-test-session.ts";
 import { needs29, testedVersions } from "../../test/support/tested-versions.ts";
 import { readBackup } from "../archive/read-backup.ts";
@@ -8,7 +9,6 @@ import { backupStream } from "../backup/stream/backup-stream.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import type { Session } from "../jetstream/session.ts";
 import { directorySources } from "../source/directory-source.ts";
-import { restoreStreams } from "./restore-streams.ts";
 
 type Version = "2.9" | "2.14" | "2.15";
 

@@ -20,9 +20,9 @@ import { LocalServer } from "../../src/drill/servers/local-server.ts";
 import { type ErrorCode, isRelightError, type RelightError } from "../../src/errors.ts";
 import { formatManifest, type Manifest, parseManifest } from "../../src/formats/directory/manifest.ts";
 import type { Session } from "../../src/jetstream/session.ts";
-import { restoreStreams, type StreamRestoreResult } from "../../src/restore/restore-streams.ts";
 import { directorySources } from "../../src/source/directory-source.ts";
 import { fillStream } from "../support/fill.ts";
+import { restoreStreams, type StreamRestoreResult } from "../support/flat-restores.ts";
 import { openTestSession } from "../support/open-test-session.ts";
 import { createStream } from "../support/stream-setup.ts";
 

@@ -6,9 +6,9 @@ import { readBackup, type StoredStream } from "../../src/archive/read-backup.ts"
 import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import type { Session } from "../../src/jetstream/session.ts";
 import { consumersAhead } from "../../src/restore/plan/consumers-ahead.ts";
-import { restoreStreams } from "../../src/restore/restore-streams.ts";
 import { directorySources } from "../../src/source/directory-source.ts";
 import { fillStream } from "../support/fill.ts";
+import { restoreStreams } from "../support/flat-restores.ts";
 import { openTestSession } from "../support/open-test-session.ts";
 import { publishOne } from "../support/publish.ts";
 import { answer, fetchAvailable, fetchMessages } from "../support/pull.ts";

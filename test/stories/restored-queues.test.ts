@@ -7,8 +7,8 @@ import type { ArchivedConsumer } from "../../src/formats/archive/archive-report.
 import { pendingAcks, redelivered } from "../../src/formats/filestore/consumer-state.ts";
 import { writeArchive } from "../../src/formats/write-archive.ts";
 import type { Session } from "../../src/jetstream/session.ts";
-import { restoreStreams } from "../../src/restore/restore-streams.ts";
 import { directorySources } from "../../src/source/directory-source.ts";
+import { restoreStreams } from "../support/flat-restores.ts";
 import { jsRequest } from "../support/js-request.ts";
 import { answer, fetchAvailable } from "../support/pull.ts";
 import { StoryCluster } from "../support/story-cluster.ts";

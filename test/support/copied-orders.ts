@@ -10,14 +10,10 @@ import { captureStream } from "../../src/jetstream/capture/capture-stream.ts";
 import type { Session } from "../../src/jetstream/session.ts";
 import { Repository } from "../../src/repository/repository.ts";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
-import {
-  type RestoreStreamsOptions,
-  restoreStreams,
-  type StreamRestoreResult,
-} from "../../src/restore/restore-streams.ts";
 import { repositorySources } from "../../src/source/repository-source.ts";
 import { selectStreams } from "../../src/source/select-streams.ts";
 import { eventually } from "./eventually.ts";
+import { type RestoreStreamsOptions, restoreStreams, type StreamRestoreResult } from "./flat-restores.ts";
 import { openTestSession } from "./open-test-session.ts";
 
 /** "old 1" to "old 20". */

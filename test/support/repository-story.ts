@@ -13,9 +13,9 @@ import { forgetSnapshots } from "../../src/repository/retention/forget.ts";
 import { pruneRepository } from "../../src/repository/retention/prune.ts";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
 import type { Store } from "../../src/repository/store/store.ts";
-import { type RestoreStreamsOptions, restoreStreams } from "../../src/restore/restore-streams.ts";
 import { RepositorySource } from "../../src/source/repository-source.ts";
 import { type StreamSelection, selectStreams } from "../../src/source/select-streams.ts";
+import { type RestoreStreamsOptions, restoreStreams } from "./flat-restores.ts";
 import { readStream, type StreamContents } from "./read-stream.ts";
 import { StoryServer } from "./story-server.ts";
 

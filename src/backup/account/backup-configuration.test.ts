@@ -37,7 +37,7 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.12")) {
 
       await session.api.deleteStream("CACHE");
       const { streams } = await readConfiguration(directory);
-      const [restored] = await restoreConfiguration(session, { streams, ifExists: "fail", tool: "test" });
+      const [restored] = await restoreConfiguration(session, { streams, choices: { ifExists: "fail" }, tool: "test" });
       assert.equal(restored?.status, "restored", restored?.error?.message);
       const back = await readStream(nc, "CACHE");
       assert.equal(back.info.config.storage, "memory");

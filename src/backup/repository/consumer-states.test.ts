@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { eventually } from "../../../test/support/eventually.ts";
+import { restoreStreams } from "../../../test/support/flat-restores.ts";
 import { answer, fetchMessages } from "../../../test/support/pull.ts";
 import { readConsumer } from "../../../test/support/read-consumers.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer } from "../../../test/support/stream-setup.ts";
-import { restoreStreams } from "../../restore/restore-streams.ts";
 import { repositorySources } from "../../source/repository-source.ts";
 import { selectStreams } from "../../source/select-streams.ts";
 

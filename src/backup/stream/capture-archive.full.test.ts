@@ -5,6 +5,7 @@ import { after, before, describe, it } from "node:test";
 import { assertSameStream, type Tolerances } from "../../../test/support/compare-streams.ts";
 import { eventually } from "../../../test/support/eventually.ts";
 import { fillStream } from "../../../test/support/fill.ts";
+import { restoreStreams } from "../../../test/support/flat-restores.ts";
 import { NatsCli, natsCliVersion } from "../../../test/support/nats-cli.ts";
 import { type Outgoing, publishAll } from "../../../test/support/publish.ts";
 import { answer, fetchMessages } from "../../../test/support/pull.ts";
@@ -15,7 +16,6 @@ import { createConsumer, createStream, deleteMessage, purgeStream } from "../../
 import { isLong, testedVersions } from "../../../test/support/tested-versions.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { isRelightError } from "../../errors.ts";
-import { restoreStreams } from "../../restore/restore-streams.ts";
 import { directorySources } from "../../source/directory-source.ts";
 import { backupStream, type StreamBackupResult } from "./backup-stream.ts";
 

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { compareStreams } from "../../../test/support/compare-streams.ts";
 import { describeDifferences } from "../../../test/support/difference.ts";
+import { restoreStreams, type StreamRestoreResult } from "../../../test/support/flat-restores.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { publishAll } from "../../../test/support/publish.ts";
 import { readMessages } from "../../../test/support/read-messages.ts";
@@ -14,7 +15,6 @@ import { createConsumer, createStream, deleteMessage } from "../../../test/suppo
 import { readBackup } from "../../archive/read-backup.ts";
 import { LocalCluster } from "../../drill/servers/local-cluster.ts";
 import type { Session } from "../../jetstream/session.ts";
-import { restoreStreams, type StreamRestoreResult } from "../../restore/restore-streams.ts";
 import { directorySources } from "../../source/directory-source.ts";
 import { backupStream } from "./backup-stream.ts";
 

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { fillStream } from "../../../test/support/fill.ts";
+import { restoreStreams } from "../../../test/support/flat-restores.ts";
 import { StoryServer } from "../../../test/support/story-server.ts";
 import { createConsumer, createStream } from "../../../test/support/stream-setup.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { aimConsumer } from "../../cluster/verify/aim-consumer.ts";
-import { restoreStreams } from "../../restore/restore-streams.ts";
 import { directorySources } from "../../source/directory-source.ts";
 import { backupStream } from "./backup-stream.ts";
 

@@ -31,8 +31,6 @@ export function registerAccountRestore(parent: Command): void {
       )
       .addOption(flagOption("updateStreams")),
     {
-      one: "a stream",
-      all: "the streams",
       yes: `with ${Flag.updateStreams} or ${Flag.ifExists} merge: do what the plan says without asking (see ${Flag.dryRun})`,
     },
   )

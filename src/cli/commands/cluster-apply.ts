@@ -4,7 +4,9 @@ import type { RecoveryEvent, RecoveryOutcome } from "../../cluster/apply/recover
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
+import { flagsOfRecoveries } from "../../restore/plan/choices.ts";
 import { recoveryOutcomeJson } from "../../results/cluster-plan-json.ts";
+import { addChoiceOptions, choicesIn } from "../options/choice-options.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
 import { flagOption } from "../options/flag-option.ts";
 import {
@@ -25,7 +27,6 @@ import { showClusterPlan } from "./cluster-plan.ts";
 interface ApplyFlags extends RecoveryFlags {
   readonly yes?: boolean;
   readonly audit?: string | undefined;
-  readonly liftInactiveThreshold?: boolean;
   readonly wait: number;
   readonly dryRun?: boolean;
   readonly progress: boolean;
@@ -41,10 +42,9 @@ export function registerClusterApply(parent: Command): void {
         "on it are left out; any other failure ends the recovery. With a plan from `cluster plan --json` it does only the steps of\n" +
         "that plan. You can stop it at any moment and run it again: it continues where it was.",
     );
-  addLedgerOptions(addRecoveryOptions(command), { required: true })
+  addChoiceOptions(addLedgerOptions(addRecoveryOptions(command), { required: true }), flagsOfRecoveries)
     .addOption(yesOption("do not ask before steps that cannot be undone"))
     .addOption(dryRunOption("show the current plan as `relight cluster plan` does, and do nothing"))
-    .addOption(flagOption("liftInactiveThreshold", "keep restored consumers whose programs are still down"))
     .addOption(flagOption("audit"))
     .addOption(flagOption("wait"))
     .addOption(progressOption("log lines instead of a line that is redrawn"))
@@ -88,7 +88,7 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
           ...(await openRecoverySources({ command, signal, use }, flags)),
           accept: flags.accept ?? [],
           ledger: flags.ledger,
-          liftInactiveThreshold: flags.liftInactiveThreshold,
+          choices: choicesIn(flags, flagsOfRecoveries),
           maxWaitMs: flags.wait,
           tool,
           audit: flags.audit,

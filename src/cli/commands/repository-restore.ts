@@ -20,7 +20,7 @@ import { addOneStreamOptions, type OneStreamFlags, oneStreamOptions } from "../o
 import { openRepository } from "../options/open-sites.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
-import { addRestoreOptions, type RestoreFlags, restoreOptionsOf } from "../options/restore-options.ts";
+import { addRestoreOptions, choicesOf, type RestoreFlags } from "../options/restore-options.ts";
 import { accountWords, routeWords, shardOf, siteWords, timesPrinter } from "../options/run-words.ts";
 import { addRestoreShardOptions, type RestoreShardFlags } from "../options/shard-option.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
@@ -66,8 +66,6 @@ export function registerRepositoryRestore(parent: Command): void {
           .addOption(flagOption("at", "use this time instead of the snapshot's, e.g. '10m ago' or 14:02")),
       ),
       {
-        one: "a stream",
-        all: "the streams",
         safety: "the current one",
         yes: `with ${Flag.ifExists} merge or ${Flag.allAccounts}: do not ask`,
       },
@@ -178,15 +176,14 @@ async function restoreOne(
       route,
       words: accountWords([repository.config.id, typed, ...streams, ...routeWords(route)], flags, typed),
       shard: shardOf(typed, [accountNameOf(connected), streams, ...routeWords(route)], flags),
-      options: {
-        ...engineOptions(opened, flags),
+      options: engineOptions(opened, flags, {
         ...(await oneStreamOptions(flags)),
         isOfMany: streams.length !== 1,
         // A merge goes on in a directory only if it is told to, because the only copy of new messages lies there.
         safetyDirectory: flags.ifExists === "merge" && !flags.asOf ? flags.safetyDir : safetyDirectory,
         // The restore of a directory has no way into an account of a site, so it could not put the stream back.
         safetySnapshot: flags.safetySnapshot ?? (usesSite(command) && !flags.safetyDir && !flags.asOf),
-      },
+      }),
     });
   });
 }
@@ -198,7 +195,7 @@ async function restoreAll(
 ): Promise<RestoredAccounts> {
   collectSooner();
   const { command, signal, use } = context;
-  const { at, salvage, first, dryRun, whatFits, parallel, mapAccount } = flags;
+  const { at, salvage, whatFits, mapAccount } = flags;
   const sites = await restoreSites(context, flags);
   const { openSite } = await import("../open-site.ts");
   const { restoreAllAccounts } = await import("../../restore/site/restore-all-accounts.ts");
@@ -210,16 +207,15 @@ async function restoreAll(
     at,
     streams: await meantStreams(repository, streams, flags),
     salvage,
-    first,
     words: siteWords(typed, [...streams, ...routeWords(route)], flags),
     shard: shardOf(typed, ["all accounts", streams, mapAccount, ...routeWords(route)], flags),
     options: {
-      ...restoreOptionsOf(flags),
-      ifExists: flags.ifExists as "fail" | "skip" | "merge",
-      accountMap: mapAccount,
-      dryRun,
-      whatFits,
-      parallel,
+      choices: {
+        ...choicesOf(flags),
+        ifExists: flags.ifExists as "fail" | "skip" | "merge",
+        accountMap: mapAccount,
+        whatFits,
+      },
       tool,
       agree: async () => flags.yes === true || (await confirmSite(signal)),
     },

@@ -31,7 +31,6 @@ export function registerStreamRestore(parent: Command): void {
             "stream appears. Afterwards the stream is compared with the archive. A restore that fails removes only what it created.",
         ),
     ),
-    { one: "the stream", all: "the stream" },
   )
     .addOption(dryRunOption("prove the archive and say what would happen; change nothing"))
     .addHelpText(
@@ -70,8 +69,7 @@ function restore(context: CommandContext<AccountEvent>, path: string, flags: Fla
     const stored = await readBackup(path, { otherConfig: flags.config !== undefined });
     for (const note of storeNotes(path, stored)) printMessage(`${note}\n`);
     return await restoreDirectories(context, connected.session, {
-      ...engineOptions(connected, flags),
-      ...(await oneStreamOptions(flags)),
+      ...engineOptions(connected, flags, await oneStreamOptions(flags)),
       words: accountWords([resolve(path)], flags),
       sources: directorySources(stored),
       from: path,

@@ -7,13 +7,14 @@ import { shellCommand, suggested } from "../../hints/shell-command.ts";
 import { optionWords } from "../../hints/suggested-commands.ts";
 import type { ChosenSites } from "../../restore/choose/choose-sites.ts";
 import type { PendingRestoresOptions } from "../../restore/journal/pending/pending-restores.ts";
+import { flagsOfRestores } from "../../restore/plan/choices.ts";
 import { keepHeapSmall } from "../keep-heap-small.ts";
 import type { StreamsToRestore } from "../open-account.ts";
+import { addChoiceOptions, choiceWords } from "../options/choice-options.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { restoreCommand } from "../options/restore-command.ts";
-import { addAppendOptions } from "../options/restore-options.ts";
 import { dryRunOption, jsonLinesOption, progressOption, yesOption } from "../options/shared-options.ts";
 import { toSiteOption } from "../options/site-choice.ts";
 import { addSiteOptions, usesSite } from "../options/site-options.ts";
@@ -27,10 +28,8 @@ import { withSession } from "../run-command.ts";
 interface Flags extends RepositoryFlags {
   readonly at?: Date;
   readonly key?: readonly string[];
-  readonly append?: boolean;
+  readonly config?: string;
   readonly cancel?: boolean;
-  readonly liftMaxAge?: boolean;
-  readonly liftInactiveThreshold?: boolean;
   readonly safetyDir?: string;
   readonly yes?: boolean;
   readonly dryRun?: boolean;
@@ -40,7 +39,12 @@ interface Flags extends RepositoryFlags {
 
 export function registerUndo(parent: Command): void {
   const command = addRepositoryOptions(
-    addAppendOptions(parent.command("undo"))
+    addChoiceOptions(parent.command("undo"), flagsOfRestores, {
+      liftMaxAge: "remove the stream's max_age, so that old messages can come back",
+      liftInactiveThreshold: "remove the inactive_threshold of durable consumers in a swap",
+      safetyDir:
+        "where to put the safety backup if the repository cannot take it (default with --as-of: the current directory)",
+    })
       .argument("[stream]", "", (name) => streamInRepository(name, [])[0])
       .summary("bring back what a stream has lost, and keep what came since")
       .description(
@@ -54,15 +58,8 @@ export function registerUndo(parent: Command): void {
       )
       .addOption(flagOption("at", "bring back what the stream had at this time; a bucket goes back to it"))
       .addOption(flagOption("key"))
-      .addOption(flagOption("liftMaxAge", "remove the stream's max_age, so that old messages can come back"))
-      .addOption(flagOption("liftInactiveThreshold", "remove the inactive_threshold of durable consumers in a swap"))
-      .addOption(
-        flagOption(
-          "safetyDir",
-          "where to put the safety backup if the repository cannot take it (default with --as-of: the current directory)",
-        ),
-      )
       .addOption(flagOption("cancel").conflicts(["at", "key", "append", "liftMaxAge"]))
+      .addOption(flagOption("streamConfig", "give the stream this configuration (JSON) in a swap"))
       .addOption(toSiteOption())
       .addOption(yesOption())
       .addOption(dryRunOption("show the plan; change nothing"))
@@ -138,19 +135,12 @@ async function undo(context: CommandContext<UndoEvent>, stream: string | undefin
 
 /** The notes of an undo whose safety backup lies in `directory`. A killed one is finished by the same undo. */
 function pendingIn(directory: string, command: Command, stream: string): PendingRestoresOptions {
-  const { at, key, liftMaxAge, liftInactiveThreshold, safetyDir, site: siteName, toSite } = command.opts<Flags>();
+  const flags = command.opts<Flags>();
+  const { at, key, config, site: siteName, toSite } = flags;
   const { repository, connection, asOf, site = [] } = whereaboutsOf(command);
   const typed = [
-    ...optionWords({
-      at: at?.toISOString(),
-      key,
-      liftMaxAge,
-      liftInactiveThreshold,
-      asOf,
-      safetyDir,
-      site: siteName,
-      toSite,
-    }),
+    ...optionWords({ at: at?.toISOString(), key, config, asOf, site: siteName, toSite }),
+    ...choiceWords(flags, flagsOfRestores),
     ...repository,
     ...connection,
     ...site,

@@ -5,7 +5,7 @@ import type { RunWords } from "../../restore/journal/run-record.ts";
 import type { ShardRequest } from "../../restore/site/join-run.ts";
 import { keepMoment, printMoments } from "./moments.ts";
 import type { OneStreamFlags } from "./one-stream-options.ts";
-import type { RestoreFlags } from "./restore-options.ts";
+import { choicesOf, type RestoreFlags } from "./restore-options.ts";
 import type { RestoreShardFlags } from "./shard-option.ts";
 import type { SiteRestoreFlags } from "./site-restore-options.ts";
 import { type TypedOption, typedOptions } from "./typed-options.ts";
@@ -48,7 +48,8 @@ export function accountWords(
   flags: RestoreFlags & OneStreamFlags,
   snapshot?: string,
 ): RunWords {
-  const { ifExists, replicas, cluster, tag, storage, subject, subjectMap, firstSeq, lastSeq, as, liftMaxAge } = flags;
+  const { subject, subjectMap, firstSeq, lastSeq, as } = flags;
+  const { ifExists, replicas, cluster, tags: tag, storage, liftMaxAge } = choicesOf(flags);
   const restored = [ifExists, replicas, cluster, tag, storage, subject, subjectMap, firstSeq, lastSeq, as, liftMaxAge];
   const [typed, moving] = [typedTimes(snapshot), movingTimes(snapshot)];
   const keyWith = (times: Times): string => {

@@ -22,7 +22,7 @@ import { carryOut } from "./steps/carry-out.ts";
 import type { StepContext } from "./steps/step-context.ts";
 
 export interface StepExecution {
-  readonly request: Pick<RecoveryRequest, "system" | "account" | "ledger" | "tool" | "liftInactiveThreshold">;
+  readonly request: Pick<RecoveryRequest, "system" | "account" | "ledger" | "tool" | "choices">;
   readonly options: RecoveryOptions;
   readonly sourcesAt?: StepContext["sourcesAt"];
   readonly restoreLog?: StepContext["restoreLog"];

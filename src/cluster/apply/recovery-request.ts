@@ -1,6 +1,7 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { Choices } from "../../restore/plan/choices.ts";
 import type { EventContext } from "../../system/context.ts";
 import type { AccountJwts } from "../observe/find-foreign-origins.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
@@ -26,8 +27,8 @@ export interface RecoveryRequest {
   readonly backups?: readonly string[];
   /** A repository whose last backups count too. It keeps the pending work, so that any host can finish it. */
   readonly repository?: Repository | undefined;
-  /** Restore durable consumers without their `inactive_threshold`. */
-  readonly liftInactiveThreshold?: boolean | undefined;
+  /** For the streams that are restored. The plan chooses the rest. */
+  readonly choices?: Partial<Choices> | undefined;
   readonly thresholds?: Thresholds;
   /** The file that records what the cluster holds and what was done to it. */
   readonly ledger: string;

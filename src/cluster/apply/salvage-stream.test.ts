@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { assertSameStream } from "../../../test/support/compare-streams.ts";
+import { restoreStreams } from "../../../test/support/flat-restores.ts";
 import { publishAll } from "../../../test/support/publish.ts";
 import { readStream } from "../../../test/support/read-stream.ts";
 import { StoryServer } from "../../../test/support/story-server.ts";
@@ -8,7 +9,6 @@ import { createStream, deleteMessage } from "../../../test/support/stream-setup.
 import { testedVersions } from "../../../test/support/tested-versions.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { isRelightError } from "../../errors.ts";
-import { restoreStreams } from "../../restore/restore-streams.ts";
 import { directorySources } from "../../source/directory-source.ts";
 import { salvageStream } from "./salvage-stream.ts";
 

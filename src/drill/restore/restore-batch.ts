@@ -33,12 +33,10 @@ export async function restoreBatch(
   // One at a time, so that each stream has a time of its own.
   await restoreStreams(session, {
     sources,
-    restored,
+    shared: { restored },
     tool,
     signal: context.signal,
-    parallel: 1,
-    ifExists: "fail",
-    liftInactiveThreshold: true,
+    choices: { ifExists: "fail", parallel: 1, liftInactiveThreshold: true },
     onResult: (result) => {
       const one = backups.get(result.stream)?.restored(result, seconds());
       seconds = stopwatch(context);

@@ -60,7 +60,7 @@ export async function compareAll(
   const { backup } = options;
   const run = new SiteRun(access, options);
   for (const { id, jwt } of backup.accounts) if (jwt !== null) run.jwts.set(id, jwt);
-  const targets = new Map(options.accountMap);
+  const targets = new Map(options.choices.accountMap);
   const streams: DrilledStream[] = [];
   for (const [account, own] of Map.groupBy(restored, ({ planned }) => planned.record.account)) {
     await using opened = new ResourceStack();

@@ -113,11 +113,8 @@ async function runSiteDrill(
     repository,
     tool,
     signal,
-    ifExists: "fail",
-    whatFits: true,
-    accountMap: [...keys.standIns],
+    choices: { ifExists: "fail", whatFits: true, accountMap: [...keys.standIns], liftInactiveThreshold: true },
     isRecorded: false,
-    liftInactiveThreshold: true,
     backup: { ...backup, accounts: keys.accounts, states: planned.map(({ state }) => state), others: [] },
     wrap: (source, { entry }) => backups.get(keyOf(entry))?.wrap(source) ?? source,
     onResult: ({ key, messages, error, detail }) => {

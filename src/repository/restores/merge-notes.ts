@@ -1,7 +1,6 @@
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { asideStage } from "../../jetstream/aside.ts";
+import { holderOf } from "../../jetstream/holder.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
-import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import { newestTime } from "../../time/newest-time.ts";
 import { listReports, type ReportName, readReport, writeReport } from "../reports/reports.ts";
 import type { Repository } from "../repository.ts";
@@ -111,7 +110,7 @@ export async function isRepaired(
   { saved, complete }: MergeNote,
   live: StreamInfo | undefined,
 ): Promise<boolean> {
-  if (!live || complete !== undefined || asideStage(live.config) || restoreLeftover(live.config)) return false;
+  if (!live || complete !== undefined || holderOf(live).kind !== "open") return false;
   // A merge deletes a stream only after it has noted it as saved.
   for (const { record } of saved) {
     if ((await repository.readRecord(record).catch(unlessUnreadable))?.created !== live.created) return false;

@@ -14,6 +14,7 @@ import type { RemovedAgain } from "../../source/merge/within-limits.ts";
 import { repositorySources } from "../../source/repository-source.ts";
 import { selectStreams } from "../../source/select-streams.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
+import type { Choices } from "../plan/choices.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { settleSubjects } from "../plan/settle-subjects.ts";
 import type { RestoreStreamsOptions } from "../restore-streams.ts";
@@ -47,7 +48,7 @@ export interface ChosenBackups {
   readonly states: readonly StreamState[];
   /** What an undo has found, the last one first. It undoes only that one. */
   readonly accidents: readonly Accident[];
-  readonly options: Pick<RestoreStreamsOptions, "bucket" | "endsLoss" | "evenIfConsumed">;
+  readonly choices: Pick<Choices, "bucket" | "endsLoss" | "evenIfConsumed">;
 }
 
 /**
@@ -67,7 +68,7 @@ export async function chooseBackups(
     given ??
     (await selectBackups(repository, { ...request, account: request.account ?? (await accountName(session.api)) }));
   const { states } = selected;
-  const plain: ChosenBackups = { request, selected, states, accidents: [], options: {} };
+  const plain: ChosenBackups = { request, selected, states, accidents: [], choices: {} };
   if (request.purpose === "undo") return await chooseForUndo(repository, session, plain);
   if (request.purpose === "restore") return plain;
   return { ...plain, states: await statesToMerge(repository, session, states, isLatestMerge(request)) };
@@ -123,7 +124,7 @@ async function chooseForUndo(repository: Repository, session: Session, plain: Ch
   const bucket = { to, keys };
   if (to) {
     const states = await withLeftByRepair(repository, session, plain.states);
-    return { ...plain, states, options: { bucket, evenIfConsumed: true, endsLoss: false } };
+    return { ...plain, states, choices: { bucket, evenIfConsumed: true, endsLoss: false } };
   }
   const newest = plain.states[0] as StreamState;
   const finder = await Accidents.open(repository, session);
@@ -138,7 +139,7 @@ async function chooseForUndo(repository: Repository, session: Session, plain: Ch
     ...plain,
     states: isNewestWanted ? [...states, newest] : states,
     accidents: found.map(({ states: _states, ...accident }) => accident),
-    options: { bucket, evenIfConsumed: isBetweenBackups(last, newest.entry), endsLoss: last !== undefined },
+    choices: { bucket, evenIfConsumed: isBetweenBackups(last, newest.entry), endsLoss: last !== undefined },
   };
 }
 
@@ -161,8 +162,7 @@ async function withLeftByRepair(
   return all.flat();
 }
 
-export type ChosenOptions = ChosenBackups["options"] &
-  Pick<RestoreStreamsOptions, "repository" | "sources" | "priority">;
+export type ChosenOptions = Pick<RestoreStreamsOptions, "repository" | "sources" | "priority">;
 
 /**
  * What `restoreStreams` needs to plan or to restore the chosen backups. Each call has new sources. With `onLost`,
@@ -170,13 +170,12 @@ export type ChosenOptions = ChosenBackups["options"] &
  */
 export async function optionsToRestore(
   repository: Repository,
-  { selected, states, options }: ChosenBackups,
+  { selected, states }: ChosenBackups,
   onLost?: (lost: LostMessages) => void,
 ): Promise<ChosenOptions> {
   const priorityOf = selected.states.length > 1 ? await readPriorities(repository) : () => 0;
   const priorities = new Map(selected.states.map(({ entry }) => [entry.stream, priorityOf(entry)]));
   return {
-    ...options,
     repository,
     sources: repositorySources(repository, states, onLost),
     priority: ({ stream }) => priorities.get(stream) ?? 0,

@@ -1,6 +1,7 @@
 import { isRelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { creationMark, withoutAside } from "../../jetstream/aside.ts";
+import { withoutAside } from "../../jetstream/aside.ts";
+import { holderOf } from "../../jetstream/holder.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
@@ -18,7 +19,6 @@ import { setCopyStarts, wakeCopies } from "../send/copies/continue-copies.ts";
 import { type ExecutedRestore, replicaNotes } from "../send/execute-restore.ts";
 import { PlanChanged } from "../send/send-backup.ts";
 import { isDeaf } from "../swap/block-publishers.ts";
-import { isClosedLeftover } from "../swap/closed-config.ts";
 import { releaseOrigins } from "../swap/keep-at-origins.ts";
 import type { LiveStream } from "../swap/next-step.ts";
 import { Swap } from "../swap/swap.ts";
@@ -122,11 +122,11 @@ class Creation implements SwapContent {
 
   async stageOf(info: StreamInfo): Promise<LiveStream["stage"]> {
     const { plan, target } = this.#prepared;
-    const mark = creationMark(info.config);
+    const { mark, hasOnlyBackup } = holderOf(info);
     if (mark === undefined) {
       const seen = target.leftovers?.get(plan.stream);
       const isUnchanged = seen && isAmong(info.created, [seen.created]) && info.state.last_seq <= seen.state.last_seq;
-      const isOfSwap = target.leftovers?.has(plan.stream) && isClosedLeftover(info.config);
+      const isOfSwap = target.leftovers?.has(plan.stream) && hasOnlyBackup;
       return isUnchanged || isOfSwap ? "closed" : "open";
     }
     const isWhole =

@@ -1,11 +1,10 @@
 import { isRelightError } from "../../errors.ts";
-import { creationMark } from "../../jetstream/aside.ts";
+import { holderOf } from "../../jetstream/holder.ts";
 import { askReplicas } from "../../jetstream/unused-name.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import type { Ground, RestoreJob } from "../job/restore-job.ts";
 import type { Leftovers, RestoreTarget } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
-import { isClosedLeftover } from "../swap/closed-config.ts";
 import { holdsNothing } from "../swap/contested-name.ts";
 
 /**
@@ -13,12 +12,12 @@ import { holdsNothing } from "../swap/contested-name.ts";
  * itself. For the others, the run's record or a note has to. `names`: those that the job wants. Changes nothing.
  */
 export async function findLeftovers(
-  { session: { api }, lock, options, context }: RestoreJob,
+  { session: { api }, lock, journal, context }: RestoreJob,
   { target, pending }: Ground,
   names: readonly string[],
 ): Promise<RestoreTarget> {
-  const leftovers = new Map(options.journal?.leftovers);
-  for (const info of target.streams.filter(({ config }) => creationMark(config))) {
+  const leftovers = new Map(journal?.leftovers);
+  for (const info of target.streams.filter((info) => holderOf(info).kind === "creating")) {
     if (!(await lock?.isTaken(info.config.name))) leftovers.set(info.config.name, info);
   }
   // A killed replacement has saved the old stream. A cluster may still hold its name, or complete what it was sent.
@@ -26,15 +25,15 @@ export async function findLeftovers(
     const { stream, before, merge } = restore;
     if (!before || merge || running || !names.includes(stream)) continue;
     const info = targetStreams(target).byName.get(stream);
-    if (info ? isClosedLeftover(info.config) : target.clustered && !target.missing.includes(stream))
+    if (info ? holderOf(info).hasOnlyBackup : target.clustered && !target.missing.includes(stream))
       leftovers.set(stream, info);
   }
   const silent = target.missing.filter((name) => names.includes(name) && !leftovers.has(name));
   await inParallel(silent, 16, async (name) => {
     const answers = await askReplicas(api, name, context);
-    const configs = answers.flatMap((one) => (isRelightError(one) ? [] : one.config));
-    const isNoted = pending.noted.has(name) && (holdsNothing(answers) || configs.some(isClosedLeftover));
-    if (isNoted || configs.some(creationMark)) leftovers.set(name, undefined);
+    const holders = answers.flatMap((one) => (isRelightError(one) ? [] : holderOf(one)));
+    const isNoted = pending.noted.has(name) && (holdsNothing(answers) || holders.some((one) => one.hasOnlyBackup));
+    if (isNoted || holders.some(({ kind }) => kind === "creating")) leftovers.set(name, undefined);
   });
   return withLeftovers(target, leftovers);
 }

@@ -19,7 +19,6 @@ import { leftoverOf, targetStreams } from "../plan/target-streams.ts";
 
 export interface PlanJobOptions extends RestoreOptions, Pick<VerifyOptions, "signal" | "onEvent"> {
   readonly pending: PendingRestores;
-  readonly dryRun?: boolean | undefined;
   readonly journal?: StreamJournal | undefined;
   readonly elsewhere?: Elsewhere | undefined;
   /** Called for a backup that cannot be planned. The others are planned unless this throws. */

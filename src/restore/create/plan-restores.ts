@@ -31,7 +31,7 @@ const largeBytes = 8 * 1024 * 1024;
 
 /** Plans the streams of a job that creates, skips or replaces them. Throws CANCELLED. */
 export async function planRestores(job: RestoreJob, ground: Ground): Promise<Work> {
-  const { session, options, context } = job;
+  const { session, choices, context, journal, elsewhere } = job;
   const { sources, pending } = ground;
   const onFailure = (stream: string, thrown: unknown): void => {
     const error = known(thrown, context.signal);
@@ -40,12 +40,15 @@ export async function planRestores(job: RestoreJob, ground: Ground): Promise<Wor
   };
   // A killed swap may still hold the subjects with a temporary stream.
   const names =
-    options.as === undefined && options.ifExists !== "side-by-side" ? sources.map(({ stream }) => stream) : [];
+    choices.as === undefined && choices.ifExists !== "side-by-side" ? sources.map(({ stream }) => stream) : [];
   const left = leftPlaceholders(ground.target, names);
   const target = withoutStreams(ground.target, [...left.values()]);
   const planned = await planJob(session.api, sources, target, {
     isOfMany: sources.length > 1,
-    ...options,
+    ...choices,
+    ...context,
+    journal,
+    elsewhere,
     pending,
     onFailure,
   });
@@ -73,7 +76,7 @@ class Restores implements Work {
   ) {
     const { session, options, lock, connections } = job;
     const { chunkSize, inFlight } = options;
-    const origins = new RestoredOrigins(options.restored);
+    const origins = new RestoredOrigins(job.restored);
     const keys = new Set<string>();
     this.#job = job;
     this.#ground = ground;
@@ -103,7 +106,7 @@ class Restores implements Work {
           priority:
             (options.priority?.(prepared.source) ?? 0) +
             (prepared.target.tight ? 0 : reservationPriority(prepared.plan.config)),
-          weight: weightOf(prepared, options.parallel),
+          weight: weightOf(prepared, job.choices.parallel),
           run: () => this.#restore(prepared),
         };
       }),
@@ -111,9 +114,8 @@ class Restores implements Work {
   }
 
   async begin(): Promise<readonly StreamTask[]> {
-    const { session, lock, log, options } = this.#job;
-    const { dryRun, journal, sharedLog } = options;
-    if (dryRun) return this.#tasks;
+    const { session, lock, log, journal, sharesLog, choices } = this.#job;
+    if (choices.dryRun) return this.#tasks;
     const ordered = this.#tasks.map(({ prepared }) => prepared);
     const changed = ordered.filter(({ plan }) => plan.action === "create" || plan.action === "replace");
     await lock?.take(changed.map(({ plan }) => plan.stream));
@@ -122,7 +124,7 @@ class Restores implements Work {
       this.#shared.origins.willRestore(one);
     }
     // A notice for each of a thousand calls would cost more than the moment between a creation and its record.
-    await log.announce(changed.flatMap(({ plan }) => (plan.action === "replace" || !sharedLog ? plan.stream : [])));
+    await log.announce(changed.flatMap(({ plan }) => (plan.action === "replace" || !sharesLog ? plan.stream : [])));
     await journal?.begin(ordered);
     for (const name of changed.flatMap(({ plan }) => this.#placeholders.get(plan.stream) ?? [])) {
       await session.api.deleteStream(name);
@@ -161,7 +163,7 @@ class Restores implements Work {
   }
 
   async #restore(given: PreparedRestore): Promise<StreamRestoreResult | undefined> {
-    const { session, context, options } = this.#job;
+    const { session, context, choices } = this.#job;
     const { source } = given;
     let result: StreamRestoreResult;
     try {
@@ -170,7 +172,7 @@ class Restores implements Work {
         if (this.#isCancelled) return undefined;
         throw new RelightError("CANCELLED", "the restore was cancelled");
       }
-      const isReadLater = options.dryRun ? !given.backup.archive : verifiesWhileSending(session, given);
+      const isReadLater = choices.dryRun ? !given.backup.archive : verifiesWhileSending(session, given);
       const isDecided = isNameTaken(given.plan) || (given.plan.action === "refuse" && !given.backup.archive);
       result = await this.#carryOut(isReadLater || isDecided ? given : await this.#verify(given));
     } catch (thrown) {
@@ -193,8 +195,7 @@ class Restores implements Work {
   }
 
   async #carryOut(prepared: PreparedRestore): Promise<StreamRestoreResult> {
-    const { context, log, options } = this.#job;
-    const { journal, dryRun } = options;
+    const { context, log, journal, choices } = this.#job;
     const { plan, source, content } = prepared;
     const { stream } = plan;
     const { origins } = this.#shared;
@@ -203,7 +204,7 @@ class Restores implements Work {
       return { stream, status: "skipped", plan, isEarlier: journal?.finished.has(source.stream) ?? false };
     }
     if (plan.action === "refuse") return { stream, status: "refused", plan, error: refusal(prepared) };
-    if (dryRun) return { stream, status: "planned", plan, isVerified: content.basis === "verified" };
+    if (choices.dryRun) return { stream, status: "planned", plan, isVerified: content.basis === "verified" };
     origins.willRestore({ plan });
     await journal?.starts(prepared);
     try {
@@ -236,10 +237,10 @@ class Restores implements Work {
 const isOutOfRoom = hasErrCode(ApiErrorCode.storageExceeded, ApiErrorCode.insufficientResources);
 
 /** A directory, unless a snapshot was asked for or no directory can be written. */
-function replaceSafety({ session, place, context, options }: RestoreJob): SafetyBackups {
-  const { repository, safetySnapshot, tool } = options;
+function replaceSafety({ session, place, context, options, choices }: RestoreJob): SafetyBackups {
+  const { repository, tool } = options;
   const { onEvent } = context;
-  const directories = repository && safetySnapshot ? [] : [inDirectories(session, { tool, place, onEvent })];
+  const directories = repository && choices.safetySnapshot ? [] : [inDirectories(session, { tool, place, onEvent })];
   const snapshots = repository ? [inRepository(session, { repository, tool, onEvent, beforeReplacing: true })] : [];
   return new SafetyBackups([...directories, ...snapshots], { passesOver: ({ code }) => code === "FILE_SYSTEM" });
 }

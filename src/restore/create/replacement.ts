@@ -1,5 +1,6 @@
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
-import { asideStage, withoutAside } from "../../jetstream/aside.ts";
+import { withoutAside } from "../../jetstream/aside.ts";
+import { holderOf } from "../../jetstream/holder.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
 import { countText } from "../../text/text.ts";
 import { restoredInstead } from "../journal/pending/restored-instead.ts";
@@ -147,7 +148,7 @@ export class Replacement implements SwapContent {
       mayGoUnblocked: true,
       planAgain: async (found, change) => {
         // An open stream is somebody else's work, and may have new messages.
-        if (change === "foreign" || (found && asideStage(found.config) === undefined)) throw planOutdated(plan.stream);
+        if (change === "foreign" || (found && !holderOf(found).stage)) throw planOutdated(plan.stream);
         return this.#order(found, true);
       },
     };

@@ -1,4 +1,4 @@
-import { ignoring, isRelightError, RelightError } from "../../errors.ts";
+import { ignoring, isRelightError, type RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { StreamLock } from "../../jetstream/stream-lock.ts";
@@ -8,7 +8,8 @@ import { GarbageNudge } from "../../system/files/garbage-nudge.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
 import type { PendingRestores } from "../journal/pending/pending-restores.ts";
 import { SafetyPlace } from "../journal/safety/safety-place.ts";
-import { joinFindings } from "../plan/fault.ts";
+import type { Choices } from "../plan/choices.ts";
+import { joinFindings, withFaults } from "../plan/fault.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { RestorePlan, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { Connections } from "../send/connections.ts";
@@ -18,7 +19,7 @@ import { checkSurroundings, noteSurroundings, type Surroundings } from "./around
 import { JobMeter } from "./job-meter.ts";
 import { RestoreLog } from "./restore-log.ts";
 import { known, type StreamRestoreResult } from "./restore-result.ts";
-import type { RunOptions } from "./run-options.ts";
+import type { RunOptions, SharedByCalls } from "./run-options.ts";
 import { inOrder, runTasks, type Task } from "./schedule.ts";
 
 /** What a job does to one stream. */
@@ -45,7 +46,15 @@ export interface Work {
 /** What the streams of one call of `restoreStreams` share, whatever is done to them. */
 export class RestoreJob implements AsyncDisposable {
   readonly session: Session;
-  readonly options: RunOptions;
+  readonly choices: Choices;
+  readonly options: Omit<RunOptions, "choices" | "shared">;
+  /** See {@link SharedByCalls}. */
+  readonly journal: SharedByCalls["journal"];
+  readonly mergeSafety: SharedByCalls["mergeSafety"];
+  readonly elsewhere: SharedByCalls["elsewhere"];
+  readonly restored: Map<string, number>;
+  /** Other calls write into the same log. */
+  readonly sharesLog: boolean;
   /** It passes the events of streams on, and adds them up. */
   readonly context: EventContext<StreamRestoreEvent>;
   readonly log: RestoreLog;
@@ -63,8 +72,8 @@ export class RestoreJob implements AsyncDisposable {
   readonly #copyPatience: CopyPatience = { leftMs: 3_000 };
   #meter: JobMeter | undefined;
 
-  constructor(session: Session, options: RunOptions) {
-    const { signal, clock, dryRun } = options;
+  constructor(session: Session, { choices, shared = {}, ...options }: RunOptions) {
+    const { signal, clock, from } = options;
     const onEvent = (event: StreamRestoreEvent): void => {
       options.onEvent?.(event);
       if (event.kind !== "planned") this.#meter?.see(event.stream, event);
@@ -73,10 +82,18 @@ export class RestoreJob implements AsyncDisposable {
     this.openedAt = clockOf(options).monotonic();
     this.options = options;
     this.context = { signal, clock, onEvent };
-    this.lock = dryRun ? undefined : this.#opened.use(new StreamLock(this.context, session.api));
+    this.choices = choices;
+    this.lock = choices.dryRun
+      ? undefined
+      : (shared.lock ?? this.#opened.use(new StreamLock(this.context, session.api)));
     this.connections = this.lock && this.#opened.use(new Connections(this.lock));
-    this.log = options.sharedLog ?? this.#opened.use(new RestoreLog(session, options));
-    this.place = options.safety ?? new SafetyPlace(options);
+    this.log = shared.log ?? this.#opened.use(new RestoreLog(session, options));
+    this.sharesLog = shared.log !== undefined;
+    this.place = shared.place ?? new SafetyPlace({ ...choices, from, clock });
+    this.restored = shared.restored ?? new Map();
+    this.journal = shared.journal;
+    this.mergeSafety = shared.mergeSafety;
+    this.elsewhere = shared.elsewhere;
   }
 
   settle(given: StreamRestoreResult): void {
@@ -92,14 +109,14 @@ export class RestoreJob implements AsyncDisposable {
 
   /** Carries the work out. Throws what its `begin` and `end` throw. */
   async run(work: Work): Promise<void> {
-    const { dryRun, parallel = work.capacity, onProgress } = this.options;
+    const { dryRun, parallel = work.capacity } = this.choices;
     try {
       const tasks = await work.begin();
       const before = this.results.length;
       const sizes = tasks.flatMap(({ prepared, plan: { stream, action } }) =>
         prepared && action !== "skip" && action !== "refuse" ? [[stream, prepared.backup.storedBytes] as const] : [],
       );
-      this.#meter = new JobMeter(sizes, onProgress);
+      this.#meter = new JobMeter(sizes, this.options.onProgress);
       const changed = new Set(tasks.map(({ plan }) => plan.stream));
       let listing: ReturnType<Bystanders["streams"]> | undefined;
       // Listed only now, because streams may have come while the plan was shown.
@@ -136,7 +153,7 @@ export class RestoreJob implements AsyncDisposable {
 
   /** Undefined unless the plan changes a live stream. A copy that the job restores too has a result of its own. */
   async #surroundingsOf({ stream, action }: RestorePlan, bystanders: Bystanders): Promise<Surroundings | undefined> {
-    if (this.options.dryRun || (action !== "merge" && action !== "replace")) return undefined;
+    if (this.choices.dryRun || (action !== "merge" && action !== "replace")) return undefined;
     const streams = await bystanders.streams();
     const { api } = this.session;
     const live =
@@ -151,8 +168,7 @@ export class RestoreJob implements AsyncDisposable {
     const info = await api.findStream(plan.stream).catch(ignoring());
     if (!info) return error;
     const { faults } = await checkSurroundings(this.context, api, before, { plan, info, patience: this.#copyPatience });
-    const message = [error.message, ...faults.map(({ text }) => text)].join("; ");
-    return new RelightError(error.code, message, { context: error.context });
+    return withFaults(error, faults);
   }
 
   async #checked(result: Restored, before: Surroundings): Promise<Restored> {

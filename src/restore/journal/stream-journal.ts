@@ -1,9 +1,8 @@
 import { ignoring } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { creationMark } from "../../jetstream/aside.ts";
+import { holderOf, isUnfilled } from "../../jetstream/holder.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
-import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { askedOn, expectEnds, judgeStream } from "../../source/judge-stream.ts";
@@ -167,7 +166,8 @@ function startLine(prepared: PreparedRestore): StreamLine {
 async function isComplete(api: JetStreamApi, info: StreamInfo, line: StreamLine, since: string): Promise<boolean> {
   const { state } = info;
   const { inherited } = line;
-  const isMarked = restoreLeftover(info.config) ?? creationMark(info.config);
+  const holder = holderOf(info);
+  const isMarked = isUnfilled(holder) || holder.kind === "creating";
   if (line.state === "replacing" || isMarked || state.last_seq < line.streamLastSequence) return false;
   const expected = expectEnds({
     lastSequence: line.streamLastSequence,
@@ -190,7 +190,7 @@ async function isComplete(api: JetStreamApi, info: StreamInfo, line: StreamLine,
 /** Whether a stream that is not complete is the run's, and has nothing that was published since. */
 function isHalfMade({ config, state }: StreamInfo, line: StreamLine, since: string): boolean {
   if (line.state !== "creating") return false;
-  if (restoreLeftover(config)) return true;
+  if (isUnfilled(holderOf({ config }))) return true;
   if (state.messages > 0) return Date.parse(state.last_ts) < Date.parse(since);
   return !line.isAtomic || state.last_seq >= line.streamLastSequence;
 }

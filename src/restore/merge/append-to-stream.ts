@@ -1,4 +1,4 @@
-import { asRelightError, isRelightError, RelightError } from "../../errors.ts";
+import { asRelightError, isRelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
@@ -7,7 +7,7 @@ import { clockOf } from "../../system/context.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import type { StreamRestoreResult } from "../job/restore-result.ts";
 import { backUpRestored, takeSafetySnapshot } from "../journal/safety/safety-snapshot.ts";
-import { joinFindings } from "../plan/fault.ts";
+import { joinFindings, withFaults } from "../plan/fault.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { proveRoom } from "../swap/prove-room.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
@@ -49,9 +49,7 @@ export async function appendToStream(
   const historyOf = (info: StreamInfo): Promise<LiveHistory> => liveHistory(session, info, context.signal);
   const appending = { session, account: shared.account, earlier: shared.earlier, historyOf };
   const { info, notes, faults } = await appendMessages(context, appending, append, seen).catch((error: unknown) => {
-    if (append.faults.length === 0 || !isRelightError(error, "NO_ROOM_LEFT")) throw error;
-    const message = [error.message, ...append.faults.map(({ text }) => text)].join("; ");
-    throw new RelightError(error.code, message, { context: error.context });
+    throw isRelightError(error, "NO_ROOM_LEFT") ? withFaults(error, append.faults) : error;
   });
   const own = { notes: [...notes, ...(await shared.record(info))], faults: [...append.faults, ...faults] };
   if (saved.snapshot) own.notes.push(...(await backUpAfterAppend(job, info)));

@@ -1,8 +1,9 @@
 import { RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
-import { asideStage, withoutAside } from "../../jetstream/aside.ts";
+import { withoutAside } from "../../jetstream/aside.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
+import { holderOf } from "../../jetstream/holder.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { EventContext } from "../../system/context.ts";
@@ -32,7 +33,7 @@ export async function cancelUndo(
   await lock.take([stream]);
   const journal = await openJournal();
   const [unfinished, info] = [await journal.unfinished(stream), await api.findStream(stream)];
-  const stage = info && asideStage(info.config);
+  const { stage } = holderOf(info);
   // Without a note, nothing shows that a blocked stream is the one from before the swap.
   if (unfinished?.saved.length || stage === "restored" || (stage && !unfinished) || (unfinished && !info)) {
     throw new RelightError("RESTORE_REFUSED", `the swap of "${stream}" has got too far to be cancelled`, {

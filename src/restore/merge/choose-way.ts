@@ -4,11 +4,11 @@ import { hintWith } from "../../hints/hint.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { warningsOfMessages } from "../../source/merge/merge-histories.ts";
-import type { Context } from "../../system/context.ts";
+import { type Choices, changesSettings } from "../plan/choices.ts";
 import { copyName } from "../plan/live-copies.ts";
-import type { MergePlan, Refusal, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
+import type { MergePlan, Refusal, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { copiesAhead, streamRefusal } from "./append/append-checks.ts";
-import { type PlannedAppend, planAppend } from "./append/plan-append.ts";
+import type { AppendCase, PlannedAppend } from "./append/plan-append.ts";
 import type { LiveHistory } from "./live-history.ts";
 import { spanOf } from "./merge-summary.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
@@ -26,41 +26,52 @@ function lateAckWarnings({ info: { config }, reported }: LiveHistory): string[] 
 }
 
 interface Choice {
-  readonly options: RestoreOptions;
+  readonly choices: Choices;
   readonly target: RestoreTarget;
   readonly relatives: Relatives;
   /** An append to the stream was killed. */
   readonly isBegun: boolean;
 }
 
+const renumbers = ({ live, merge }: PlannedMerge): boolean =>
+  merge.alignment.newer.last > 0 && (live?.lastSequence ?? 0) > 0;
+
+const obstacleTo = ({ live, unfinished }: PlannedMerge): Refusal | undefined =>
+  live && streamRefusal(live.info, Boolean(unfinished?.saved.length));
+
 /**
- * Turns a planned swap into an append, if the user wants that, or if the swap would give a work queue's sequences to
- * other jobs. Throws what the sources throw.
+ * What the plan of an append needs, if the user wants one, or if the swap would give a work queue's sequences to other
+ * jobs. Pure.
  */
-export async function chooseWay(context: Context, swap: PlannedMerge, choice: Choice): Promise<PlannedMerge> {
-  const { options, target, relatives, isBegun } = choice;
+export function appendCaseOf(
+  swap: PlannedMerge,
+  { choices, target, relatives, isBegun }: Choice,
+): AppendCase | undefined {
   const { live, merge, unfinished } = swap;
-  const { plan } = swap.prepared;
-  if (!live || swap.work !== "swap") return swap;
-  const impossible = streamRefusal(live.info, Boolean(unfinished?.saved.length));
-  const renumbers = merge.alignment.newer.last > 0 && live.lastSequence > 0;
-  const renumbersJobs = renumbers && live.info.config.retention === "workqueue";
+  if (!live || swap.work !== "swap" || obstacleTo(swap)) return undefined;
+  const renumbersJobs = renumbers(swap) && live.info.config.retention === "workqueue";
   // Only a swap changes settings, and gives the copies the sequences of their backups.
-  const needsSwap = changesSettings(options) || relatives.copies.length + relatives.backedUp.length > 0;
-  const isWanted = options.append ?? (isBegun || (renumbersJobs && !needsSwap && !unfinished));
-  const wasCreatedAnew = plan.merge?.found === "created-anew";
+  const needsSwap = changesSettings(choices) || relatives.copies.length + relatives.backedUp.length > 0;
+  if (!(choices.append ?? (isBegun || (renumbersJobs && !needsSwap && !unfinished)))) return undefined;
+  const summary = swap.prepared.plan.merge;
+  const wasCreatedAnew = summary?.found === "created-anew";
   const copies = [...new Set(relatives.copies.map(copyName))];
   const sourcesBeginAgain = versionRules(target.version).remembersOrigins;
   const faults = copiesAhead(relatives.copies, live.info, { wasCreatedAnew, sourcesBeginAgain });
   // The plan's entries come last. They also count the repeats of a consumer whose exact state is unknown.
-  const outcomes = [...swap.merged.outcomes, ...(plan.merge?.consumers ?? [])];
-  const append =
-    isWanted && !impossible
-      ? await planAppend(context, { merge, live, target, wasCreatedAnew, copies, faults, outcomes })
-      : undefined;
+  const outcomes = [...swap.merged.outcomes, ...(summary?.consumers ?? [])];
+  return { merge, live, target, wasCreatedAnew, copies, faults, outcomes };
+}
+
+/** Turns a planned swap into the append, if there is one and nothing refuses it. Pure. */
+export function chooseWay(swap: PlannedMerge, append: PlannedAppend | undefined, { choices }: Choice): PlannedMerge {
+  const { live, unfinished } = swap;
+  const { plan } = swap.prepared;
+  if (!live || swap.work !== "swap") return swap;
+  const impossible = obstacleTo(swap);
   const refusals = append?.refusals ?? (impossible ? [impossible] : []);
-  if (append && refusals.length === 0) return withPlan(swap, appendPlan(plan, append, swap, options), append);
-  if (options.append) return withPlan(swap, { ...plan, action: "refuse", warnings: [], refusals });
+  if (append && refusals.length === 0) return withPlan(swap, appendPlan(plan, append, swap, choices), append);
+  if (choices.append) return withPlan(swap, { ...plan, action: "refuse", warnings: [], refusals });
   const mayAppend = refusals.length === 0;
   const cancel = shellCommand`relight undo ${plan.stream} --cancel`;
   const mayCancel = unfinished?.saved.length === 0 ? [`to release its consumers and leave it as it is: ${cancel}`] : [];
@@ -68,7 +79,7 @@ export async function chooseWay(context: Context, swap: PlannedMerge, choice: Ch
   return withPlan(swap, {
     ...plan,
     refusals: plan.refusals.map(offering),
-    warnings: [...(renumbers ? lateAckWarnings(live) : []), ...plan.warnings, ...mayCancel],
+    warnings: [...(renumbers(swap) ? lateAckWarnings(live) : []), ...plan.warnings, ...mayCancel],
     merge: plan.merge && { ...plan.merge, mayAppend },
   });
 }
@@ -80,24 +91,16 @@ export function withAppendOffer(error: unknown, { merge }: RestorePlan): unknown
   return new RelightError(error.code, error.message, { cause: error, context: error.context, hint });
 }
 
-const changesSettings = ({ config, replicas, cluster, tags, storage }: RestoreOptions): boolean =>
-  (config ?? replicas ?? cluster ?? tags?.[0] ?? storage) !== undefined;
-
 const withPlan = (swap: PlannedMerge, plan: RestorePlan, append?: PlannedAppend): PlannedMerge => ({
   ...swap,
   prepared: { ...swap.prepared, plan },
   ...(append && { work: "none", renumbering: undefined, append: plan.action === "merge" ? append : undefined }),
 });
 
-function appendPlan(
-  plan: RestorePlan,
-  append: PlannedAppend,
-  { live }: PlannedMerge,
-  options: RestoreOptions,
-): RestorePlan {
+function appendPlan(plan: RestorePlan, append: PlannedAppend, { live }: PlannedMerge, choices: Choices): RestorePlan {
   const { sequences, consumers, removed, comingBack, bytes } = append;
   const { config, state } = (live as NonNullable<typeof live>).info;
-  const lifts = Boolean(options.liftMaxAge && config.max_age);
+  const lifts = Boolean(choices.liftMaxAge && config.max_age);
   const summary = plan.merge as MergePlan;
   const hasWork = sequences.count + comingBack.length > 0;
   const last = state.last_seq + sequences.count;
@@ -112,7 +115,7 @@ function appendPlan(
     warnings: [
       ...warningsOfMessages(append.older),
       ...append.warnings,
-      ...(changesSettings(options) ? ["the live stream keeps its settings"] : []),
+      ...(changesSettings(choices) ? ["the live stream keeps its settings"] : []),
     ],
     expected: {
       messages: state.messages + sequences.count,

@@ -14,8 +14,11 @@ import { type SwapSafety, safetyInRepository } from "../swap/swap-safety.ts";
  * The repository that takes the safety backups of a job's merges. Undefined: they go into directories, because there is
  * none, or it cannot be written and the user has named a directory. Throws the repository's read errors.
  */
-export async function safetyRepository({ options }: RestoreJob, { sources }: Ground): Promise<Repository | undefined> {
-  const { repository, safetyDirectory, dryRun } = options;
+export async function safetyRepository(
+  { options: { repository }, choices }: RestoreJob,
+  { sources }: Ground,
+): Promise<Repository | undefined> {
+  const { safetyDirectory, dryRun } = choices;
   if (!repository || repository.store.asOf) return undefined;
   if (safetyDirectory === undefined || dryRun || (await ifWritable(tryWriting(repository)))) return repository;
   const reports = await listReports(repository);
@@ -29,9 +32,9 @@ export async function safetyRepository({ options }: RestoreJob, { sources }: Gro
 }
 
 /** A dry run must not pass where the first write of the real run would fail. Throws STORE_DENIED, FILE_SYSTEM. */
-export async function requireSafetyInDryRun({ options, results }: RestoreJob, repository: Repository): Promise<void> {
+export async function requireSafetyInDryRun({ choices, results }: RestoreJob, repository: Repository): Promise<void> {
   const needsSafety = results.some(({ status, plan }) => status === "planned" && plan.merge?.way !== "append");
-  if (!needsSafety || options.safetyDirectory !== undefined) return;
+  if (!needsSafety || choices.safetyDirectory !== undefined) return;
   await tryWriting(repository).catch((error: unknown) => {
     throw withReadOnlyHint(asRelightError(error));
   });
@@ -51,7 +54,7 @@ export async function mergeSafety(
 ): Promise<SwapSafety> {
   const { session, place, options } = job;
   const { tool } = options;
-  if (options.mergeSafety) return options.mergeSafety;
+  if (job.mergeSafety) return job.mergeSafety;
   if (repository) return await safetyInRepository(session, repository, tool);
   const safety = new SafetyBackups([inDirectories(session, { tool, place })]);
   return { journal: new HostJournal(ground.pending), safety };

@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { nuid } from "@nats-io/nats-core";
+import { restoreStreams } from "../../../test/support/flat-restores.ts";
 import { publishOne } from "../../../test/support/publish.ts";
 import { answer, fetchMessages } from "../../../test/support/pull.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
@@ -19,7 +20,6 @@ import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 import { repositorySources } from "../../source/repository-source.ts";
 import { selectStreams } from "../../source/select-streams.ts";
 import { RepositoryJournal } from "../journal/repository-journal.ts";
-import { restoreStreams } from "../restore-streams.ts";
 import { blockPublishers } from "../swap/block-publishers.ts";
 import { placeholderOf } from "../swap/name-keeper.ts";
 

@@ -9,9 +9,9 @@ import { uncancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import type { Ground, RestoreJob, StreamTask, Work } from "../job/restore-job.ts";
 import { known, type StreamRestoreResult } from "../job/restore-result.ts";
-import type { RunOptions } from "../job/run-options.ts";
 import { inOrder, streamTask, type Task } from "../job/schedule.ts";
 import { placeFields } from "../journal/safety/saved-stream.ts";
+import type { Choices } from "../plan/choices.ts";
 import { refusal } from "../plan/prepare-restore.ts";
 import type { RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { roomForSwap, smallRoomBytes } from "../plan/room-needed.ts";
@@ -60,10 +60,10 @@ export class StreamMerges implements Work {
     { related, appends }: { readonly related: RelatedMerges; readonly appends: EarlierAppends },
     planned: readonly PlannedMerge[],
   ) {
-    const { connections, options } = job;
+    const { connections } = job;
     this.#job = job;
     this.#target = target;
-    this.#restored = options.restored ?? new Map();
+    this.#restored = job.restored;
     this.#shared = { ...shared, placeholders: new Map(), sending: { connections, restored: this.#restored } };
     this.#related = related;
     this.#appends = appends;
@@ -77,10 +77,10 @@ export class StreamMerges implements Work {
   static async plan(
     job: RestoreJob,
     { sources, target }: Ground,
-    { cut, safety }: Pick<RunOptions, "cut"> & { readonly safety: () => Promise<SwapSafety> },
+    { cut, safety }: Pick<Choices, "cut"> & { readonly safety: () => Promise<SwapSafety> },
   ): Promise<StreamMerges> {
-    const { session, context, options, lock } = job;
-    if (options.as !== undefined || cut?.subjectRules?.length) {
+    const { session, context, options, choices, lock, elsewhere } = job;
+    if (choices.as !== undefined || cut?.subjectRules?.length) {
       throw new RelightError("USAGE", "a merge keeps the name and the subjects of a stream", {
         hint: `Leave out ${Flag.as} and ${Flag.subjectMap}, or ${Flag.ifExists} merge.`,
       });
@@ -90,18 +90,24 @@ export class StreamMerges implements Work {
     const shared = { ...(await safety()), session, lock };
     // A killed merge can leave temporary streams, which may hold the subjects.
     const temporary = [...byStream.keys()].flatMap((stream) => temporaryOf(target, stream));
-    const { target: clear, ordered: streams } = await shareAmongMerges(
-      withoutStreams(target, temporary),
-      byStream,
-      options,
-    );
+    const { target: clear, ordered: streams } = await shareAmongMerges(withoutStreams(target, temporary), byStream, {
+      ...choices,
+      ...context,
+    });
     const appends = new EarlierAppends(
       session,
       options.repository ?? options.recordIn,
       target,
-      options.bucket?.to !== undefined,
+      choices.bucket?.to !== undefined,
     );
-    const related = new RelatedMerges(shared, clear, { ...options, cut, journal: shared.journal, appends });
+    const related = new RelatedMerges(shared, clear, {
+      ...choices,
+      ...context,
+      cut,
+      elsewhere,
+      journal: shared.journal,
+      appends,
+    });
     const planned = await related.planAll(new Map(streams), atOnce.planned, (stream, error) => {
       if (context.signal?.aborted) throw known(error, context.signal);
       job.fail(stream, error);
@@ -115,11 +121,11 @@ export class StreamMerges implements Work {
       const { stream, action } = plan;
       context.onEvent?.({ kind: "planned", plan });
       if (action === "refuse") job.settle({ stream, status: "refused", plan, error: refusal(prepared) });
-      else if (isOnlyHeld(one) && !options.dryRun) continue;
+      else if (isOnlyHeld(one) && !choices.dryRun) continue;
       else if (action === "skip") job.settle({ stream, status: "skipped", plan });
-      else if (options.dryRun) job.settle({ stream, status: "planned", plan, isVerified: false });
+      else if (choices.dryRun) job.settle({ stream, status: "planned", plan, isVerified: false });
     }
-    const accepted = options.dryRun ? [] : ordered.filter(({ prepared }) => prepared.plan.action !== "refuse");
+    const accepted = choices.dryRun ? [] : ordered.filter(({ prepared }) => prepared.plan.action !== "refuse");
     return new StreamMerges(job, { ...target, tight: clear.tight }, shared, { related, appends }, accepted);
   }
 
@@ -148,7 +154,7 @@ export class StreamMerges implements Work {
   }
 
   async end(): Promise<void> {
-    if (this.#job.options.dryRun) return;
+    if (this.#job.choices.dryRun) return;
     // The notes must outlast the merges until those are recorded.
     await this.#job.log.settled();
     await this.#shared.journal.close();
@@ -167,10 +173,9 @@ export class StreamMerges implements Work {
   }
 
   async #endWithoutWork(one: PlannedMerge): Promise<void> {
-    const { options } = this.#job;
     const { journal } = this.#shared;
     const { stream } = one.prepared.plan;
-    const isWhole = endsLoss(options, one.backups) && (await lacksOnlyExpired(one));
+    const isWhole = endsLoss(this.#job.choices, one.backups) && (await lacksOnlyExpired(one));
     if (one.unfinished) this.#restored.set(stream, one.merged.lastSequence);
     await this.#related.end(stream, async () => {
       const isRecorded = one.unfinished?.isFinishedElsewhere;

@@ -64,7 +64,8 @@ export class MergedContent implements SwapContent {
       source,
       { ...merged.description, config: unlimited, created: this.copies.createdOf(merged) },
       target,
-      { ifExists: "merge", config, liftInactiveThreshold: options.liftInactiveThreshold },
+      // The plan has put the chosen settings into `config`, and has made the cut.
+      { ...options, config, cut: undefined },
       { copies: [], inUse: live.inUse },
     );
     return verifiesWhileSending(this.#session, prepared) ? prepared : await verifyRestore(prepared, {});

@@ -5,8 +5,8 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import type { LoggedStream } from "../job/restore-log.ts";
 import { sourceText } from "../job/restored-stream.ts";
-import type { RunOptions } from "../job/run-options.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
+import type { Choices } from "../plan/choices.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 
 export interface MergeEnd {
@@ -16,8 +16,8 @@ export interface MergeEnd {
 }
 
 /** Whether a merge of these backups is recorded although it brings nothing back. Pure. */
-export const endsLoss = (options: RunOptions, backups: readonly BackupSource[]): boolean =>
-  options.endsLoss ?? backups.some((one) => one instanceof RepositorySource && one.state.isBeforeLoss);
+export const endsLoss = (choices: Choices, backups: readonly BackupSource[]): boolean =>
+  choices.endsLoss ?? backups.some((one) => one instanceof RepositorySource && one.state.isBeforeLoss);
 
 /** Whether all that a merge leaves out would be gone without the accident too. Throws what its backups throw. */
 export async function lacksOnlyExpired({ prepared: { plan }, backups }: PlannedMerge): Promise<boolean> {

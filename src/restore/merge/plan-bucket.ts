@@ -4,7 +4,8 @@ import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, streamSource } from "../../source/repository-source.ts";
 import { shortNameList } from "../../text/text.ts";
-import type { RunOptions } from "../job/run-options.ts";
+import type { RestoreJob } from "../job/restore-job.ts";
+import { changesSettings } from "../plan/choices.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { hasStrictMirror } from "./keys/execute-keys.ts";
 import { type PreparedKeys, prepareKeys } from "./keys/prepare-keys.ts";
@@ -29,9 +30,13 @@ export interface LiveBucket {
 }
 
 /** Throws what the sources and the API throw. */
-export async function planBucket(session: Session, bucket: LiveBucket, options: RunOptions): Promise<PlannedBucket> {
+export async function planBucket(
+  { session, choices, options }: RestoreJob,
+  bucket: LiveBucket,
+): Promise<PlannedBucket> {
   const { stream, sources, followsOrigin } = bucket;
-  const { signal, liftMaxAge, onEvent, bucket: { to, keys: patterns } = {} } = options;
+  const { signal, onEvent } = options;
+  const { liftMaxAge, bucket: { to, keys: patterns } = {} } = choices;
   const backups = (await Array.fromAsync(sources, (source) => (to ? aroundMoment(source, to) : [{ source }]))).flat();
   const described = await Array.fromAsync(backups, ({ source }) => source.describe(signal));
   const totalBytes = described.reduce((most, { storedBytes }) => Math.max(most, storedBytes), 0);
@@ -40,7 +45,7 @@ export async function planBucket(session: Session, bucket: LiveBucket, options: 
     const { entry, deletedUpTo } = source instanceof RepositorySource ? source.state : {};
     return entry && deletedUpTo ? [{ after: entry.lastSequence, upTo: deletedUpTo }] : [];
   });
-  const wanted = { backups: followsOrigin ? [] : backups, to, keys: patterns, select: options.cut?.select, deletions };
+  const wanted = { backups: followsOrigin ? [] : backups, to, keys: patterns, select: choices.cut?.select, deletions };
   const { streams } = bucket;
   const created = streams.find(({ config }) => config.name === stream)?.created ?? "";
   // A directory names no site, so only its time of creation shows that it is of this very bucket.
@@ -51,13 +56,12 @@ export async function planBucket(session: Session, bucket: LiveBucket, options: 
   const { config, state } = keys.info;
   const action = keys.refusals.length > 0 ? "refuse" : keys.writes.length > 0 ? "merge" : "skip";
   const lifts = liftMaxAge && action === "merge" && Boolean(config.max_age);
-  const { config: other, replicas, cluster, tags, storage } = options;
   const durables = described.flatMap(({ facts }) => facts.consumers.filter((one) => one.config.durable_name));
   const warnings = [
     ...keys.warnings,
     ...(action === "merge" ? await conditionWarnings(session, keys) : []),
     ...(followsOrigin ? [`it is a mirror, and copies what comes back in "${config.mirror?.name}"`] : []),
-    ...((other ?? replicas ?? cluster ?? tags?.[0] ?? storage) ? ["a live bucket keeps its settings"] : []),
+    ...(changesSettings(choices) ? ["a live bucket keeps its settings"] : []),
     ...(await missingConsumers(session, keys.info, new Set(durables.map(({ name }) => name)))),
   ];
   const plan: RestorePlan = {

@@ -23,15 +23,16 @@ const atOnce = 4;
  * are swapped. Buckets come first, because they block nobody. Throws what {@link StreamMerges.plan} throws.
  */
 export async function planMerges(job: RestoreJob, ground: Ground): Promise<Work[]> {
-  const { session, context, options } = job;
-  const { signal, bucket: { keys } = {} } = options;
+  const { context, choices } = job;
+  const { signal } = context;
+  const { keys } = choices.bucket ?? {};
   const buckets = await liveBuckets(job, ground);
   await job.lock?.take(buckets.map(({ stream }) => stream));
   const taken = new Set(buckets.flatMap(({ sources }) => sources));
   const sources = ground.sources.filter((source) => !taken.has(source));
   const plan = async (bucket: LiveBucket): Promise<readonly PlannedBucket[]> => {
     try {
-      const planned = await planBucket(session, bucket, options);
+      const planned = await planBucket(job, bucket);
       context.onEvent?.({ kind: "planned", plan: planned.plan });
       const result = await withoutWrites(job, planned);
       if (!result) return [planned];
@@ -46,19 +47,19 @@ export async function planMerges(job: RestoreJob, ground: Ground): Promise<Work[
   const writes = new BucketWrites(job, (await Array.fromAsync(readAhead(buckets, atOnce, plan))).flat(), repository);
   const works: Work[] = [writes];
   if (sources.length > 0) {
-    const cut = keys?.length ? { select: { subjects: await subjectsOfKeys(sources, keys, signal) } } : options.cut;
+    const cut = keys?.length ? { select: { subjects: await subjectsOfKeys(sources, keys, signal) } } : choices.cut;
     const safety = (): Promise<SwapSafety> => mergeSafety(job, ground, repository);
     works.push(await StreamMerges.plan(job, { ...ground, sources }, { cut, safety }));
   }
-  if (options.dryRun && repository) await requireSafetyInDryRun(job, repository);
+  if (choices.dryRun && repository) await requireSafetyInDryRun(job, repository);
   return works;
 }
 
 async function liveBuckets(
-  { session, options }: RestoreJob,
+  { session, choices, mergeSafety: given }: RestoreJob,
   { sources, target, pending }: Ground,
 ): Promise<readonly LiveBucket[]> {
-  const { as, cut } = options;
+  const { as, cut } = choices;
   // The merge of streams refuses these.
   if (as !== undefined || cut?.subjectRules?.length) return [];
   const nameOf = async (source: BackupSource): Promise<string> =>
@@ -68,7 +69,7 @@ async function liveBuckets(
   for (const name of new Set(names.filter(isBucketName))) {
     // A killed merge of a bucket that was gone has saved values that only its next run knows of.
     if (pending.found.some(({ restore }) => restore.stream === name && restore.merge)) continue;
-    if ((await options.mergeSafety?.journal.unfinished(name))?.saved.length) continue;
+    if ((await given?.journal.unfinished(name))?.saved.length) continue;
     const isSilent = target.missing.includes(name);
     const info = isSilent
       ? await findLed(session, name).catch(() => undefined)
@@ -86,21 +87,21 @@ async function liveBuckets(
 
 /** The result of a bucket into which nothing is written. Undefined for the others. */
 async function withoutWrites(
-  { session: { api }, options, log }: RestoreJob,
+  { session: { api }, context, choices, log }: RestoreJob,
   bucket: PlannedBucket,
 ): Promise<StreamRestoreResult | undefined> {
   const { plan, keys } = bucket;
   const { stream, action } = plan;
   if (action === "refuse") return { stream, status: "refused", plan, error: keysRefusal(keys) };
-  if (options.dryRun && action === "merge") return { stream, status: "planned", plan, isVerified: true };
+  if (choices.dryRun && action === "merge") return { stream, status: "planned", plan, isVerified: true };
   if (action === "merge") return undefined;
   const error = keysShortfall(keys.plan, impossibleKeys(keys.plan));
   if (error) return { stream, status: "failed", plan, error };
-  if (!options.dryRun) {
+  if (!choices.dryRun) {
     // A killed run may have left chunks, or have written everything and not have said so.
-    const outcome = await executeKeys(api, keys, { signal: options.signal });
+    const outcome = await executeKeys(api, keys, { signal: context.signal });
     const sources = bucket.backups.map(({ source }) => source);
-    if (endsLoss(options, sources)) log.add(writtenBucket(bucket, keys.info, outcome, options));
+    if (endsLoss(choices, sources)) log.add(writtenBucket(bucket, keys.info, outcome, choices));
   }
   return { stream, status: "skipped", plan };
 }

@@ -4,14 +4,14 @@ import type { BegunSwap, UnfinishedMerge } from "../journal/swap-journal.ts";
 import type { LiveCopy } from "../plan/live-copies.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { PlannedAppend } from "./append/plan-append.ts";
+import type { MergeDecision } from "./decide-merge.ts";
 import type { LiveHistory } from "./live-history.ts";
 
 /** A planned merge. Nothing has been changed yet. */
 export interface PlannedMerge extends BegunSwap {
   /** Its plan is the one that people see. */
   readonly prepared: PreparedRestore;
-  /** What the swap has to do. `open`: a killed merge has left a complete stream that takes no messages. */
-  readonly work: "none" | "open" | "swap";
+  readonly work: MergeDecision["work"];
   /** Set if the lost messages are published at the end of the live stream, in place of a swap. */
   readonly append?: PlannedAppend | undefined;
   /** An earlier append has left its journal on the server. */

@@ -2,7 +2,7 @@ import { RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
-import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
+import { holderOf, isUnfilled } from "../../jetstream/holder.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { readAhead } from "../../system/in-parallel.ts";
@@ -19,8 +19,9 @@ import type { SwapJob } from "../swap/swap-job.ts";
 import { takeCopyAway } from "../swap/take-away.ts";
 import type { MergeRequest } from "./merge-stream.ts";
 import { MergedCopies } from "./merged-copies.ts";
-import { type PlanMergeOptions, planMerge } from "./plan-merge.ts";
+import { planMerge } from "./plan-merge.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
+import type { PlanMergeOptions } from "./read-merge.ts";
 import type { MergedOrigin, Relatives } from "./relatives.ts";
 
 /** One stream of the run. */
@@ -159,9 +160,9 @@ export class RelatedMerges {
   async #member(stream: string, given: readonly BackupSource[]): Promise<Member> {
     const { journal, signal } = this.#options;
     const unfinished = await journal.unfinished(stream);
-    const live = targetStreams(this.#target).byName.get(stream)?.config;
+    const live = targetStreams(this.#target).byName.get(stream);
     // A half-made stream in memory mirrors a temporary one.
-    const own = live && restoreLeftover(live) ? undefined : live;
+    const own = isUnfilled(holderOf(live)) ? undefined : live?.config;
     const config = own ?? unfinished?.config ?? (await (given.at(-1) as BackupSource).describe(signal)).config;
     return { config: { ...withoutAside(config), name: stream }, given, unfinished, origins: [], copies: [] };
   }

@@ -8,10 +8,10 @@ import type { RestoreJob, StreamTask, Work } from "../job/restore-job.ts";
 import type { LoggedStream } from "../job/restore-log.ts";
 import { known, type StreamRestoreResult } from "../job/restore-result.ts";
 import { sourceText } from "../job/restored-stream.ts";
-import type { RunOptions } from "../job/run-options.ts";
 import { inDirectories } from "../journal/safety/in-directories.ts";
 import { backUpRestored, takeSafetySnapshot } from "../journal/safety/safety-snapshot.ts";
 import { placeFields, type SavedPlace } from "../journal/safety/saved-stream.ts";
+import type { Choices } from "../plan/choices.ts";
 import type { KeysOutcome } from "../plan/keys-plan.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import type { ExecutedRestore } from "../send/execute-restore.ts";
@@ -93,7 +93,7 @@ export class BucketWrites implements Work {
 }
 
 async function writeBucket(
-  { session: { api }, context, options, log }: RestoreJob,
+  { session: { api }, context, choices, log }: RestoreJob,
   bucket: PlannedBucket,
   safetySnapshot: string | undefined,
 ): Promise<ExecutedRestore & { readonly keys: KeysOutcome }> {
@@ -109,7 +109,7 @@ async function writeBucket(
     onEvent?.({ kind: "sending", stream, bytes, totalBytes });
   const { notes, ...keys } = await executeKeys(api, bucket.keys, { signal, onProgress });
   const info = await api.streamInfo(stream);
-  log.add({ ...writtenBucket(bucket, info, keys, options), safety: safetySnapshot });
+  log.add({ ...writtenBucket(bucket, info, keys, choices), safety: safetySnapshot });
   const outcome = { mismatches: [], notes, consumers: [], arrived: 0 };
   return { plan, info, outcome, keys, safetySnapshot, doubts: [], seconds: (clock.now() - started) / 1000 };
 }
@@ -119,7 +119,7 @@ export function writtenBucket(
   { plan, backups }: PlannedBucket,
   info: StreamInfo,
   { changedBack, broughtBack, left }: KeysOutcome,
-  { cut, bucket }: RunOptions,
+  { cut, bucket }: Choices,
 ): LoggedStream {
   const isPart = cut || bucket?.keys?.length || left.some(({ outcome }) => outcome === "failed");
   const used = backups.filter(({ takenAt = "" }) => !bucket?.to || takenAt <= bucket.to.toISOString());

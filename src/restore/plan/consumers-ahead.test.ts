@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { restoreStreams } from "../../../test/support/flat-restores.ts";
 import { publishOne } from "../../../test/support/publish.ts";
 import { fetchMessages } from "../../../test/support/pull.ts";
 import { StoryServer } from "../../../test/support/story-server.ts";
@@ -11,7 +12,6 @@ import { pendingAcks, redelivered } from "../../formats/filestore/consumer-state
 import { writeArchive } from "../../formats/write-archive.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import { directorySources } from "../../source/directory-source.ts";
-import { restoreStreams } from "../restore-streams.ts";
 
 const tool = "relight test";
 const name = "AHEAD";
@@ -86,7 +86,7 @@ for (const version of ["2.15", "2.14"]) {
           data: undefined,
         },
       ];
-      const [result] = await restoreConfiguration(story.session, { streams, ifExists: "fail", tool });
+      const [result] = await restoreConfiguration(story.session, { streams, choices: { ifExists: "fail" }, tool });
       assert.equal(result?.status, "created", JSON.stringify(result));
       assert.match(result.changes.join(), /consumer "late" created, starting at sequence 1 instead of 500/);
       await publishOne(story.nc, { subject: "configured.a" });

@@ -1,3 +1,4 @@
+import { RelightError } from "../../errors.ts";
 /** Something beside a restored stream's messages that is known to be wrong. It makes the exit code 3. */
 export interface Fault {
   /** A sentence without its full stop. */
@@ -29,3 +30,9 @@ export const notesWithFaults = ({ faults = [], notes = [] }: Some): readonly str
 /** Two lines for each fault. `about`: what its text begins with. Pure. */
 export const faultLines = ({ faults = [] }: Some, about = ""): readonly string[] =>
   faults.flatMap(({ text, hint }) => [`WRONG: ${about}${text}`, `  ${hint}`]);
+
+/** An error of a change that has stopped halfway, with what is wrong around it. Pure. */
+export const withFaults = (error: RelightError, faults: readonly Fault[]): RelightError =>
+  new RelightError(error.code, [error.message, ...faults.map(({ text }) => text)].join("; "), {
+    context: error.context,
+  });

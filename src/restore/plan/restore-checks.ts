@@ -1,6 +1,7 @@
 import { Flag } from "../../hints/flag.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
+import { holderOf, isUnfilled } from "../../jetstream/holder.ts";
 import { leftoversOf, leftoverText, type RestoreLeftover, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
 import { type VersionRules, versionRules } from "../../jetstream/version-rules.ts";
 import { limitRefusals } from "./account-limits.ts";
@@ -221,7 +222,7 @@ export const restoreChecks: PlanChecks<RestoreCase> = {
 export function wayBackRefusals(back: RestorePlan, target: RestoreTarget): readonly Refusal[] {
   const { stream, config, format, route } = back;
   // Nobody wants back what a killed restore left.
-  if (restoreLeftover(config) || target.halfMade?.some(({ name }) => name === stream)) return [];
+  if (isUnfilled(holderOf({ config })) || target.halfMade?.some(({ name }) => name === stream)) return [];
   // A server does not compare a v1 archive with what the account stores, so a full account is no obstacle.
   const isV1 = route === "as-v1" || (route === "as-is" && format === "v1");
   const refusals = back.refusals

@@ -8,39 +8,14 @@ import type { Alignment } from "../../source/merge/align.ts";
 import type { MergedConsumer } from "../../source/merge/merge-consumers.ts";
 import type { LeftOut } from "../../source/merge/merge-histories.ts";
 import type { RemovedAgain } from "../../source/merge/within-limits.ts";
-import type { Cut } from "../../source/read-edited.ts";
 import type { Context } from "../../system/context.ts";
+import type { Choices, IfExists } from "./choices.ts";
 import type { KeysPlan } from "./keys-plan.ts";
 
-export type IfExists = "fail" | "skip" | "replace" | "merge" | "side-by-side";
+export type { IfExists };
 
-/** Options of the user. */
-export interface RestoreOptions extends Pick<Context, "clock"> {
-  /** Use this configuration instead of the backup's. */
-  readonly config?: StreamConfig | undefined;
-  readonly replicas?: number | undefined;
-  readonly cluster?: string | undefined;
-  readonly tags?: readonly string[] | undefined;
-  readonly ifExists: IfExists;
-  /**
-   * A merge publishes the lost messages at the end of a live stream, and does not swap it. Default: only where a swap
-   * would renumber a work queue.
-   */
-  readonly append?: boolean | undefined;
-  /** Restore under this name. */
-  readonly as?: string | undefined;
-  readonly storage?: "file" | "memory" | undefined;
-  /** Restore only some of the messages. */
-  readonly cut?: Cut | undefined;
-  /** Set `max_age` to "never" so that an old backup is not emptied at once. */
-  readonly liftMaxAge?: boolean | undefined;
-  /** Remove the `inactive_threshold` of durable consumers, so that the server keeps them while they are idle. */
-  readonly liftInactiveThreshold?: boolean | undefined;
-  /** Nobody has asked for just this stream, so it is created also if all its messages have expired. */
-  readonly isOfMany?: boolean | undefined;
-  /** The caller restores the origins too, and makes sure that their copies continue where they were. */
-  readonly withOrigins?: boolean | undefined;
-}
+/** The choices, with the clock that tells a plan the time. */
+export interface RestoreOptions extends Choices, Pick<Context, "clock"> {}
 
 /** The server and the account before the restore. */
 export interface RestoreTarget {

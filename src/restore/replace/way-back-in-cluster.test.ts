@@ -5,13 +5,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { fillStream } from "../../../test/support/fill.ts";
+import { restoreStreams } from "../../../test/support/flat-restores.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
 import { readBackup } from "../../archive/read-backup.ts";
 import { backupStream } from "../../backup/stream/backup-stream.ts";
 import { LocalCluster } from "../../drill/servers/local-cluster.ts";
 import { directorySources } from "../../source/directory-source.ts";
-import { restoreStreams } from "../restore-streams.ts";
 
 const tool = "relight test";
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
+import { restoreStreams, type StreamRestoreResult } from "../../../test/support/flat-restores.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { type Outgoing, publishAll } from "../../../test/support/publish.ts";
 import { StoryServer } from "../../../test/support/story-server.ts";
@@ -18,7 +19,6 @@ import { unlimitedAccount } from "../plan/account-limits.ts";
 import { observeTarget } from "../plan/observe-target.ts";
 import { planRestore } from "../plan/plan-restore.ts";
 import type { RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
-import { restoreStreams, type StreamRestoreResult } from "../restore-streams.ts";
 
 const tool = "relight test";
 const kib = 1024;

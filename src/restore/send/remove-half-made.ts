@@ -3,7 +3,7 @@ import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { asideStage, creationMark } from "../../jetstream/aside.ts";
+import { holderOf } from "../../jetstream/holder.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { isUnusedName } from "../../jetstream/unused-name.ts";
@@ -83,9 +83,8 @@ function isOurs(
   startedMs: number,
   nowMs: number,
 ): boolean {
-  if (asideStage(plan.config)) {
-    return asideStage(found.config) === "restored" && creationMark(found.config) === creationMark(plan.config);
-  }
+  const [sent, holder] = [holderOf(plan), holderOf(found)];
+  if (sent.stage) return holder.stage === "restored" && holder.mark === sent.mark;
   if (content.basis !== "verified") return false;
   if (Date.parse(found.created) === Date.parse(backup.created ?? "")) return true;
   const skewMs = found.ts ? Date.parse(found.ts) - nowMs : 0;

@@ -6,6 +6,7 @@ import { after, before, describe, it } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { eventually } from "../../../test/support/eventually.ts";
+import { restoreStreams } from "../../../test/support/flat-restores.ts";
 import { openTestSession } from "../../../test/support/open-test-session.ts";
 import { publishAll } from "../../../test/support/publish.ts";
 import { restoreConfiguration } from "../../account/restore-configuration.ts";
@@ -17,7 +18,6 @@ import { LocalServer } from "../../drill/servers/local-server.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { directorySources } from "../../source/directory-source.ts";
-import { restoreStreams } from "../restore-streams.ts";
 
 const stream = (name: string, origin?: string, filter?: string): StreamConfig =>
   ({
@@ -119,7 +119,7 @@ describe("a stream that is restored together with its origins, on nats-server 2.
     const { streams } = await readConfiguration(join(home, "account"));
     for (const { status, error } of await restoreConfiguration(session, {
       streams,
-      ifExists: "fail",
+choices: { ifExists: "fail" },
       tool: "test",
     }))
       assert.equal(status, "restored", error?.message);

@@ -5,6 +5,7 @@ import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { asMadeByTheCli } from "../../../test/support/damaged-copy.ts";
 import { eventually } from "../../../test/support/eventually.ts";
+import { restoreStreams, type StreamRestoreResult } from "../../../test/support/flat-restores.ts";
 import { StoryServer } from "../../../test/support/story-server.ts";
 import { createConsumer } from "../../../test/support/stream-setup.ts";
 import { packS2, unpackS2 } from "../../../test/support/test-archive.ts";
@@ -14,7 +15,6 @@ import { backupStream } from "../../backup/stream/backup-stream.ts";
 import { isRelightError } from "../../errors.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { DirectorySource, directorySources } from "../../source/directory-source.ts";
-import { restoreStreams, type StreamRestoreResult } from "../restore-streams.ts";
 
 const tool = "relight test";
 /** More than two blocks of 8 MiB. A converted archive holds back its last block, and up to 1 MiB of the one before. */

@@ -22,7 +22,7 @@ export async function chooseSite(
   { snapshot, streams, options }: RunRequest,
   given: Times,
 ): Promise<Chosen<SiteFacts>> {
-  const isMerge = options.ifExists === "merge";
+  const isMerge = options.choices.ifExists === "merge";
   const isLatest = snapshot === "latest" && given.at === undefined;
   let times = given;
   if (isLatest && given.latestAt === undefined) {

@@ -3,8 +3,7 @@ import { asRelightError } from "../../errors.ts";
 import { isOlderJwt } from "../../jetstream/accounts/account-jwt.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { asideStage } from "../../jetstream/aside.ts";
-import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
+import { holderOf } from "../../jetstream/holder.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import type { StreamState } from "../../source/choose-state.ts";
@@ -126,14 +125,14 @@ async function differencesOf(
   { stream, isMerged, created }: Compared,
   info: StreamInfo,
 ): Promise<readonly string[]> {
-  if (asideStage(info.config) || restoreLeftover(info.config)) return ["its restore has not ended"];
+  if (holderOf(info).kind !== "open") return ["its restore has not ended"];
   if (isMerged) {
     // A merge has read its stream back. A live bucket gets its values as new revisions, and may stay shorter.
     const lastSequence = bucketKind(info.config) ? 0 : (stream.backup?.lastSequence ?? 0);
     return judgeDeviations(compareStream({ counters: { lastSequence } }, { info })).differences;
   }
   const source = run.sourceOf(stream.states[0] as StreamState);
-  const { plan, facts } = prepareRestore(source, await source.describe(), target, run.optionsFor("skip"));
+  const { plan, facts } = prepareRestore(source, await source.describe(), target, { ...run.choices, ifExists: "skip" });
   const verdict = await run.judge(session, stream, info, created);
   const isShort = verdict === "partial" || verdict === "other";
   const { retention = "limits", max_msgs_per_subject: perSubject = -1, allow_msg_ttl, allow_rollup_hdrs } = info.config;

@@ -9,7 +9,8 @@ import type { SiteStream } from "./site-streams.ts";
  * Relight is connected. This gives each one the cluster that it was in, until {@link unpin}. Throws the store's errors.
  */
 export async function pinToHomeClusters(run: SiteRun, streams: readonly SiteStream[]): Promise<void> {
-  const { repository, cluster, tags, continues } = run.options;
+  const { repository, continues } = run.options;
+  const { cluster, tags } = run.choices;
   if (cluster !== undefined || tags?.length) return;
   await inParallel(streams, 16, async (one) => {
     // Only an interrupted run may have left a placement on a stream that is there.

@@ -12,7 +12,7 @@ import { type Route, refuseAcrossSites } from "../choose/choose-sites.ts";
 import type { RunTarget, Times } from "../journal/run-place.ts";
 import type { RunRecord, RunWords } from "../journal/run-record.ts";
 import type { StreamJournal } from "../journal/stream-journal.ts";
-import type { IfExists } from "../plan/restore-plan.ts";
+import type { Choices } from "../plan/choices.ts";
 import { openRecord, type RecordEvent } from "../restore-sources.ts";
 import type { AwaitEvent } from "./shards/awaited-origins.ts";
 import type { PlannedPart, SizedState } from "./shards/plan-parts.ts";
@@ -29,7 +29,7 @@ export interface RunRequest {
   readonly words: RunWords;
   /** Between sites that are not both named, a run changes no stream that it has not created. */
   readonly route?: Route | undefined;
-  readonly options: { readonly ifExists: IfExists; readonly dryRun?: boolean | undefined };
+  readonly options: { readonly choices: Choices };
   /** Damaged messages are left out. */
   readonly salvage?: boolean | undefined;
   /** Undefined: this process restores all streams. */
@@ -100,7 +100,7 @@ export async function joinRun<Facts extends Timed>(
   kind: RunKind<Facts>,
 ): Promise<JoinedRun<Facts>> {
   const { words, shard } = request;
-  const { ifExists, dryRun } = request.options;
+  const { ifExists, dryRun } = request.options.choices;
   const { session } = kind;
   const choose = async (times: Times, goesOn = false): Promise<Chosen<Facts>> => {
     const chosen = await kind.choose({

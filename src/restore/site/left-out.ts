@@ -32,7 +32,8 @@ const mostNamed = 20;
 
 /** What the old site had, and a plan does not bring back. */
 export function findLeftOut(run: SiteRun, planned: Planned): Finding[] {
-  const { backup, accountMap = [] } = run.options;
+  const { backup } = run.options;
+  const { accountMap = [] } = run.choices;
   const { neverBackedUp = [], gone = [], superseded = [] } = backup;
   const names = new AccountNames(backup.record?.accounts ?? backup.accounts);
   const nameOf = (key: string): string => {
@@ -84,7 +85,8 @@ export function findLeftOut(run: SiteRun, planned: Planned): Finding[] {
 
 /** The losses that `latest` leaves as they are, if they came with the loss of the site, or on the servers that run now. */
 function lostKeys(run: SiteRun, { plan, streams }: Planned): string[] {
-  const { backup, ifExists, continues } = run.options;
+  const { backup, continues } = run.options;
+  const { ifExists } = run.choices;
   const withSite = new Set(backup.lost);
   const domainOf = (key: string): string | null => splitIdentity(key.slice(0, key.lastIndexOf("/"))).domain;
   const lostDomains = new Set([...withSite].map(domainOf));

@@ -3,6 +3,7 @@ import type { StreamSource } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
 import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
 import type { Session } from "../../jetstream/session.ts";
+import { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
 import { placeFields } from "../journal/safety/saved-stream.ts";
 import type { Elsewhere } from "../plan/elsewhere.ts";
@@ -67,7 +68,7 @@ export class OtherAccounts implements Elsewhere, AsyncDisposable {
   /** A copy that was created again would copy the restored messages behind its newer ones. Its own copies go first. */
   async #takeAway(copy: SiteStream, isRenumbered: boolean, path: ReadonlySet<SiteStream>): Promise<void> {
     const run = this.#run;
-    if (path.has(copy) || !copy.isMeant || this.#isDone(copy) || run.options.ifExists !== "merge") return;
+    if (path.has(copy) || !copy.isMeant || this.#isDone(copy) || run.choices.ifExists !== "merge") return;
     const take = async (): Promise<void> => {
       const session = await this.#open(copy).catch(unlessCancelled);
       const info = await session?.api.findStream(copy.stream).catch(unlessCancelled);
@@ -76,7 +77,9 @@ export class OtherAccounts implements Elsewhere, AsyncDisposable {
       if (!follows && (await run.judge(session, copy, info)) === "back") return;
       for (const next of copy.copies) await this.#takeAway(next.copy, follows, new Set([...path, copy]));
       const { repository, tool, signal } = run.options;
-      const job = { ...(await safetyInRepository(session, repository.target, tool)), session };
+      using lock = new StreamLock(run.options, session.api);
+      await lock.take([copy.stream]);
+      const job = { ...(await safetyInRepository(session, repository.target, tool)), session, lock };
       const isContinued = (await job.journal.unfinished(copy.stream)) !== undefined;
       const entry = { config: withoutAside(info.config), backups: copy.states.map((state) => run.sourceOf(state)) };
       const { deleted } = await takeCopyAway({ signal }, job, { entry, live: info, isContinued });

@@ -33,7 +33,8 @@ export interface PlannedSite {
 
 /** Looks at the servers and the backups, and changes nothing. Throws USAGE, and the errors of the system account. */
 export async function planSite(run: SiteRun): Promise<PlannedSite> {
-  const { backup, accountMap = [], signal, ifExists } = run.options;
+  const { backup, signal } = run.options;
+  const { accountMap = [], ifExists } = run.choices;
   const [survey] = await Promise.all([run.access.survey(signal), run.readRecords()]);
   const map = new AccountMap(accountMap, backup.accounts, survey);
   run.servers = survey.servers.length;
@@ -140,7 +141,7 @@ async function accountsOf(
 function forgetsPositions(run: SiteRun, { backup, account }: SiteStream): boolean {
   const versions = run.hostsOf(account).flatMap(({ version }) => parseServerVersion(version) ?? []);
   return (
-    (run.options.storage ?? backup?.config.storage) === "memory" &&
+    (run.choices.storage ?? backup?.config.storage) === "memory" &&
     versions.some((one) => versionRules(one).remembersOrigins)
   );
 }

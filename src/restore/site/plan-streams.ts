@@ -5,6 +5,7 @@ import type { Session } from "../../jetstream/session.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { clockOf } from "../../system/context.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
+import { type Decision, decideStream } from "../create/decide-stream.ts";
 import { unlimitedAccount, withStream } from "../plan/account-limits.ts";
 import { unlessCancelled } from "../plan/live-copies.ts";
 import { serverOf } from "../plan/observe-target.ts";
@@ -14,10 +15,10 @@ import type { Refusal, RestorePlan, RestoreTarget } from "../plan/restore-plan.t
 import { claimOf, shareQuota } from "../plan/share-quota.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import { accountWith, whyClosed, withHosts } from "./account-target.ts";
-import { type Decision, decideStream, mayPass } from "./decide-stream.ts";
 import type { Demand } from "./plan-room.ts";
 import type { PlannedAccount, PlannedStream } from "./site-plan.ts";
 import type { SiteRun } from "./site-run.ts";
+import { mayPass } from "./site-run.ts";
 import type { SiteStream } from "./site-streams.ts";
 
 export interface PlannedWithDemand {
@@ -77,25 +78,22 @@ export async function planStreams(
     coming: new Map(coming),
     account: (jwt && accountWith(jwt, seen.account)) || seen.account,
   };
-  const shared = shareQuota<SiteStream>(
-    limited,
-    streams,
-    ({ backup }) => backup && claimOf(backup, run.optionsFor("fail")),
-  );
+  const shared = shareQuota<SiteStream>(limited, streams, ({ backup }) => backup && claimOf(backup, run.choices));
   let { target } = shared;
   // A cluster may take long over what a killed run has left. The stream's step decides again.
   const unlessUnsettled = (error: unknown): Decision => {
     if (run.options.continues === undefined || !mayPass(error)) throw error;
     return { action: "merge" };
   };
+  const state = { ifExists: run.choices.ifExists, isContinued: run.options.continues !== undefined };
   const all = new Map<SiteStream, PlannedWithDemand>();
   for (const one of shared.ordered.toSorted((a, b) => Number(run.isDeleted(a)) - Number(run.isDeleted(b)))) {
     try {
       if (one.unreadable) throw one.unreadable;
       const isThere = run.live.get(identity)?.includes(one.stream);
-      const anew = run.options.ifExists === "merge" || run.isMerging(one) ? "merge" : isThere ? "back" : "create";
+      const anew = run.choices.ifExists === "merge" || run.isMerging(one) ? "merge" : isThere ? "back" : "create";
       const decision: Decision = session
-        ? await decideStream(run, session, seen, one).catch(unlessUnsettled)
+        ? await decideStream(session, seen, run.backedUp(session, one), state).catch(unlessUnsettled)
         : { action: anew };
       const { planned, demand } = await planStream(run, one, decision, target);
       all.set(one, { planned, demand });
@@ -135,7 +133,7 @@ async function planStream(
   const existing = leftovers.includes(one.stream) ? undefined : targetStreams(target).byName.get(one.stream);
   const ifExists =
     targetStreams(target).byName.has(one.stream) || target.missing.includes(one.stream) ? "merge" : "fail";
-  const { plan } = prepareRestore(source, backup, target, run.optionsFor(ifExists));
+  const { plan } = prepareRestore(source, backup, target, { ...run.choices, ifExists });
   // The plan of the room knows more about replicas. A live stream that lacks nothing needs no room for an archive.
   const refusals = plan.refusals.filter(
     ({ code }) => code !== "replicas" && !(existing && code === "account-reservation"),

@@ -13,7 +13,7 @@ import { type BackupRequest, chooseBackups, optionsToRestore, selectBackups } fr
 import { runTasks } from "../job/schedule.ts";
 import type { Times } from "../journal/run-place.ts";
 import { accountTarget } from "../journal/run-record.ts";
-import { cutAt, errorsOf, type RestoreEvent, restoreSources, type SourcesRequest } from "../restore-sources.ts";
+import { errorsOf, type RestoreEvent, restoreSources, type SourcesRequest, withTimes } from "../restore-sources.ts";
 import type { StreamRestoreResult } from "../restore-streams.ts";
 import { type Chosen, dateOf, joinRun, lateAt, mayLackStreams, type RunEvent, type RunRequest } from "./join-run.ts";
 import { planSteps } from "./plan-steps.ts";
@@ -69,7 +69,7 @@ export async function restoreAccount(
     existing: async (states) => {
       const { streams, missing } = await api.streams();
       const live = new Set([...streams.map(({ config }) => config.name), ...missing]);
-      const { as, config } = request.options;
+      const { as, config } = request.options.choices;
       return states.map(({ entry }) => as ?? config?.name ?? entry.stream).filter((name) => live.has(name));
     },
     choose: (times) => choose(repository, request, times),
@@ -94,18 +94,17 @@ export async function restoreAccount(
     const own = await restoreSources({ ...context, onEvent }, session, {
       ...request.options,
       ...(await optionsToRestore(repository, chosen, request.salvage ? (one) => lost.push(one) : undefined)),
-      cut: cutAt(request.options, facts.times),
+      choices: withTimes({ ...request.options.choices, ...chosen.choices }, facts.times),
+      shared: { ...request.options.shared, journal, restored },
       account,
-      journal,
-      restored,
       total: shard?.plan.streams,
     });
     for (const result of own) results.push(result);
   };
-  await runTasks(stepsOf(run.part, request.options.dryRun), {
+  await runTasks(stepsOf(run.part, request.options.choices.dryRun), {
     capacity: 1,
     waitFor: ({ streams }) =>
-      shard && !request.options.dryRun ? awaitOrigins({ onEvent }, shard, streams, restored) : undefined,
+      shard && !request.options.choices.dryRun ? awaitOrigins({ onEvent }, shard, streams, restored) : undefined,
     work: async ({ streams }) => (streams.size > 0 ? await restore(streams) : undefined),
   });
   const isPartial = lost.length > 0 || mayLackStreams(request, late);
@@ -114,7 +113,7 @@ export async function restoreAccount(
 
 function backupRequest(request: AccountRequest, { at, latestAt }: Times): BackupRequest {
   const { snapshot, streams, options, connected } = request;
-  const purpose = options.ifExists === "merge" ? "merge" : "restore";
+  const purpose = options.choices.ifExists === "merge" ? "merge" : "restore";
   return { purpose, snapshot, streams, at: dateOf(at), latestAt: dateOf(latestAt), account: accountNameOf(connected) };
 }
 

@@ -27,8 +27,6 @@ export interface AllAccountsRequest extends RunRequest {
     RestoreSiteOptions,
     "repository" | "backup" | "continues" | "part" | keyof Context | `on${string}`
   >;
-  /** Patterns of the streams that come back before the others, the most important first. */
-  readonly first?: readonly string[] | undefined;
 }
 
 export type SiteEvent =
@@ -84,7 +82,9 @@ export async function restoreAllAccounts(
   onEvent({ kind: "chosen", lostAt: run.facts.times.lostAt, lost: backup.lost ?? [] });
   const entries = backup.states.map(({ entry }) => entry);
   const names = (await readAccountNames(repository)).among(entries);
-  const placeOf = withFirst(request.first ?? [], run.shard ? undefined : entries, (one) => names.streamsOf([one]));
+  const placeOf = withFirst(request.options.choices.first ?? [], run.shard ? undefined : entries, (one) =>
+    names.streamsOf([one]),
+  );
   const priorityOf = await readPriorities(repository);
   const part = run.shard && new SiteShard(run.shard);
   const lost: LostMessages[] = [];
@@ -139,11 +139,12 @@ async function backupOf(
   access: SiteAccess,
   repository: Repository,
   { facts, part, shard }: JoinedRun<SiteFacts>,
-  { options: { ifExists } }: AllAccountsRequest,
+  { options }: AllAccountsRequest,
 ): Promise<SiteBackup> {
   const own = part.map(({ state }) => state);
   const api = new JetStreamApi(access.system);
-  const states = ifExists === "merge" ? await statesToMerge(repository, { api }, own, facts.isLatest) : own;
+  const states =
+    options.choices.ifExists === "merge" ? await statesToMerge(repository, { api }, own, facts.isLatest) : own;
   // An origin continues after what the backups of its copies have seen, so it needs those of other shards too.
   const related = (await shard?.related()) ?? [];
   return {
@@ -154,11 +155,8 @@ async function backupOf(
 }
 
 /** A cancellation, a lack of room, or a difference in the comparison is the error of no stream. */
-function errorsAtEnd(
-  restored: RestoredSite,
-  { options: { whatFits = false } }: AllAccountsRequest,
-): readonly RelightError[] {
-  if (isComplete(restored, whatFits)) return [];
+function errorsAtEnd(restored: RestoredSite, { options }: AllAccountsRequest): readonly RelightError[] {
+  if (isComplete(restored, options.choices.whatFits ?? false)) return [];
   const code = restored.isCarriedOut && !restored.comparison ? "CANCELLED" : "RESTORE_REFUSED";
   return [...siteErrors(restored), new RelightError(code, "the site is not complete")];
 }

@@ -38,7 +38,7 @@ export async function restoreSite(access: SiteAccess, options: RestoreSiteOption
   const { plan } = planned;
   const leftOut = listLeftOut(planned);
   options.onPlan?.(plan, leftOut);
-  if (options.dryRun || (!plan.fits && !options.whatFits)) {
+  if (run.choices.dryRun || (!plan.fits && !run.choices.whatFits)) {
     return {
       plan,
       isCarriedOut: false,
@@ -109,7 +109,8 @@ async function pushAccounts(
 
 /** Restores the streams that have no result yet, step by step. */
 async function restoreSteps(run: SiteRun, { plan, streams }: PlannedSite, tally: Tally): Promise<void> {
-  const { signal, part, parallel } = run.options;
+  const { signal, part } = run.options;
+  const { parallel } = run.choices;
   const sizes = new Map(plan.streams.map((one) => [one.key, isSent(one) ? one.bytes : 0]));
   const garbage = new GarbageNudge({ everyBytes: 10 });
   const tasks = plan.steps.map((step, index) => {

@@ -1,32 +1,28 @@
 import { RelightError } from "../../errors.ts";
-import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
-import type { StreamState } from "../../source/choose-state.ts";
+import { ResourceStack } from "../../system/resource-stack.ts";
 import { pause } from "../../system/until.ts";
-import { withLeftovers } from "../create/find-leftovers.ts";
 import { known } from "../job/restore-result.ts";
 import { notesWithFaults } from "../plan/fault.ts";
-import { setInterestRetention } from "../plan/interest-last.ts";
-import { prepareRestore } from "../plan/prepare-restore.ts";
 import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
-import { restoreStreams, type StreamRestoreResult } from "../restore-streams.ts";
-import { settleConfig } from "../send/read-back.ts";
-import { type Decision, decideStream, mayPass } from "./decide-stream.ts";
+import type { StreamRestoreResult } from "../restore-streams.ts";
+import { restoreUnlessBack, type WantedStream } from "../restore-unless-back.ts";
 import { unpin } from "./home-clusters.ts";
 import { OtherAccounts } from "./other-accounts.ts";
 import { afterOrigin } from "./other-origins.ts";
 import { warningsOf } from "./plan-streams.ts";
 import type { SiteRun, SiteStreamResult } from "./site-run.ts";
+import { mayPass } from "./site-run.ts";
 import type { SiteStream } from "./site-streams.ts";
 
 export type StreamOutcome = Omit<SiteStreamResult, "key" | "account" | "stream" | "name">;
 
 interface StepWork {
   readonly streams: readonly SiteStream[];
-  /** See `RunOptions.parallel`. */
+  /** See `Choices.parallel`. */
   readonly parallel: number | undefined;
 }
 
@@ -73,68 +69,57 @@ export async function runStep(run: SiteRun, { streams, parallel }: StepWork, con
   }
 }
 
-async function restoreOnce(
+function restoreOnce(
   run: SiteRun,
   session: Session,
   { streams, parallel }: StepWork,
   context: StepContext,
 ): Promise<void> {
-  const { signal, clock, repository, isRecorded = true, tool, onUnrecorded } = run.options;
+  const { signal, clock, repository, isRecorded = true, tool, onUnrecorded, continues } = run.options;
   const account = streams[0]?.account ?? "";
-  const target = await run.observeSettled(session, account, streams);
-  const work = { create: [] as SiteStream[], merge: [] as SiteStream[] };
-  const left = new Map<string, StreamInfo | undefined>();
-  let isChanged = false;
-  for (const one of streams) {
-    try {
-      const decision = await decideStream(run, session, target, one);
-      const { action, leftovers = [] } = decision;
-      if (action === "merge") requireOrigins(run, one, target, context);
-      if (action === "create") requireSameOrigins(one, context);
-      for (const name of leftovers) {
-        // A creation deletes its leftover at the last moment, unless it can complete that.
-        if (action === "create" && name === one.stream) left.set(name, targetStreams(target).byName.get(name));
-        else {
-          await session.api.deleteStream(name);
-          isChanged = true;
-        }
-      }
-      if (action === "create" || action === "merge") work[action].push(one);
-      else context.settle(one, await withoutSending(run, session, target, one, decision));
-    } catch (error) {
-      context.settle(one, failed(known(error, signal)));
-    }
-  }
-  for (const [action, own] of Object.entries(work).filter(([, { length }]) => length > 0)) {
-    const isMerge = action === "merge";
-    const byName = new Map(own.map((one) => [one.stream, one]));
-    await using elsewhere = new OtherAccounts(run, own, (one) => context.outcomeOf(one) !== undefined);
-    await elsewhere.look(isMerge);
-    await restoreStreams(session, {
-      ...run.optionsFor(isMerge ? "merge" : "fail"),
-      parallel,
-      tool,
-      onUnrecorded,
-      signal,
-      clock,
-      elsewhere,
-
-      repository: isMerge || isRecorded ? repository : undefined,
-      sources: own.flatMap(({ states }) => states.map((state) => run.sourceOf(state))),
-      target: withLeftovers(isChanged ? await run.observe(session, account) : target, isMerge ? new Map() : left),
-      restored: restoredOrigins(own, context),
-      onEvent: (event) => {
-        const one = byName.get(event.kind === "planned" ? event.plan.stream : event.stream);
-        if (one) context.onEvent(one, event);
-      },
-      onResult: (result) => {
-        const one = byName.get(result.stream);
-        if (one) context.settle(one, outcomeOf(result, run.takenAway.get(one)));
-      },
-    });
-    signal?.throwIfAborted();
-    isChanged = true;
-  }
+  const wanted = streams.map((one): WantedStream & { readonly one: SiteStream } => ({
+    ...run.backedUp(session, one),
+    one,
+    sources: () => one.states.map((state) => run.sourceOf(state)),
+    isRecorded: ({ created }) =>
+      run.restoresOf(one).some(({ after }) => Date.parse(after.created) === Date.parse(created)),
+    admit: (action, target) =>
+      action === "merge" ? requireOrigins(run, one, target, context) : requireSameOrigins(one, context),
+    settle: (result) => context.settle(one, result.status === "failed" ? failed(result.error) : result),
+  }));
+  return restoreUnlessBack(session, {
+    signal,
+    clock,
+    streams: wanted,
+    choices: { ...run.choices, parallel },
+    isContinued: continues !== undefined,
+    observe: (isFirst) => (isFirst ? run.observeSettled(session, account, streams) : run.observe(session, account)),
+    optionsOf: async (some, action) => {
+      const byName = new Map(some.map(({ one }) => [one.stream, one]));
+      const own = [...byName.values()];
+      await using opening = new ResourceStack();
+      const elsewhere = opening.use(new OtherAccounts(run, own, (one) => context.outcomeOf(one) !== undefined));
+      await elsewhere.look(action === "merge");
+      opening.move();
+      return {
+        tool,
+        signal,
+        clock,
+        onUnrecorded,
+        repository: action === "merge" || isRecorded ? repository : undefined,
+        shared: { elsewhere, restored: restoredOrigins(own, context) },
+        onEvent: (event) => {
+          const one = byName.get(event.kind === "planned" ? event.plan.stream : event.stream);
+          if (one) context.onEvent(one, event);
+        },
+        onResult: (result) => {
+          const one = byName.get(result.stream);
+          if (one) context.settle(one, outcomeOf(result, run.takenAway.get(one)));
+        },
+        [Symbol.asyncDispose]: () => elsewhere[Symbol.asyncDispose](),
+      };
+    },
+  });
 }
 
 /**
@@ -166,32 +151,6 @@ function requireOrigins(run: SiteRun, one: SiteStream, target: RestoreTarget, { 
   throw new RelightError("RESTORE_REFUSED", `it can be merged only after its origin ${origin.name}`, {
     hint: "Mend what stops the origin, and run this command again. No message is lost.",
   });
-}
-
-/** Also does what an interrupted run owes a stream that has all its messages. */
-async function withoutSending(
-  run: SiteRun,
-  session: Session,
-  target: RestoreTarget,
-  one: SiteStream,
-  { action, refusal, warning }: Decision,
-): Promise<StreamOutcome> {
-  if (refusal) {
-    throw new RelightError(refusal.code === "exists" ? "STREAM_EXISTS" : "RESTORE_REFUSED", refusal.text, {
-      hint: refusal.hint,
-    });
-  }
-  const info = targetStreams(target).byName.get(one.stream);
-  const outcome = { messages: info?.state.messages ?? 0, notes: warning ? [warning] : [] };
-  if (action === "skip" || !info) return { ...outcome, status: "skipped" };
-  const isRecorded = run.restoresOf(one).some(({ after }) => Date.parse(after.created) === Date.parse(info.created));
-  if (action === "finish" || (run.options.continues !== undefined && !isRecorded && target.clustered)) {
-    const source = run.sourceOf(one.states[0] as StreamState);
-    const prepared = prepareRestore(source, await source.describe(), target, run.optionsFor("skip"));
-    if (prepared.plan.settleConfig && !info.config.sealed) await settleConfig(session, info.config);
-    if (action === "finish") await setInterestRetention(session, prepared, { signal: run.options.signal });
-  }
-  return { ...outcome, status: action === "finish" ? "restored" : "back" };
 }
 
 /** `savedIn`: the snapshot that has the stream, if it was taken away earlier. */

@@ -19,10 +19,12 @@ import type { LostMessages } from "../../source/stream-reader.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
 import { type Patience, retry, until } from "../../system/until.ts";
+import type { BackedUpStream } from "../create/decide-stream.ts";
 import type { JobProgress } from "../job/job-meter.ts";
 import type { StreamRestoreResult } from "../job/restore-result.ts";
+import type { Choices } from "../plan/choices.ts";
 import { observeTarget } from "../plan/observe-target.ts";
-import type { IfExists, RestoreOptions, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
+import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { isStub } from "../send/remove-half-made.ts";
 import { withHosts } from "./account-target.ts";
 import type { Host } from "./plan-room.ts";
@@ -30,19 +32,21 @@ import type { SiteBackup } from "./select-site.ts";
 import type { PlannedStream, Remainder, SitePlan } from "./site-plan.ts";
 import type { SiteStream } from "./site-streams.ts";
 
-export interface RestoreSiteOptions
-  extends Context,
-    Omit<RestoreOptions, "ifExists" | "as" | "config" | "cut" | "withOrigins"> {
-  readonly repository: Repository;
-  /** See `selectSite`. */
-  readonly backup: SiteBackup;
+export interface SiteChoices extends Omit<Choices, "as" | "config" | "cut"> {
   /** For a stream that exists, and is not the restored backup. */
   readonly ifExists: "fail" | "skip" | "merge";
   /** Old and new accounts: see `AccountMap`. */
   readonly accountMap?: readonly (readonly [string, string])[] | undefined;
   /** Restore the streams that the site can hold, also if it cannot hold all. */
   readonly whatFits?: boolean | undefined;
-  readonly dryRun?: boolean | undefined;
+}
+
+export interface RestoreSiteOptions extends Context {
+  /** With `parallel`, accounts take turns. */
+  readonly choices: SiteChoices;
+  readonly repository: Repository;
+  /** See `selectSite`. */
+  readonly backup: SiteBackup;
   /** When the interrupted run began that this one continues; RFC 3339. Then it clears up what that has left. */
   readonly continues?: string | undefined;
   /** This process restores only some of the streams. It pushes all JWTs. */
@@ -55,8 +59,6 @@ export interface RestoreSiteOptions
   readonly onLost?: ((lost: LostMessages) => void) | undefined;
   /** Streams with a higher priority are back before the others begin. An origin has at least that of its copies. */
   readonly priority?: ((stream: StreamState["entry"]) => number) | undefined;
-  /** How many streams of one account are restored at once. Then accounts take turns. */
-  readonly parallel?: number | undefined;
   readonly tool: string;
   /** `leftOut`: the streams of the old site that are not in the plan. */
   readonly onPlan?: ((plan: SitePlan, leftOut: readonly Remainder[]) => void) | undefined;
@@ -90,6 +92,11 @@ export interface SiteStreamResult extends Pick<PlannedStream, "key" | "account" 
   readonly detail?: StreamRestoreResult | undefined;
 }
 
+/** After these errors the stream may be there, or a later try may work. */
+export const mayPass = (error: unknown): boolean =>
+  isRelightError(error, "STREAM_EXISTS", "STREAM_OFFLINE", "STREAM_NOT_FOUND", "RESTORE_FAILED") ||
+  isRelightError(error, "TIMEOUT", "CONNECTION_LOST", "JETSTREAM_UNAVAILABLE");
+
 /** A server has a pushed JWT within moments, so a refused user is tried only this often. */
 const refusedTries = 6;
 /** The clocks of a server and of this host may differ by so much. */
@@ -99,6 +106,8 @@ const skewMs = 2_000;
 export class SiteRun {
   readonly access: SiteAccess;
   readonly options: RestoreSiteOptions;
+  /** Those of `options`, as the engine gets them. */
+  readonly choices: SiteChoices;
   readonly link: SystemLink;
   /** The JWT that each account of the site will have. */
   readonly jwts = new Map<string, string>();
@@ -127,6 +136,7 @@ export class SiteRun {
   constructor(access: SiteAccess, options: RestoreSiteOptions) {
     this.access = access;
     this.options = options;
+    this.choices = { ...options.choices, withOrigins: true };
     this.#began = clockOf(options).monotonic();
     this.#deleted = new Set(options.backup.deleted);
     this.link = access.link(options.signal);
@@ -169,10 +179,10 @@ export class SiteRun {
     return wrap ? wrap(source, state) : source;
   }
 
-  /** The options of the engine for one stream. */
-  optionsFor(ifExists: IfExists): RestoreOptions {
-    const { replicas, cluster, tags, storage, liftMaxAge, liftInactiveThreshold, append } = this.options;
-    return { replicas, cluster, tags, storage, liftMaxAge, liftInactiveThreshold, append, ifExists, withOrigins: true };
+  /** A stream as the engine needs it to tell whether it is back. */
+  backedUp(session: Session, one: SiteStream): BackedUpStream {
+    const { stream, backup } = one;
+    return { stream, backup, isMerging: this.isMerging(one), judge: (info) => this.judge(session, one, info) };
   }
 
   hostsOf(account: string): readonly Host[] {
@@ -181,7 +191,8 @@ export class SiteRun {
 
   /** `streams`: those that the session may restore. The caller closes it. Throws what `SiteAccess.open` throws. */
   open(account: string, streams: readonly SiteStream[] = []): Promise<Session> {
-    const { signal, storage, ifExists, continues } = this.options;
+    const { signal, continues } = this.options;
+    const { storage, ifExists } = this.choices;
     // A merge asks a stream at its own subjects whether it is blocked.
     const mayMerge = ifExists === "merge" || continues !== undefined || streams.some((one) => this.isMerging(one));
     const publishes = mayMerge || streams.some(({ backup }) => (storage ?? backup?.config.storage) === "memory");

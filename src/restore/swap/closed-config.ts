@@ -1,6 +1,5 @@
 import type { AccountInfo, StreamConfig } from "../../jetstream/api-types.ts";
-import { asideStage, setAside } from "../../jetstream/aside.ts";
-import { restoreLeftover } from "../../jetstream/restore-leftovers.ts";
+import { setAside } from "../../jetstream/aside.ts";
 import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { limitsFor } from "../plan/account-limits.ts";
@@ -20,10 +19,6 @@ export function closedConfig(config: StreamConfig, version: ServerVersion, accou
   };
 }
 
-/** Whether a restore has made the stream, and no publisher has reached it. Pure. */
-export const isUnopened = (config: StreamConfig): boolean =>
-  asideStage(config) === "restored" || restoreLeftover(config) !== undefined;
-
 /** Whether a stream gains anything by being restored closed, and the server allows it. Pure. */
 export function mayBeClosed(config: StreamConfig, version: ServerVersion): boolean {
   const { restoresClosed, checksRepublishSource } = versionRules(version);
@@ -32,7 +27,3 @@ export function mayBeClosed(config: StreamConfig, version: ServerVersion): boole
 }
 
 export const isBlockable = ({ mirror, sealed }: StreamConfig): boolean => !mirror && sealed !== true;
-
-/** Whether a swap has restored the stream and not opened it, so that it has nothing but what backups have. Pure. */
-export const isClosedLeftover = (config: StreamConfig): boolean =>
-  asideStage(config) === "restored" && !config.sources?.length;

@@ -1,3 +1,4 @@
+import { holderOf, isUnopened } from "../../jetstream/holder.ts";
 import { ignoring, isRelightError } from "../../errors.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
@@ -8,7 +9,6 @@ import { type Answer, askReplicas, isMissing } from "../../jetstream/unused-name
 import { type Context, clockOf } from "../../system/context.ts";
 import { until } from "../../system/until.ts";
 import { awaitLeaders } from "../send/read-back.ts";
-import { isUnopened } from "./closed-config.ts";
 
 /**
  * A new stream gets its first leader in this time. With `askReplicas` it also outlasts the 5 s after which a cluster
@@ -61,7 +61,7 @@ export function holdsNothing(answers: readonly Answer[]): boolean {
   const isUntouched = (one: Answer): boolean => {
     if (isRelightError(one)) return isMissing(one);
     // All replicas have one configuration. If one is still closed, the silent ones took no messages either.
-    return isUnopened(one.config) || ((one.config.num_replicas ?? 1) === 1 && one.state.last_seq === 0);
+    return isUnopened(holderOf(one)) || ((one.config.num_replicas ?? 1) === 1 && one.state.last_seq === 0);
   };
   return answers.length > 0 && answers.every(isUntouched);
 }

@@ -1,15 +1,15 @@
 import { ignoring } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { asideStage, withoutAside } from "../../jetstream/aside.ts";
+import { withoutAside } from "../../jetstream/aside.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { comparedStream, differingFields } from "../../jetstream/compared-config.ts";
+import { holderOf, isUnopened } from "../../jetstream/holder.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { mayGetMessages } from "../../jetstream/link-limit.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { until } from "../../system/until.ts";
-import { isUnopened } from "./closed-config.ts";
 import { findOrFree } from "./contested-name.ts";
 import { findLed } from "./find-led.ts";
 import type { LiveStream } from "./next-step.ts";
@@ -62,7 +62,7 @@ export function knownWithoutLook(facts: readonly ServerFact[]): { readonly info:
   const last = facts.at(-1);
   if (work !== "create") return undefined;
   if (last?.kind === "planned" && !isContinued) return { info: undefined };
-  return last?.kind === "restored" && !asideStage(last.done.info.config) ? last.done : undefined;
+  return last?.kind === "restored" && !holderOf(last.done.info).stage ? last.done : undefined;
 }
 
 /** Says what the swap needs to know of a stream. */
@@ -72,7 +72,8 @@ export async function liveStream(
   info: StreamInfo,
 ): Promise<LiveStream> {
   const { order } = planOf(facts);
-  const shown = asideStage(info.config) === "blocked" ? "blocked" : isUnopened(info.config) ? "closed" : "open";
+  const holder = holderOf(info);
+  const shown = holder.stage === "blocked" ? "blocked" : isUnopened(holder) ? "closed" : "open";
   const stage = (await order.content?.stageOf?.(info)) ?? shown;
   const planned = order.keeps && savedStreams(facts).length === 0 ? order.live : undefined;
   return { ...markOf(info), stage, differsFromPlan: planned !== undefined && (await differs(api, planned, info)) };

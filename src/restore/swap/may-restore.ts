@@ -4,7 +4,8 @@ import { Flag } from "../../hints/flag.ts";
 import { requestError } from "../../jetstream/api-error.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { interimNames, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
+import { holderOf, isUnfilled } from "../../jetstream/holder.ts";
+import { interimNames } from "../../jetstream/restore-leftovers.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { formatBytes } from "../../text/text.ts";
@@ -39,7 +40,7 @@ export async function requireWayBack(session: Session, source: BackupSource): Pr
   const { api } = session;
   const backup = await source.describe();
   const { config, facts: content } = backup;
-  if (restoreLeftover(config)) return;
+  if (isUnfilled(holderOf({ config }))) return;
   const [account, existing] = await Promise.all([api.accountInfo(), api.streamInfo(config.name)]);
   const target = { ...serverOf(api), account, streams: [existing], missing: [] };
   const facts = content.format === "v1" ? content : { ...content, decodedBytes: existing.state.bytes };

@@ -1,7 +1,8 @@
 import { isRelightError, RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { asideStage, withoutAside } from "../../jetstream/aside.ts";
+import { withoutAside } from "../../jetstream/aside.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
+import { holderOf, isUnopened } from "../../jetstream/holder.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import { timings } from "../../jetstream/timings.ts";
 import { clockOf, type EventContext, throwIfCancelled, uncancelled } from "../../system/context.ts";
@@ -14,7 +15,7 @@ import { executeRestore } from "../send/execute-restore.ts";
 import { addReplicas } from "../send/scale-up.ts";
 import { verifiesWhileSending } from "../send/send-backup.ts";
 import { blockPublishers, openStream } from "./block-publishers.ts";
-import { isUnopened, mayBeClosed } from "./closed-config.ts";
+import { mayBeClosed } from "./closed-config.ts";
 import { freeIfSilent } from "./contested-name.ts";
 import { reportedConsumers } from "./find-led.ts";
 import { keepAtOrigins, keepForCopies, releaseOrigins } from "./keep-at-origins.ts";
@@ -101,7 +102,7 @@ export class ServerSteps implements SwapSteps {
     const info = await blockPublishers(uncancelled(context), session, this.info ?? found).catch((error: unknown) => {
       if (!this.order.mayGoUnblocked || !isRelightError(error, "API_ERROR", "PERMISSION_DENIED")) throw error;
     });
-    const isTight = info !== undefined && asideStage(info.config) === "blocked";
+    const isTight = info !== undefined && holderOf(info).stage === "blocked";
     this.facts.push({ kind: "blocked", stream: markOf(info ?? found), isTight, info: info ?? found, at });
   }
 
@@ -162,7 +163,7 @@ export class ServerSteps implements SwapSteps {
     });
     const { overtaken } = done.outcome;
     // A consumer that a controller created first would repeat or skip messages.
-    if (overtaken && isUnopened(done.info.config) && mayRestoreAgain(this.facts)) {
+    if (overtaken && isUnopened(holderOf(done.info)) && mayRestoreAgain(this.facts)) {
       const message = `somebody else created consumers of "${this.#stream}" during its restore`;
       throw new RelightError("RESTORE_MISMATCH", message, { context: { overtaken } });
     }
@@ -192,7 +193,7 @@ export class ServerSteps implements SwapSteps {
     const [first] = hasGivenUp(this.facts) ? takenStreams(this.facts) : [];
     const config = first ? withoutAside(first.info.config) : (this.order.content as SwapContent).openConfig(restored);
     const { num_replicas = 1, retention = "limits" } = config;
-    const hasToOpen = keeps || (first ? this.#isTight : asideStage(restored.config) !== undefined);
+    const hasToOpen = keeps || (first ? this.#isTight : holderOf(restored).stage !== undefined);
     // A killed run may have restored it on one server.
     if (work === "open" && (restored.config.num_replicas ?? 1) < num_replicas) {
       await addReplicas(
@@ -225,9 +226,8 @@ export class ServerSteps implements SwapSteps {
     await this.#keeper.release();
     // What a killed restore has left may lack messages or consumers, so it stays closed.
     const closed = planOf(this.facts).wasClosed ? this.order.live?.config : undefined;
-    if (found && asideStage(found.config) === "blocked")
-      await openStream(session, closed ?? withoutAside(found.config));
-    else if (found && !this.order.live && isUnopened(found.config)) await session.api.deleteStream(this.#stream);
+    if (found && holderOf(found).stage === "blocked") await openStream(session, closed ?? withoutAside(found.config));
+    else if (found && !this.order.live && isUnopened(holderOf(found))) await session.api.deleteStream(this.#stream);
   }
 
   async setback(thrown: unknown): Promise<void> {

@@ -1,5 +1,5 @@
 import type { ConsumerInfo, StreamInfo } from "../../jetstream/api-types.ts";
-import { asideStage } from "../../jetstream/aside.ts";
+import { holderOf } from "../../jetstream/holder.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { ExecutedRestore } from "../send/execute-restore.ts";
@@ -36,9 +36,7 @@ export type ServerFact =
 export function plannedFact(order: SwapOrder): ServerFact {
   const { work, keeps, isContinued, holdsUpTo, live, content } = order;
   const newestMs = Date.parse(content?.lastTime ?? "") || 0;
-  // A closed stream goes on copying from its sources.
-  const wasClosed =
-    keeps && live !== undefined && asideStage(live.config) === "restored" && !live.config.sources?.length;
+  const wasClosed = keeps && holderOf(live).hasOnlyBackup;
   return {
     kind: "planned",
     order,

@@ -11,10 +11,10 @@ import { DiskStore } from "../../../src/repository/store/disk/disk-store.ts";
 import type { Store } from "../../../src/repository/store/store.ts";
 import { verifyAndReport } from "../../../src/repository/verify/verify-repository.ts";
 import type { RestoreOptions } from "../../../src/restore/plan/restore-plan.ts";
-import { restoreStreams } from "../../../src/restore/restore-streams.ts";
 import { exitCodeOfRun } from "../../../src/results/exit-code-of.ts";
 import { repositorySources } from "../../../src/source/repository-source.ts";
 import { selectStreams } from "../../../src/source/select-streams.ts";
+import { restoreStreams } from "../flat-restores.ts";
 import { HistoryFollower } from "./history-follower.ts";
 import type { Conditions } from "./plan-conditions.ts";
 

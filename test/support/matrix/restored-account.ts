@@ -1,10 +1,10 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { readBackup } from "../../../src/archive/read-backup.ts";
 import type { Session } from "../../../src/jetstream/session.ts";
-import { restoreStreams, type StreamRestoreResult } from "../../../src/restore/restore-streams.ts";
 import { directorySources } from "../../../src/source/directory-source.ts";
 import { compareStreams } from "../compare-streams.ts";
 import { describeDifferences } from "../difference.ts";
+import { restoreStreams, type StreamRestoreResult } from "../flat-restores.ts";
 import { readStream } from "../read-stream.ts";
 import type { BackedUpAccount, BackedUpStream } from "./backed-up-account.ts";
 import type { ExpectedOutcome } from "./expected-outcome.ts";

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { assertRecovered, stepsDone } from "../../../../test/support/cluster-harness/recovery-outcome.ts";
 import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery-scene.ts";
+import { restoreStreams } from "../../../../test/support/flat-restores.ts";
 import { jsRequest } from "../../../../test/support/js-request.ts";
 import { publishAll } from "../../../../test/support/publish.ts";
 import { fetchMessages } from "../../../../test/support/pull.ts";
@@ -12,7 +13,6 @@ import type { StreamFacts } from "../../../../test/support/stream-info.ts";
 import { createConsumer } from "../../../../test/support/stream-setup.ts";
 import { readBackup } from "../../../archive/read-backup.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
-import { restoreStreams } from "../../../restore/restore-streams.ts";
 import { directorySources } from "../../../source/directory-source.ts";
 import { recoveryPlaces } from "../../ledger/find-ledger-path.ts";
 

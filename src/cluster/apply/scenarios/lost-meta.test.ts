@@ -5,10 +5,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { assertRecovered, stepsDone } from "../../../../test/support/cluster-harness/recovery-outcome.ts";
 import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery-scene.ts";
 import { scenarioVersions } from "../../../../test/support/cluster-harness/scenario-versions.ts";
+import { restoreStreams } from "../../../../test/support/flat-restores.ts";
 import { jsRequest } from "../../../../test/support/js-request.ts";
 import { readStream } from "../../../../test/support/read-stream.ts";
 import { readBackup } from "../../../archive/read-backup.ts";
-import { restoreStreams } from "../../../restore/restore-streams.ts";
 import { directorySources } from "../../../source/directory-source.ts";
 import { recoveryPlaces } from "../../ledger/find-ledger-path.ts";
 

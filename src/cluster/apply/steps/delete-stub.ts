@@ -1,7 +1,7 @@
+import { holderOf, isUnopened } from "../../../jetstream/holder.ts";
 import { type ErrorCode, isRelightError } from "../../../errors.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { withoutAside } from "../../../jetstream/aside.ts";
-import { isUnopened } from "../../../restore/swap/closed-config.ts";
 import { takeAway } from "../../../restore/swap/take-away.ts";
 import { newConsumers } from "../../plan/merged-in-place.ts";
 import { isNamed } from "../../plan/plan-request.ts";
@@ -66,7 +66,7 @@ const heldText = ({ state }: StreamInfo): string =>
 /** Whether publishers can have reached the stream. Throws PLAN_OUTDATED if it has messages that the plan does not expect. */
 function mayHaveSomethingNew(context: StepContext, { config, state: { messages }, cluster }: StreamInfo): boolean {
   const isCutOff = context.step.arguments.lastSeq !== null;
-  if ((isCutOff && isUnopened(config)) || (messages === 0 && cluster && !cluster.leader)) return false;
+  if ((isCutOff && isUnopened(holderOf({ config }))) || (messages === 0 && cluster && !cluster.leader)) return false;
   const isExpected = isCutOff || isNamed(context.view.request.words, keyOf(context)) || pendingRestoreOf(context);
   if (messages === 0 || isExpected) return true;
   throw planOutdated(`${streamOf(context)} holds ${messages} messages, so it is not an empty stub`);

@@ -2,8 +2,10 @@ import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
 import { withoutAside } from "../../../jetstream/aside.ts";
 import { originInHeaders } from "../../../jetstream/copies/source-positions.ts";
+import type { SharedByCalls } from "../../../restore/job/run-options.ts";
 import type { UnfinishedMerge } from "../../../restore/journal/swap-journal.ts";
 import { allowsReplicas } from "../../../restore/plan/account-limits.ts";
+import type { Choices } from "../../../restore/plan/choices.ts";
 import { notesWithFaults } from "../../../restore/plan/fault.ts";
 import { observeTarget } from "../../../restore/plan/observe-target.ts";
 import type { MergePlan, RestoreTarget } from "../../../restore/plan/restore-plan.ts";
@@ -61,32 +63,40 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
   const result = await restore(context, {
     sources,
     target,
-    config,
-    ifExists: "merge",
+    choices: { config, ifExists: "merge", endsLoss: true },
     mergeSafety: safety,
-    endsLoss: true,
   });
   return { evidence: [...evidenceOf(result, backup), ...safety.evidence] };
 }
 
-type Restore = Pick<RestoreStreamsOptions, "sources"> & Partial<RestoreStreamsOptions>;
+type Restore = Pick<RestoreStreamsOptions, "sources"> &
+  Pick<SharedByCalls, "target" | "mergeSafety"> & { readonly choices?: Choices };
 
-async function restore(context: StepContext, options: Restore): Promise<StreamRestoreResult | undefined> {
+async function restore(
+  context: StepContext,
+  { sources, choices, ...shared }: Restore,
+): Promise<StreamRestoreResult | undefined> {
   const { replicas } = context.step.arguments;
   // If the account only has limits for three replicas, the stream must be created with three.
-  const isAllowed = replicas !== null && (!options.target || allowsReplicas(options.target.account, replicas));
-  const origins = (await options.sources[0]?.describe(context.signal))?.config.sources ?? [];
+  const isAllowed = replicas !== null && (!shared.target || allowsReplicas(shared.target.account, replicas));
+  const origins = (await sources[0]?.describe(context.signal))?.config.sources ?? [];
   noteOriginsElsewhere(context, origins);
   const [result] = await restoreStreams(accountOf(context), {
-    ifExists: "fail",
-    ...options,
-    replicas: isAllowed ? replicas : undefined,
-    liftInactiveThreshold: context.liftInactiveThreshold ?? false,
+    sources,
+    choices: {
+      ...context.choices,
+      ifExists: "fail",
+      ...choices,
+      replicas: isAllowed ? replicas : undefined,
+      withOrigins: origins.every((one) => context.restored?.has(one.external ? originInHeaders(one) : one.name)),
+    },
+    shared: {
+      ...shared,
+      restored: context.restored,
+      elsewhere: await copiesElsewhere(context),
+      log: context.restoreLog,
+    },
     tool: context.tool,
-    restored: context.restored,
-    elsewhere: await copiesElsewhere(context),
-    withOrigins: origins.every((one) => context.restored?.has(one.external ? originInHeaders(one) : one.name)),
-    sharedLog: context.restoreLog,
     signal: context.signal,
     onEvent: (event) => {
       if (event.kind === "blocking") context.say("its publishers get errors until it is merged");

@@ -7,6 +7,7 @@ import type { Session } from "../../../jetstream/session.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import type { RestoreLog } from "../../../restore/job/restore-log.ts";
 import type { SwapJournal } from "../../../restore/journal/swap-journal.ts";
+import type { Choices } from "../../../restore/plan/choices.ts";
 import type { RestoreTarget } from "../../../restore/plan/restore-plan.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
 import type { Context } from "../../../system/context.ts";
@@ -30,8 +31,8 @@ export interface StepContext extends Context {
   /** The repository for safety snapshots, with its journal of the account. Undefined: there is none. */
   readonly snapshots?: (() => Promise<{ readonly repository: Repository; readonly journal: SwapJournal }>) | undefined;
   readonly tool: string;
-  /** Restore durable consumers without their `inactive_threshold`. */
-  readonly liftInactiveThreshold?: boolean | undefined;
+  /** For the streams that are restored. The plan chooses the rest. */
+  readonly choices?: Partial<Choices> | undefined;
   /** The last sequence in the backup of each stream restored so far. Streams that copy from them need it. */
   readonly restored?: Map<string, number> | undefined;
   /** The same of another account, and its session. */

@@ -1,8 +1,7 @@
 import { isRelightError } from "../../../errors.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
-import { asideStage } from "../../../jetstream/aside.ts";
+import { holderOf } from "../../../jetstream/holder.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
-import { restoreLeftover } from "../../../jetstream/restore-leftovers.ts";
 import { askedOn, expectEnds, judgeStream, type StreamEnds } from "../../../source/judge-stream.ts";
 import type { LastMessage, OriginalStream, PendingRestore } from "./pending-restore.ts";
 
@@ -17,7 +16,7 @@ export async function streamProgress(
     const info = await api.findStream(stream);
     if (!info) return "missing";
     // Only a merge can tell whether the stream has all that an earlier one saved.
-    if (merge || asideStage(info.config) || restoreLeftover(info.config)) return "half-made";
+    if (merge || holderOf(info).kind !== "open") return "half-made";
     if (before && (await isAsBefore(api, info, before))) return "stands";
     const verdict = await judgeStream(askedOn(api, info), expectEnds(endsOf(after)));
     return verdict === "back" || verdict === "unproven" ? "stands" : "half-made";

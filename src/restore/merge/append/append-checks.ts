@@ -3,7 +3,7 @@ import { SubjectPattern } from "../../../formats/subjects/subject-pattern.ts";
 import { isText } from "../../../formats/subjects/subject-text.ts";
 import { Flag } from "../../../hints/flag.ts";
 import type { StreamConfig, StreamInfo } from "../../../jetstream/api-types.ts";
-import { asideStage } from "../../../jetstream/aside.ts";
+import { holderOf } from "../../../jetstream/holder.ts";
 import { limitOf, overwritesMessages } from "../../../jetstream/limit-of.ts";
 import { republishOf } from "../../../jetstream/republish-of.ts";
 import { formatBytes, shortNameList } from "../../../text/text.ts";
@@ -20,7 +20,7 @@ const refusal = (text: string, hint = `A swap brings them back: pass ${Flag.noAp
 
 /** Why no message can be appended to this stream. Pure. */
 export function streamRefusal({ config }: StreamInfo, isBeingSwapped: boolean): Refusal | undefined {
-  if (isBeingSwapped || asideStage(config))
+  if (isBeingSwapped || holderOf({ config }).stage)
     return refusal("a swap has begun", `Finish that: leave out ${Flag.append}.`);
   if (config.mirror) return refusal("a mirror takes messages only from its origin");
   if (config.sealed) return refusal("the stream is sealed");

@@ -7,6 +7,7 @@ import { it } from "node:test";
 import { connect } from "@nats-io/transport-node";
 import { compareStreams } from "../../../../test/support/compare-streams.ts";
 import { describeDifferences } from "../../../../test/support/difference.ts";
+import { restoreStreams } from "../../../../test/support/flat-restores.ts";
 import { settleCluster, stepDownAll } from "../../../../test/support/matrix/clustered-streams.ts";
 import { openTestSession } from "../../../../test/support/open-test-session.ts";
 import { type Outgoing, publishAll } from "../../../../test/support/publish.ts";
@@ -17,7 +18,6 @@ import { readBackup } from "../../../archive/read-backup.ts";
 import { backupStream } from "../../../backup/stream/backup-stream.ts";
 import { LocalCluster } from "../../../drill/servers/local-cluster.ts";
 import { directorySources } from "../../../source/directory-source.ts";
-import { restoreStreams } from "../../restore-streams.ts";
 
 const tool = "relight test";
 /** Reads from the stream's leader, because a consumer may be on another replica. */

@@ -5,6 +5,7 @@ import { after, before, describe, it } from "node:test";
 import { assertSameStream, type Tolerances } from "../../../../test/support/compare-streams.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { fillStream } from "../../../../test/support/fill.ts";
+import { restoreStreams, type StreamRestoreResult } from "../../../../test/support/flat-restores.ts";
 import { type Outgoing, publishAll } from "../../../../test/support/publish.ts";
 import { answer, fetchMessages } from "../../../../test/support/pull.ts";
 import { readStream, type StreamContents } from "../../../../test/support/read-stream.ts";
@@ -16,7 +17,6 @@ import { readBackup } from "../../../archive/read-backup.ts";
 import { backupStream } from "../../../backup/stream/backup-stream.ts";
 import { directorySources } from "../../../source/directory-source.ts";
 import type { RestoreOptions } from "../../plan/restore-plan.ts";
-import { restoreStreams, type StreamRestoreResult } from "../../restore-streams.ts";
 
 const tool = "relight test";
 const utf8 = new TextDecoder();

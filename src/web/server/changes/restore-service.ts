@@ -18,6 +18,7 @@ import { defaultNotesDirectory } from "../../../restore/journal/pending/note-fil
 import { type RestoredFrom, restoreWords } from "../../../restore/journal/pending/pending-restore.ts";
 import { PendingRestores } from "../../../restore/journal/pending/pending-restores.ts";
 import { accidentText } from "../../../restore/merge/report/merge-report.ts";
+import type { Choices } from "../../../restore/plan/choices.ts";
 import type { RestorePlan } from "../../../restore/plan/restore-plan.ts";
 import {
   type RestoreStreamsOptions,
@@ -148,8 +149,7 @@ export class RestoreService implements AsyncDisposable {
       const repository = await this.#towards(session, request, { signal, dryRun: true });
       chosen = await chooseBackups(repository, session, wanted, selected);
       results = await restoreStreams(session, {
-        ...(await this.#optionsOf(repository, request, chosen)),
-        dryRun: true,
+        ...(await this.#optionsOf(repository, request, chosen, { dryRun: true })),
         signal,
       });
     } catch (error) {
@@ -187,14 +187,12 @@ export class RestoreService implements AsyncDisposable {
     const warnings: string[] = [];
     const isSeveral = namesOf(request).length > 1;
     const results = await restoreStreams(session, {
-      ...(await this.#optionsOf(await this.#towards(session, request, { signal }), request, chosen)),
-      safetySnapshot: true,
+      ...(await this.#optionsOf(await this.#towards(session, request, { signal }), request, chosen, {
+        safetySnapshot: true,
+      })),
       signal,
       onUnrecorded: (warning) => warnings.push(`Warning: ${warning}.`),
-      pending: await PendingRestores.open(session.api, {
-        registry: defaultNotesDirectory(),
-        command,
-      }),
+      shared: { pending: await PendingRestores.open(session.api, { registry: defaultNotesDirectory(), command }) },
       onEvent: (event) => {
         if (!isSeveral) showEvent(event, job);
         else if (event.kind === "sending") showStream(job, event.stream, { state: "running", note: "" });
@@ -224,13 +222,22 @@ export class RestoreService implements AsyncDisposable {
     return repository;
   }
 
-  async #optionsOf(repository: Repository, request: Request, chosen: ChosenBackups): Promise<RestoreStreamsOptions> {
+  async #optionsOf(
+    repository: Repository,
+    request: Request,
+    chosen: ChosenBackups,
+    choices: Partial<Choices>,
+  ): Promise<RestoreStreamsOptions> {
     return {
       ...(await optionsToRestore(repository, chosen)),
       tool: this.#servers.tool,
-      ifExists: ifExistsOf(request) ?? "fail",
-      as: request.as ?? undefined,
-      append: request.append,
+      choices: {
+        ...chosen.choices,
+        ...choices,
+        ifExists: ifExistsOf(request) ?? "fail",
+        as: request.as ?? undefined,
+        append: request.append,
+      },
     };
   }
 
@@ -299,5 +306,5 @@ function refusalsOf(plan: RestorePlan, chosen: ChosenBackups): RestorePlanDocume
   }
   const hint = "Pick an earlier moment or backup, and restore that into the stream.";
   const kept = plan.merge?.removedAgain.length ? " that its limits allow" : "";
-  return chosen.options.endsLoss ? [] : [{ text: `${plan.stream} has every message of this backup${kept}`, hint }];
+  return chosen.choices.endsLoss ? [] : [{ text: `${plan.stream} has every message of this backup${kept}`, hint }];
 }

@@ -1,0 +1,51 @@
+import type { StreamInfo } from "./api-types.ts";
+import { type AsideStage, asideStage, creationMark } from "./aside.ts";
+import { restoreLeftover } from "./restore-leftovers.ts";
+
+export type HolderKind =
+  /** The name is free. */
+  | "nobody"
+  /** The account lists a stream of that name, which does not answer. */
+  | "silent"
+  /** A cluster has assigned the name, and no server has the stream. */
+  | "stub"
+  /** An ordinary stream, which takes messages. */
+  | "open"
+  /** A swap has blocked its publishers, and has not deleted it yet. */
+  | "blocked"
+  /** A swap has restored it, and has not opened it yet. */
+  | "closed"
+  /** A restore is creating it under a name that was free, or was killed at that. */
+  | "creating"
+  /** A restore by messages, or one that adds replicas, has not ended. */
+  | "incomplete"
+  /** A restore of another stream has made it for itself. */
+  | "temporary";
+
+/** What has a stream's name now. */
+export interface Holder {
+  readonly kind: HolderKind;
+  /** Set if its subjects are set aside. An incomplete stream can be blocked or closed too. */
+  readonly stage?: AsideStage | undefined;
+  /** Tells which restore is creating it. */
+  readonly mark?: string | undefined;
+  /** No publisher and no origin can have reached it, so it has nothing that a backup lacks. */
+  readonly hasOnlyBackup: boolean;
+}
+
+/** The one place that reads the marks which restores leave on streams. `seen`: what the server has answered. Pure. */
+export function holderOf(seen: Pick<StreamInfo, "config"> | "silent" | "stub" | undefined): Holder {
+  if (typeof seen !== "object") return { kind: seen ?? "nobody", hasOnlyBackup: false };
+  const { config } = seen;
+  const [stage, mark, leftover] = [asideStage(config), creationMark(config), restoreLeftover(config)];
+  const marks = { stage, mark, hasOnlyBackup: stage === "restored" && !config.sources?.length };
+  if (leftover) return { ...marks, kind: leftover.kind === "origin" ? "temporary" : "incomplete" };
+  if (mark !== undefined) return { ...marks, kind: "creating" };
+  return { ...marks, kind: stage === "restored" ? "closed" : (stage ?? "open") };
+}
+
+/** Whether a restore has made the stream and has not filled it, so that nobody wants its messages. Pure. */
+export const isUnfilled = ({ kind }: Holder): boolean => kind === "incomplete" || kind === "temporary";
+
+/** Whether a restore has made the stream, and has not handed it over to its publishers. Pure. */
+export const isUnopened = (holder: Holder): boolean => holder.stage === "restored" || isUnfilled(holder);

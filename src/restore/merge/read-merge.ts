@@ -1,0 +1,272 @@
+import { bucketKind } from "../../archive/read/bucket-content.ts";
+import { RelightError } from "../../errors.ts";
+import { type ConsumerFacts, consumerFacts } from "../../formats/directory/archive-facts.ts";
+import { Flag } from "../../hints/flag.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { withoutAside } from "../../jetstream/aside.ts";
+import { type Holder, holderOf, isUnfilled } from "../../jetstream/holder.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { leftoverText, restoreLeftover } from "../../jetstream/restore-leftovers.ts";
+import type { Session } from "../../jetstream/session.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import { type History, openHistory } from "../../source/merge/history.ts";
+import type { Merge } from "../../source/merge/merge-histories.ts";
+import { RepositorySource } from "../../source/repository-source.ts";
+import { type Context, clockOf } from "../../system/context.ts";
+import type { SwapJournal, UnfinishedMerge } from "../journal/swap-journal.ts";
+import { controllerWarnings } from "../plan/controller-warnings.ts";
+import type { Elsewhere } from "../plan/elsewhere.ts";
+import type { RestoreOptions, RestoreTarget } from "../plan/restore-plan.ts";
+import { workerWarnings } from "../plan/workers-in-use.ts";
+import { isDeaf } from "../swap/block-publishers.ts";
+import { findLed, reportedConsumers } from "../swap/find-led.ts";
+import type { EarlierAppends } from "./append/earlier-appends.ts";
+import { decideMerge, type MergeSituation, mayBeConsumed } from "./decide-merge.ts";
+import { findLeftOut } from "./left-out.ts";
+import { type LiveHistory, liveHistory, noHistory } from "./live-history.ts";
+import { MergeSteps } from "./merge-steps.ts";
+import { owedByFilter } from "./owed-by-filter.ts";
+import type { Relatives } from "./relatives.ts";
+import { unseenAfter, wereConsumed } from "./were-consumed.ts";
+import { withSaved } from "./with-saved.ts";
+
+export interface PlanMergeOptions extends RestoreOptions, Context {
+  readonly journal: SwapJournal;
+  readonly appends: EarlierAppends;
+  readonly elsewhere?: Elsewhere | undefined;
+}
+
+/** One stream, and what the run has of it. */
+export interface MergeOrder {
+  /** As far as it is known before the stream is read: its name, and what it copies. */
+  readonly config: StreamConfig;
+  readonly given: readonly BackupSource[];
+  readonly unfinished: UnfinishedMerge | undefined;
+  /** What this run's last plan has given the stream. */
+  readonly plannedConfig?: StreamConfig | undefined;
+  readonly relatives: Relatives;
+}
+
+/** What the servers, the backups and the journal say about one merge. */
+export interface MergeFacts {
+  readonly situation: MergeSituation;
+  readonly backups: readonly BackupSource[];
+  readonly live: LiveHistory | undefined;
+  /** The live stream in the sequences that its origins will have, or an empty one. */
+  readonly newer: History;
+  /** All that `newer` lacks. */
+  readonly found: Merge;
+  /** The stream's configuration, before the choices change it. */
+  readonly ownConfig: StreamConfig;
+  /** The same with those choices that decide how many messages fit. */
+  readonly config: StreamConfig;
+  readonly steps: Pick<MergeSteps, "renumbering" | "taken" | "warnings" | "isSettled" | "firstCreated">;
+  /** The server restores the stream by publishing, which gives its messages new times. */
+  readonly isPublished: boolean;
+  readonly hasReceipts: boolean;
+  /** An append to the stream was killed. */
+  readonly isAppendBegun: boolean;
+  /** The merge that a kill has left unfinished, unless this run has taken the stream away itself. */
+  readonly killed: UnfinishedMerge | undefined;
+  /** What a swap would mean for workers, and with a controller. */
+  readonly warnings: { readonly workers: readonly string[]; readonly controllers: readonly string[] };
+  /** Ms since 1970. */
+  readonly now: number;
+}
+
+/** Reads all that the plan of a merge needs. Throws RESTORE_REFUSED, and what the sources and the API throw. */
+export async function readMerge(
+  session: Session,
+  order: MergeOrder,
+  { version }: RestoreTarget,
+  options: PlanMergeOptions,
+): Promise<MergeFacts> {
+  const { unfinished } = order;
+  const stream = order.config.name;
+  const info = await findLed(session, stream, options);
+  const holder = holderOf(info);
+  const leftover = info && restoreLeftover(info.config);
+  if (leftover && holder.stage !== "restored" && !unfinished) {
+    throw new RelightError("RESTORE_REFUSED", leftoverText(leftover), {
+      hint: `Pass ${Flag.ifExists} replace, once no restore runs.`,
+    });
+  }
+  const live = info && !isUnfilled(holder) ? await liveHistory(session, info, options.signal) : undefined;
+  const { backups, steps, older, hasSaved, isPublished } = await readOlder(
+    session,
+    order,
+    { holder, live, version },
+    options,
+  );
+  const ownConfig = ownConfigOf(order, holder, live, older);
+  const newer = live ? await steps.following(live) : noHistory(ownConfig);
+  const chosenConfig = options.config ?? ownConfig;
+  const config = options.liftMaxAge ? { ...chosenConfig, max_age: 0 } : chosenConfig;
+  const lastRestore = options.journal.lastRestore(stream);
+  // A cluster gives a restored stream a new creation time.
+  const isRestored = live !== undefined && Date.parse(lastRestore?.created ?? "") === Date.parse(live.info.created);
+  const appends = live && (await options.appends.of(options, live.info));
+  const isAppendBegun = appends?.receipts?.isUnfinished ?? false;
+  const found = await steps.find(older, newer, "last", {
+    select: hasSaved ? undefined : options.cut?.select,
+    leaveOut: (older, lacking, alignment) =>
+      findLeftOut(options, session, { older, lacking, alignment, live, appends }),
+    limits: { config, now: Date.parse(info?.ts ?? "") || clockOf(options).now() },
+    isRestored,
+    mayHaveNewTimes: isPublished,
+  });
+  const isProven = Date.parse(unfinished?.complete ?? "") === Date.parse(info?.created ?? "");
+  const seen = {
+    holder,
+    isLive: live !== undefined,
+    note: unfinished && { hasSaved, hasProven: unfinished.isFinishedElsewhere === true || isProven },
+    isRestored,
+    backupsShowLoss: steps.spansLoss,
+    isLossTold: Boolean(options.evenIfConsumed) || isAppendBegun,
+    lacking: { messages: found.returning.count, consumers: found.comingBack.size },
+    reachesBackups: (live?.lastSequence ?? 0) >= older.lastSequence,
+    // A stream with sources that has lived on is only a copy, and keeps its sequences.
+    followsOrigin: newer !== live && (Boolean(ownConfig.mirror) || found.alignment.relation !== "continued"),
+    isDeaf: live !== undefined && holder.stage !== undefined && (await isDeaf(session, live.info)),
+    isBucket: !ownConfig.mirror && bucketKind(ownConfig) !== undefined,
+  };
+  const since = {
+    before: comparableConsumers(older, live, { lastBackup: backups.at(-1), isRestored, isPublished }),
+    restoredUpTo: (isRestored && lastRestore?.lastSequence) || 0,
+  };
+  const seemsConsumed = live !== undefined && mayBeConsumed(seen) && (await onlyConsumed(session, found, live, since));
+  const situation = { ...seen, seemsConsumed };
+  // The test of a permission is refused on purpose, so only a swap is worth it.
+  const isSwapped = live !== undefined && decideMerge(situation).work === "swap";
+  const warnings = {
+    workers: isSwapped ? await workerWarnings(session.api, live.info.config, live.reported) : [],
+    controllers: isSwapped ? controllerWarnings(session.api) : [],
+  };
+  const killed = options.elsewhere?.wasTakenAway(stream) ? undefined : unfinished;
+  const hasReceipts = appends?.receipts !== undefined;
+  const now = clockOf(options).now();
+  return {
+    situation,
+    backups,
+    live,
+    newer,
+    found,
+    ownConfig,
+    config,
+    steps,
+    isPublished,
+    hasReceipts,
+    isAppendBegun,
+    killed,
+    warnings,
+    now,
+  };
+}
+
+/** The history that comes before the live stream: its backups, and then the streams that a killed merge has saved. */
+interface Older extends Pick<MergeFacts, "backups" | "isPublished"> {
+  readonly steps: MergeSteps;
+  readonly older: History;
+  readonly hasSaved: boolean;
+}
+
+async function readOlder(
+  session: Session,
+  { config, given, unfinished, relatives }: MergeOrder,
+  {
+    holder,
+    live,
+    version,
+  }: { readonly holder: Holder; readonly live: LiveHistory | undefined } & Pick<RestoreTarget, "version">,
+  { signal, cut }: PlanMergeOptions,
+): Promise<Older> {
+  const noted = unfinished?.backups ?? [];
+  const backups = [...noted, ...given.filter(({ location }) => !noted.some((one) => one.location === location))];
+  const lastBackup = backups.at(-1);
+  const moment = lastBackup instanceof RepositorySource ? lastBackup.state.until : undefined;
+  const until = moment && BigInt(moment.getTime()) * 1_000_000n;
+  const saved = await Array.fromAsync(unfinished?.saved ?? [], (source) => openHistory(source, signal));
+  // What a cut-off restore has left may be among the backups and the saved streams. It shows no deleted consumer.
+  const consumers = new Set([...(unfinished?.consumers ?? []), ...saved.flatMap(consumerNames)]);
+  const steps = new MergeSteps(session, { config, live, relatives, until, consumers, signal });
+  const backedUp = (await steps.mergeAll(backups)) as History;
+  const { storage } = (live ?? saved.at(-1) ?? backedUp).description.config;
+  const isPublished = storage === "memory" && !versionRules(version).memorySnapshots;
+  const whole = await withSaved(steps, backedUp, saved, {
+    select: cut?.select,
+    mayHaveNewTimes: isPublished,
+    consumers,
+    signal,
+  });
+  const hasSaved = saved.length > 0;
+  // A server that lost its client during a restore may not have made the consumers. That stays so when a later run blocks it.
+  const mayBeCutOff = holder.stage === "restored" || (live !== undefined && holder.stage !== undefined && hasSaved);
+  const older = mayBeCutOff ? { ...whole, comingBack: new Set(consumerNames(whole)) } : whole;
+  return { backups, steps, older, hasSaved, isPublished };
+}
+
+/** An open stream has its own configuration. One that a swap has touched may lack its replicas or limits. Pure. */
+function ownConfigOf(
+  { unfinished, plannedConfig }: MergeOrder,
+  { kind }: Holder,
+  live: LiveHistory | undefined,
+  older: History,
+): StreamConfig {
+  if (live && kind === "open") return live.info.config;
+  const { num_replicas } = older.description.config;
+  const guessed =
+    live && kind === "blocked"
+      ? live.info.config
+      : { ...(live ?? older).description.config, ...(num_replicas && { num_replicas }) };
+  return withoutAside(unfinished?.config ?? plannedConfig ?? guessed);
+}
+
+/** The backup's consumers, without those that a restore has created again: they count their deliveries from 0. Pure. */
+function comparableConsumers(
+  older: History,
+  live: LiveHistory | undefined,
+  {
+    lastBackup,
+    isRestored,
+    isPublished,
+  }: { readonly lastBackup: BackupSource | undefined; readonly isRestored: boolean; readonly isPublished: boolean },
+): readonly ConsumerFacts[] {
+  const takenAt = Date.parse(lastBackup instanceof RepositorySource ? lastBackup.state.entry.takenAt : "");
+  const isCreatedAgain = ({ name }: ConsumerFacts): boolean =>
+    isPublished || Date.parse(live?.reported.find((one) => one.name === name)?.created ?? "") > takenAt;
+  return older.consumers.map(consumerFacts).filter((one) => !isRestored || !isCreatedAgain(one));
+}
+
+const consumerNames = ({ consumers }: History): string[] => consumers.map(({ name }) => name);
+
+async function onlyConsumed(
+  session: Session,
+  { older, alignment, returning }: Merge,
+  live: LiveHistory,
+  { before, restoredUpTo }: { readonly before: readonly ConsumerFacts[]; readonly restoredUpTo: number },
+): Promise<boolean> {
+  if (alignment.relation !== "continued" || !removesAcknowledged(live.info.config)) return false;
+  // Again, after the messages: each that was gone by then has been delivered by now.
+  const after = await reportedConsumers(session, live.info);
+  return wereConsumed({
+    config: live.info.config,
+    gone: returning,
+    before,
+    after,
+    owed: await owedByFilter(
+      older,
+      alignment.older.placedIn(returning, older.sequences),
+      live.info.config,
+      before,
+      after,
+    ),
+    spansMerge: restoredUpTo >= older.lastSequence,
+    unseen: unseenAfter(
+      // A merge can skip sequences, which no message had.
+      Math.max(alignment.older.place(older.lastSequence) - alignment.newer.last, restoredUpTo),
+      live.sequences,
+      live.lastSequence,
+    ),
+  });
+}

@@ -1,0 +1,73 @@
+import type { FlagKey } from "../../hints/flag.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { Cut } from "../../source/read-edited.ts";
+
+export type IfExists = "fail" | "skip" | "replace" | "merge" | "side-by-side";
+
+/** What a restore was asked to do. It is plain data. Pass it on whole, so that no path can lose a choice. */
+export interface Choices {
+  readonly ifExists: IfExists;
+  /** Only make the plans. An archive on disk is verified too. */
+  readonly dryRun?: boolean | undefined;
+  /** Use this configuration instead of the backup's. */
+  readonly config?: StreamConfig | undefined;
+  /** Restore under this name. */
+  readonly as?: string | undefined;
+  /** Restore only some of the messages. */
+  readonly cut?: Cut | undefined;
+  readonly replicas?: number | undefined;
+  readonly cluster?: string | undefined;
+  readonly tags?: readonly string[] | undefined;
+  readonly storage?: "file" | "memory" | undefined;
+  /** Set `max_age` to "never" so that an old backup is not emptied at once. */
+  readonly liftMaxAge?: boolean | undefined;
+  /** Remove the `inactive_threshold` of durable consumers, so that the server keeps them while they are idle. */
+  readonly liftInactiveThreshold?: boolean | undefined;
+  /** How many streams are restored at once. Default: eight small ones, or two large ones. A replacement runs alone. */
+  readonly parallel?: number | undefined;
+  /** Patterns of the streams that come back before the others, the most important first. */
+  readonly first?: readonly string[] | undefined;
+  /** Put all safety backups into this directory. */
+  readonly safetyDirectory?: string | undefined;
+  /** A replacement takes its safety backup as a held snapshot. Default: only if it can write no directory. */
+  readonly safetySnapshot?: boolean | undefined;
+  /**
+   * A merge publishes the lost messages at the end of a live stream, and does not swap it. Default: only where a swap
+   * would renumber a work queue.
+   */
+  readonly append?: boolean | undefined;
+  /** A merge of one bucket: the moment that a live one goes back to, and patterns of the keys or objects that are meant. */
+  readonly bucket?: { readonly to?: Date | undefined; readonly keys?: readonly string[] | undefined } | undefined;
+  /** A merge: messages of a work queue or an interest stream come back although its consumers may have had them all. */
+  readonly evenIfConsumed?: boolean | undefined;
+  /** A merge that finds nothing to bring back is recorded too, so that the loss ends. */
+  readonly endsLoss?: boolean | undefined;
+  /** Nobody has asked for just this stream, so it is created also if all its messages have expired. */
+  readonly isOfMany?: boolean | undefined;
+  /** The caller restores the origins too, and makes sure that their copies continue where they were. */
+  readonly withOrigins?: boolean | undefined;
+}
+
+/** By choice: the flags that set it. */
+export type ChoiceFlags = Readonly<Partial<Record<keyof Choices, readonly [FlagKey, ...FlagKey[]]>>>;
+
+/** Every command that restores takes these flags, also the recovery of a cluster. */
+export const flagsOfRecoveries: ChoiceFlags = {
+  liftMaxAge: ["liftMaxAge"],
+  liftInactiveThreshold: ["liftInactiveThreshold"],
+};
+
+/** The other commands also take those whose choices the plan of a recovery makes itself. */
+export const flagsOfRestores: ChoiceFlags = {
+  ...flagsOfRecoveries,
+  append: ["append", "noAppend"],
+  storage: ["storage"],
+  replicas: ["replicas"],
+  cluster: ["cluster"],
+  tags: ["tag"],
+  safetyDirectory: ["safetyDir"],
+};
+
+/** Whether the stream is to get other settings than it has. Pure. */
+export const changesSettings = ({ config, replicas, cluster, tags, storage }: Choices): boolean =>
+  (config ?? replicas ?? cluster ?? tags?.[0] ?? storage) !== undefined;
