@@ -104,3 +104,15 @@ it("MG-50: an append gives an interest stream nothing if its consumer cannot com
   await stage.expect(0, "undo", "Q", "--append", "--yes");
   assert.equal((await stage.info("Q")).state.messages, 5);
 });
+
+it("MG-47: a replacement names a mirror that still answers reads of the bucket with later values", async () => {
+  await using stage = await UndoStage.start({ version: "2.15" });
+  const bucket = await RawBucket.create(stage.nc, "conf", {});
+  await createStream(stage.nc, { name: "COPY", mirror: { name: bucket.stream }, mirror_direct: true, allow_direct: true });
+  await bucket.put("host", "good");
+  await stage.expect(0, "backup", bucket.stream);
+  await bucket.put("host", "bad");
+  await eventually(async () => assert.equal((await stage.info("COPY")).state.last_seq, 2));
+  const said = await stage.expect(3, "restore", "latest", bucket.stream, "--if-exists", "replace", "--safety-snapshot");
+  assert.match(said, /WRONG: its mirror "COPY" keeps the later messages/);
+});

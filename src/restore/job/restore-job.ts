@@ -71,6 +71,7 @@ export class RestoreJob implements AsyncDisposable {
   readonly #garbage = new GarbageNudge({ everyBytes: 100 });
   readonly #copyPatience: CopyPatience = { leftMs: 3_000 };
   #meter: JobMeter | undefined;
+  #listing: Promise<readonly StreamInfo[] | undefined> | undefined;
 
   constructor(session: Session, { choices, shared = {}, ...options }: RunOptions) {
     const { signal, clock, from } = options;
@@ -107,24 +108,28 @@ export class RestoreJob implements AsyncDisposable {
     this.settle({ stream, status: "failed", plan, error: known(thrown, this.context.signal) });
   }
 
+  /**
+   * The streams of the account when the work has begun, which has those too that came while the plan was shown. Undefined
+   * if they cannot be listed.
+   */
+  streamsNow(): Promise<readonly StreamInfo[] | undefined> {
+    this.#listing ??= this.session.api.streams().then(({ streams }) => streams, ignoring());
+    return this.#listing;
+  }
+
   /** Carries the work out. Throws what its `begin` and `end` throw. */
   async run(work: Work): Promise<void> {
     const { dryRun, parallel = work.capacity } = this.choices;
     try {
       const tasks = await work.begin();
       const before = this.results.length;
+      this.#listing = undefined;
       const sizes = tasks.flatMap(({ prepared, plan: { stream, action } }) =>
         prepared && action !== "skip" && action !== "refuse" ? [[stream, prepared.backup.storedBytes] as const] : [],
       );
       this.#meter = new JobMeter(sizes, this.options.onProgress);
       const changed = new Set(tasks.map(({ plan }) => plan.stream));
-      let listing: ReturnType<Bystanders["streams"]> | undefined;
-      // Listed only now, because streams may have come while the plan was shown.
-      const bystanders: Bystanders = {
-        changed,
-        streams: () => (listing ??= this.session.api.streams().then(({ streams }) => streams, ignoring())),
-      };
-      await runTasks(tasks, { capacity: dryRun ? 1 : parallel, work: (task) => this.#runTask(task, bystanders) });
+      await runTasks(tasks, { capacity: dryRun ? 1 : parallel, work: (task) => this.#runTask(task, changed) });
       const places = new Map(inOrder(tasks).map(({ plan }, at) => [plan.stream, at]));
       const placeOf = ({ stream }: StreamRestoreResult): number => places.get(stream) ?? 0;
       for (const result of this.results.splice(before).sort((a, b) => placeOf(a) - placeOf(b)))
@@ -138,9 +143,9 @@ export class RestoreJob implements AsyncDisposable {
     return this.#opened.disposeAsync();
   }
 
-  async #runTask({ plan, run }: StreamTask, bystanders: Bystanders): Promise<void> {
+  async #runTask({ plan, run }: StreamTask, changed: ReadonlySet<string>): Promise<void> {
     try {
-      const before = await this.#surroundingsOf(plan, bystanders);
+      const before = await this.#surroundingsOf(plan, changed);
       const result = await run().catch(async (error: unknown) => {
         throw before && isRelightError(error, "NO_ROOM_LEFT") ? await this.#withFaults(error, plan, before) : error;
       });
@@ -152,13 +157,13 @@ export class RestoreJob implements AsyncDisposable {
   }
 
   /** Undefined unless the plan changes a live stream. A copy that the job restores too has a result of its own. */
-  async #surroundingsOf({ stream, action }: RestorePlan, bystanders: Bystanders): Promise<Surroundings | undefined> {
+  async #surroundingsOf({ stream, action }: RestorePlan, changed: ReadonlySet<string>): Promise<Surroundings | undefined> {
     if (this.choices.dryRun || (action !== "merge" && action !== "replace")) return undefined;
-    const streams = await bystanders.streams();
+    const streams = await this.streamsNow();
     const { api } = this.session;
     const live =
       streams?.find(({ config }) => config.name === stream) ?? (await api.findStream(stream).catch(ignoring()));
-    const others = streams?.filter(({ config }) => !bystanders.changed.has(config.name));
+    const others = streams?.filter(({ config }) => !changed.has(config.name));
     return live && (await noteSurroundings(api, live, others));
   }
 
@@ -180,13 +185,6 @@ export class RestoreJob implements AsyncDisposable {
 }
 
 type Restored = Extract<StreamRestoreResult, { readonly status: "restored" }>;
-
-interface Bystanders {
-  /** The names of the streams that the job changes. */
-  readonly changed: ReadonlySet<string>;
-  /** All streams of the account, or undefined if they cannot be listed. */
-  readonly streams: () => Promise<readonly StreamInfo[] | undefined>;
-}
 
 /** The account, and what killed restores have noted of it, once the job holds its streams. */
 export interface Ground {

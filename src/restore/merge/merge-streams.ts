@@ -1,3 +1,5 @@
+import { planOutdated } from "../swap/swap-errors.ts";
+import { receivingStreams } from "../plan/receiving-streams.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
@@ -225,6 +227,7 @@ export class StreamMerges implements Work {
     const { context } = this.#job;
     const { journal, safety } = this.#shared;
     const { stream } = shown.prepared.plan;
+    await this.#requireSameReceivers(shown);
     await this.#proveRoom(shown);
     const { away, ...ready } = await this.#related.prepare(stream, (name) => this.#ready.has(name));
     const merging = mergeStream(away ? uncancelled(context) : context, this.#shared, ready);
@@ -248,6 +251,20 @@ export class StreamMerges implements Work {
       );
     this.#restored.set(stream, done.plan.expected.streamLastSequence);
     return { stream, status: "restored", plan: done.plan, done: { ...done, outcome: { ...done.outcome, notes } } };
+  }
+
+  /** A plan has looked after the streams that get this one's messages, but not after one that came since. Throws PLAN_OUTDATED. */
+  async #requireSameReceivers({ config, live, unfinished, append }: PlannedMerge): Promise<void> {
+    const { name: stream } = config;
+    if (!live || unfinished || this.#related.isAway(stream)) return;
+    const namesIn = (streams: readonly StreamInfo[]): string[] => receivingStreams(config, streams).map((one) => one.config.name);
+    const receivers = namesIn((await this.#job.streamsNow()) ?? []);
+    const planned = receivers.length > 0 ? [...namesIn(this.#target.streams), ...this.#target.missing] : [];
+    const added = receivers.find((name) => !planned.includes(name) && !this.#ready.has(name));
+    if (added === undefined) return;
+    if (!append) await this.#shared.journal.withdraw(stream);
+    const text = `"${added}" gets the messages of "${stream}" since the plan was made; nothing was changed`;
+    throw new RelightError("PLAN_OUTDATED", text, { context: { stream }, hint: planOutdated(stream).hint });
   }
 
   /** None of them is worth a test of its own, but together they may fill a server. */
@@ -287,7 +304,8 @@ export class StreamMerges implements Work {
     );
   }
 
-  #append(planned: PlannedMerge, append: PlannedAppend): Promise<StreamRestoreResult> {
+  async #append(planned: PlannedMerge, append: PlannedAppend): Promise<StreamRestoreResult> {
+    await this.#requireSameReceivers(planned);
     const record = async (info: StreamInfo): Promise<readonly string[]> => {
       const notes: string[] = [];
       await this.#related.end(planned.config.name, async () => {

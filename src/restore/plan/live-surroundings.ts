@@ -1,3 +1,5 @@
+import { notesWithFaults } from "./fault.ts";
+import { staleReadFaults } from "./receiving-streams.ts";
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { Flag } from "../../hints/flag.ts";
@@ -58,6 +60,7 @@ export function withSurroundings(
       ...(live.workers ?? []),
       ...(isReadAhead ? [restart] : []),
       ...copies.map((copy) => copyText(copy, stream, last)),
+      ...(action === "replace" ? notesWithFaults({ faults: staleReadFaults(stream, live.copies.map(({ info }) => info), last) }) : []),
       ...(isMirrorAhead ? [`${Flag.ifExists} merge takes the messages after the backup from a mirror`] : []),
     ],
     ...(copies.length > 0 && { copies }),

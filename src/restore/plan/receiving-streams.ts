@@ -1,3 +1,5 @@
+import type { Fault } from "./fault.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { republishOf } from "../../jetstream/republish-of.ts";
@@ -50,3 +52,15 @@ export interface Received {
 
 /** By the names of those streams. */
 export type Reach = ReadonlyMap<string, Received>;
+
+/**
+ * For a mirror that keeps messages which its origin loses in a replacement. With `mirror_direct` it also answers a part of
+ * the direct reads of its origin. `last`: the origin's last sequence in the backup. Pure.
+ */
+export function staleReadFaults(origin: string, copies: readonly StreamInfo[], last: number): Fault[] {
+  const stale = copies.filter(({ config, state }) => config.mirror && config.mirror_direct && state.messages > 0 && state.last_seq > last);
+  return stale.map(({ config: { name } }) => ({
+    text: `its mirror "${name}" keeps the later messages and has mirror_direct, so some reads of "${origin}" still get those`,
+    hint: `Create the mirror again, or switch that off: ${shellCommand`nats stream edit ${name} --no-allow-mirror-direct`}`,
+  }));
+}

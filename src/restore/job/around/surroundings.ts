@@ -1,3 +1,4 @@
+import { staleReadFaults } from "../../plan/receiving-streams.ts";
 import { ignoring } from "../../../errors.ts";
 import type { AccountInfo, ConsumerInfo, StreamInfo } from "../../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
@@ -86,6 +87,7 @@ export async function checkSurroundings(
     checkRoom(before.own, own),
     before.copies ? {} : { notes: ["it is unknown whether other streams copy from it: they cannot be listed"] },
     await checkCopies(context, api, info, copies, patience),
+    plan.action === "replace" ? { faults: staleReadFaults(plan.stream, copies, plan.expected.lastSequence) } : {},
     plan.keys ? checkOvertaken(before.own.info, info, copies) : {},
     checkAccount(before.account, await api.accountInfo().catch(ignoring()), info),
     ...(await Promise.all(before.rooms.filter((one) => reach?.get(one.info.config.name)?.messages !== 0).map(roomOf))),
