@@ -1,4 +1,4 @@
-import type { Beside } from "../backup/follow/follower.ts";
+import type { Beside } from "../backup/follow/follower-options.ts";
 import { largeBytes } from "../backup/follow/large-streams.ts";
 import {
   backupToRepository,

@@ -1,4 +1,4 @@
-import type { Beside } from "../backup/follow/follower.ts";
+import type { Beside } from "../backup/follow/follower-options.ts";
 import { showSite } from "../backup/follow/site-watch.ts";
 import { backupToRepository, type RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
 import { repackWarnings } from "../backup/repository/repack-warnings.ts";

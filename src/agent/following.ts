@@ -1,5 +1,6 @@
 import { followText } from "../backup/follow/follow-text.ts";
-import { type Beside, type ConfirmedStream, Follower } from "../backup/follow/follower.ts";
+import { Follower } from "../backup/follow/follower.ts";
+import type { Beside, ConfirmedStream } from "../backup/follow/follower-options.ts";
 import { laneBytes } from "../backup/follow/waiting-snapshots.ts";
 import type { Stall } from "../backup/follow/watchdog.ts";
 import type { RepositoryBackup } from "../backup/repository/backup-to-repository.ts";

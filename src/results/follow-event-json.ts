@@ -1,4 +1,4 @@
-import type { FollowEvent } from "../backup/follow/follower.ts";
+import type { FollowEvent } from "../backup/follow/follower-options.ts";
 import type { RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import type { Unexpected } from "../repository/snapshots/snapshot.ts";

@@ -17,7 +17,7 @@ import type { PruneResult } from "../repository/retention/prune.ts";
 import type { Snapshot, Unexpected } from "../repository/snapshots/snapshot.ts";
 import type { ThawResult } from "../repository/verify/archived-objects.ts";
 import type { VerifiedRepository } from "../repository/verify/verify-repository.ts";
-import type { Accident } from "../restore/choose/find-accidents.ts";
+import type { Accident } from "../restore/choose/accident.ts";
 import type { Fault } from "../restore/plan/fault.ts";
 import type { LostMessages } from "../source/stream-reader.ts";
 import type { Change } from "../web/server/changes/change-log.ts";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { copiedMessages } from "../../src/archive/read/message-source.ts";
-import { type FollowEvent, Follower, type FollowerOptions } from "../../src/backup/follow/follower.ts";
+import { Follower } from "../../src/backup/follow/follower.ts";
+import type { FollowEvent, FollowerOptions } from "../../src/backup/follow/follower-options.ts";
 import { backupToRepository, type RepositoryBackup } from "../../src/backup/repository/backup-to-repository.ts";
 import { nameAccounts } from "../../src/backup/repository/named-accounts.ts";
 import type { Session } from "../../src/jetstream/session.ts";

@@ -5,7 +5,8 @@ import { backupToRepository } from "../../src/backup/repository/backup-to-reposi
 import type { ConsumerInfo } from "../../src/jetstream/api-types.ts";
 import type { Session } from "../../src/jetstream/session.ts";
 import type { Repository } from "../../src/repository/repository.ts";
-import { Accidents, type FoundAccident, withLosses } from "../../src/restore/choose/find-accidents.ts";
+import type { FoundAccident } from "../../src/restore/choose/accident.ts";
+import { Accidents, withLosses } from "../../src/restore/choose/find-accidents.ts";
 import type { StreamRestoreResult } from "../../src/restore/job/restore-result.ts";
 import type { MergePlan } from "../../src/restore/plan/restore-plan.ts";
 import type { StreamState } from "../../src/source/choose-state.ts";

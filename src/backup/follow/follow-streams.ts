@@ -15,7 +15,8 @@ import {
 import { type FailedAccount, nameAccounts } from "../repository/named-accounts.ts";
 import type { SiteSource } from "../repository/site-accounts.ts";
 import { stayWithSite } from "../site/stay-with-site.ts";
-import { Follower, type FollowerOptions } from "./follower.ts";
+import { Follower } from "./follower.ts";
+import type { FollowerOptions } from "./follower-options.ts";
 import { leftForLater } from "./large-streams.ts";
 import { showSite, watchSite } from "./site-watch.ts";
 import { laneBytes } from "./waiting-snapshots.ts";

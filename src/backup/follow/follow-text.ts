@@ -1,7 +1,7 @@
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { timeText } from "../../text/text.ts";
 import { durationWords } from "../../time/duration.ts";
-import type { FollowEvent } from "./follower.ts";
+import type { FollowEvent } from "./follower-options.ts";
 import type { Stall } from "./watchdog.ts";
 
 /** What is wrong with the streams of a stall, without their names. Pure. */

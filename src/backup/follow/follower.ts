@@ -1,23 +1,23 @@
-import { isDeepStrictEqual } from "node:util";
 import type { RelightError } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { type Confirmation, ConfirmationWriter } from "../../repository/log/confirmations.ts";
+import { ConfirmationWriter } from "../../repository/log/confirmations.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { isDamage, keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { inShard, isInShard, type Shard } from "../../repository/snapshots/shard.ts";
-import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { inShard, isInShard } from "../../repository/snapshots/shard.ts";
 import type { Clock } from "../../system/clock.ts";
-import { clockOf, type EventContext } from "../../system/context.ts";
+import { clockOf } from "../../system/context.ts";
 import { endsWithin } from "../../system/ends-within.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { shortNameList } from "../../text/text.ts";
-import type { RepositoryBackup, RepositoryBackupOptions } from "../repository/backup-to-repository.ts";
+import type { RepositoryBackup } from "../repository/backup-to-repository.ts";
 import type { FailedAccount, NamedSession } from "../repository/named-accounts.ts";
-import { ConfirmedServers, type ConfirmSite } from "./confirmed-servers.ts";
+import { Chains } from "./chains.ts";
+import { ConfirmedServers } from "./confirmed-servers.ts";
 import { earlyBytes } from "./early-tails.ts";
-import { FollowedAccount, type StreamPromise } from "./followed-account.ts";
-import { type FollowContext, FollowedStream } from "./followed-stream.ts";
-import { FollowerNotes, type NoteOptions } from "./follower-notes.ts";
+import { FollowedAccount } from "./followed-account.ts";
+import type { FollowContext } from "./followed-stream.ts";
+import { FollowerNotes } from "./follower-notes.ts";
+import type { Beside, FollowerOptions, Named } from "./follower-options.ts";
 import { type FollowerState, unmovedSince } from "./lagging-streams.ts";
 import { lacksError, readLastChanges } from "./last-changes.ts";
 import { LogWriter } from "./log-writer.ts";
@@ -25,51 +25,6 @@ import { Promises } from "./promises.ts";
 import { SnapshotAttempts } from "./snapshot-attempts.ts";
 import { laneBytes, WaitingSnapshots, type WaitingStream } from "./waiting-snapshots.ts";
 import { type Stall, Watchdog } from "./watchdog.ts";
-
-type Named = Pick<StreamEntry, "account" | "stream">;
-
-export type FollowEvent =
-  /** A stream has caught up and is followed from now on, or its promise has changed. */
-  | ({ readonly kind: "following" } & Named & StreamPromise)
-  /** A stream waits for a snapshot, which finds out what has happened to it. */
-  | ({ readonly kind: "interrupted"; readonly reason: string } & Named)
-  /** `what` is "the store", an account or a stream. The follower tries again. */
-  | { readonly kind: "trouble"; readonly what: string; readonly error: RelightError; readonly stall?: undefined }
-  /** The streams in `what` are behind, and have not moved. */
-  | { readonly kind: "trouble"; readonly what: string; readonly error: RelightError; readonly stall: Stall }
-  | { readonly kind: "recovered"; readonly what: string; readonly stall?: Stall };
-
-export interface FollowerOptions extends Omit<EventContext<FollowEvent>, "signal"> {
-  readonly isWanted: (stream: Named) => boolean;
-  /** Only streams of this shard are wanted. */
-  readonly shard?: Shard | undefined;
-  readonly expectPurges?: readonly string[] | undefined;
-  /** Quiet streams are polled at least this often, as far as that takes at most a second for each thousand. */
-  readonly pollWithinMs?: number | undefined;
-  /** Gets all streams about every second, as far as they are durable. The next call waits for it. It must not reject. */
-  readonly onConfirmed?: ((streams: readonly ConfirmedStream[]) => Promise<void>) | undefined;
-  /** Makes a snapshot of streams that wait for one, and has the follower `learn` it. Without it, they only wait. */
-  readonly snapshot?: ((streams: readonly string[], beside: Beside) => Promise<unknown>) | undefined;
-  /** Nothing is read from a further server until this has resolved. Default: any server is the site. */
-  readonly confirmSite?: ConfirmSite | undefined;
-  /** Streams with more to read are left to the caller. */
-  readonly mostSnapshotBytes?: number | undefined;
-  /** Called once at the end: connects again, and tells of new accounts with `expect`. */
-  readonly lookAtEnd?: ((signal: AbortSignal) => Promise<void>) | undefined;
-  /** Without it, only this process learns of stalled streams. */
-  readonly notes?: NoteOptions | undefined;
-}
-
-/** The options of a backup that runs beside a follower. It reads only while the log has nothing to store. */
-export interface Beside extends Pick<RepositoryBackupOptions, "giveWay" | "onRead" | "onResult"> {
-  /** Aborted when the follower has ended, which is some seconds after it was told to. */
-  readonly signal: AbortSignal;
-}
-
-export interface ConfirmedStream extends Confirmation {
-  /** The time of its last state in the repository. */
-  readonly changedAt: string;
-}
 
 const tickMs = 1_000;
 /** An object waits this long for the streams of its second. Slower ones get another object. */
@@ -91,8 +46,7 @@ export class Follower {
   readonly #stop = new AbortController();
   readonly #context: FollowContext;
   readonly #accounts = new Map<string, FollowedAccount>();
-  /** The record that each chain has seen last, when its first backup began, and when it was durable after its end; by the monotonic clock. */
-  readonly #chains = new WeakMap<FollowedStream, { place: StreamEntry["record"]; began: number; storedAt?: number }>();
+  readonly #chains: Chains;
   readonly #attempts: SnapshotAttempts;
   readonly #snapshots: WaitingSnapshots;
   readonly #watchdog = new Watchdog();
@@ -148,11 +102,12 @@ export class Follower {
       expectPurges: options.expectPurges ?? [],
       now: () => new Date(now()).toISOString(),
     };
+    this.#chains = new Chains(repository, this.#accounts, this.#context, options.onEvent);
   }
 
   /** The streams that cannot be followed before a snapshot has looked at them. */
   get waiting(): readonly WaitingStream[] {
-    return this.#waitingIn(({ isStarted }) => isStarted);
+    return this.#chains.waitingIn(({ isStarted }) => isStarted);
   }
 
   /** The streams of accounts that no backup has looked at, by "ACCOUNT/STREAM", as `prepare` has found them. */
@@ -245,35 +200,8 @@ export class Follower {
       if (!session.api.connection.isClosed()) owner.session = session;
     }
     const stored = results.filter((one) => one.status === "stored").filter(this.#options.isWanted);
-    await inParallel(stored, atOnce, async ({ entry, how, unexpected }) => {
-      const account = this.#accounts.get(entry.account);
-      const old = account?.streams.get(entry.stream);
-      const known = old && this.#chains.get(old);
-      old?.meet(entry);
-      // A run that began before a chain's end may have seen neither that chain nor what ended it.
-      if (!account || (old?.end && !((known?.storedAt ?? began) < began))) return;
-      // A later backup has overtaken this one.
-      if (known && !old?.end && began < known.began) return;
-      if (old && !old.end) account.standing.confirm(old, began);
-      if (old && !old.end && isDeepStrictEqual(known?.place, entry.record)) return;
-      const record = await this.#repository.readRecord(entry.record).catch((error: unknown) => {
-        if (!isDamage(error)) throw error;
-      });
-      const current = account.streams.get(entry.stream);
-      if (!record || current !== old) return current?.meet(entry);
-      if (old && known && !old.end) {
-        const isDoubted = how === "whole" && unexpected.some(({ code }) => code === "differed");
-        known.place = entry.record;
-        if (!isDoubted && old.pinnedAt === record.before[0]?.takenAt) return old.absorb(record);
-        old.close("a backup has replaced its start");
-      } else if (old && known?.storedAt === undefined) return;
-      const stream = new FollowedStream(this.#context, entry, record);
-      if (old) stream.meet(old.lastBackup);
-      account.add(stream, began);
-      if (account.reconnectedAt > began) stream.feed.doubt();
-      this.#chains.set(stream, { place: entry.record, began });
-    });
-    this.#dropVanished(snapshot.streams);
+    await inParallel(stored, atOnce, (result) => this.#chains.learn(result, began));
+    this.#chains.dropVanished(snapshot.streams);
     const keys = new Set(stored.map(keyOf));
     this.#state.strangers = this.#state.strangers.filter((one) => !keys.has(keyOf(one)));
     this.start(sessions);
@@ -291,7 +219,7 @@ export class Follower {
       const stepped = Promise.all([...this.#accounts.values()].map((account) => account.tick()));
       this.#second = Promise.race([this.#store(stepped, signal), this.#clock.sleep(precedenceMs, signal)]);
       await Promise.race([stepped, this.#clock.sleep(patienceMs, signal)]);
-      this.#noteEnds();
+      this.#chains.noteEnds();
       void this.#confirm();
       await half;
       if (!signal.aborted) this.#beginSnapshots(this.waiting);
@@ -319,18 +247,6 @@ export class Follower {
       this.#notes?.tell(stalls, now);
   }
 
-  #waitingIn(isMeant: (account: FollowedAccount) => boolean): readonly WaitingStream[] {
-    return [...this.#accounts].flatMap(([account, owner]) =>
-      (isMeant(owner) ? owner.withoutChain : []).flatMap((stream) => {
-        const [chain, info] = [owner.streams.get(stream), owner.infoOf(stream)];
-        if (chain ? !Number.isFinite(this.#chains.get(chain)?.storedAt) : !info) return [];
-        const isNew = info !== undefined && info.created !== chain?.info.created;
-        const bytes = Math.min(info?.state.bytes ?? Infinity, isNew ? Infinity : (chain?.feed.backlog.bytes ?? 0));
-        return { account, key: keyOf({ account, stream }), isGone: !owner.listed.has(stream), bytes };
-      }),
-    );
-  }
-
   #beginSnapshots(waiting: readonly WaitingStream[]): void {
     const { snapshot, mostSnapshotBytes = Number.POSITIVE_INFINITY } = this.#options;
     if (!snapshot) return;
@@ -351,8 +267,8 @@ export class Follower {
     const also = {
       look: async () => await this.#options.lookAtEnd?.(signal),
       beginSnapshots: () => {
-        this.#noteEnds();
-        this.#beginSnapshots(this.#waitingIn(({ isStarted }) => isStarted || !this.#attempts.isWholeUnderWay));
+        this.#chains.noteEnds();
+        this.#beginSnapshots(this.#chains.waitingIn(({ isStarted }) => isStarted || !this.#attempts.isWholeUnderWay));
       },
     };
     const lagging = await readLastChanges(this.#state, {
@@ -361,7 +277,7 @@ export class Follower {
       ...(isPatient && also),
     });
     const unread = isPatient ? this.#watchdog.stallsOf(lagging, now()) : [];
-    const confirmed = this.#confirmed();
+    const confirmed = this.#chains.confirmed();
     for (const account of this.#accounts.values()) account.close("stopped");
     const isStored = await endsWithin(writer.flush(), storedBy - this.#clock.monotonic(), this.#context);
     const unstored = isStored ? undefined : writer.unstored;
@@ -376,17 +292,11 @@ export class Follower {
     return lacksError(unread, unstored);
   }
 
-  #confirmed(): readonly ConfirmedStream[] {
-    return [...this.#accounts].flatMap(([account, { streams }]) =>
-      [...streams].flatMap(([stream, one]) => (one.end ? [] : { key: keyOf({ account, stream }), ...one.confirmed })),
-    );
-  }
-
   async #confirm(): Promise<void> {
     const { onConfirmed } = this.#options;
     if (!onConfirmed || this.#isConfirming) return;
     this.#isConfirming = true;
-    const confirmed = this.#confirmed();
+    const confirmed = this.#chains.confirmed();
     await this.#context.writer.flush();
     if (!this.#stop.signal.aborted) await onConfirmed(confirmed);
     this.#isConfirming = false;
@@ -406,29 +316,6 @@ export class Follower {
       });
     }
     await stored;
-  }
-
-  #dropVanished(entries: readonly StreamEntry[]): void {
-    const present = new Set(entries.filter(({ vanishedAt }) => vanishedAt === null).map(keyOf));
-    for (const [account, { streams }] of this.#accounts) {
-      for (const [stream, { end }] of streams)
-        if (end && !present.has(keyOf({ account, stream }))) streams.delete(stream);
-    }
-  }
-
-  /** A snapshot must find all of an ended chain in the store. */
-  #noteEnds(): void {
-    for (const [account, { streams }] of this.#accounts) {
-      for (const [stream, followed] of streams) {
-        const known = followed.end === undefined ? undefined : this.#chains.get(followed);
-        if (!known || known.storedAt !== undefined) continue;
-        known.storedAt = Number.POSITIVE_INFINITY;
-        this.#options.onEvent?.({ kind: "interrupted", account, stream, reason: followed.end ?? "" });
-        void this.#context.writer.flush().then(() => {
-          known.storedAt = this.#clock.monotonic();
-        });
-      }
-    }
   }
 
   #accountOf(account: string, session: NamedSession["session"]): FollowedAccount {

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { FollowEvent } from "../../backup/follow/follower.ts";
+import type { FollowEvent } from "../../backup/follow/follower-options.ts";
 import type { BackupSelection } from "../../backup/repository/account-streams.ts";
 import type { RepositoryBackup } from "../../backup/repository/backup-to-repository.ts";
 import type { BackupPlan } from "../../backup/repository/plan-backup.ts";

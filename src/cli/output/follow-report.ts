@@ -1,5 +1,5 @@
 import { followText } from "../../backup/follow/follow-text.ts";
-import type { FollowEvent } from "../../backup/follow/follower.ts";
+import type { FollowEvent } from "../../backup/follow/follower-options.ts";
 import type { RepositoryBackup } from "../../backup/repository/backup-to-repository.ts";
 import { repackWarnings } from "../../backup/repository/repack-warnings.ts";
 import { hintOf } from "../../errors.ts";

@@ -18,7 +18,8 @@ import type { Choices } from "../plan/choices.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { settleSubjects } from "../plan/settle-subjects.ts";
 import type { RestoreStreamsOptions } from "../restore-streams.ts";
-import { type Accident, Accidents, inTimeOrder, isBetweenBackups, withLosses } from "./find-accidents.ts";
+import { type Accident, inTimeOrder, isBetweenBackups } from "./accident.ts";
+import { Accidents, withLosses } from "./find-accidents.ts";
 
 /** What somebody wants back from a repository, in one account. */
 export interface BackupRequest extends Omit<Moment, "withSafety"> {

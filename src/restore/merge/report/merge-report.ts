@@ -1,8 +1,7 @@
 import { isBucketName } from "../../../archive/read/bucket-content.ts";
 import { Flag } from "../../../hints/flag.ts";
-import { countText, groupDigits, timeText } from "../../../text/text.ts";
+import { countText, groupDigits } from "../../../text/text.ts";
 import { formatSeconds, spanText } from "../../../time/duration.ts";
-import type { Accident } from "../../choose/find-accidents.ts";
 import { consumerNames } from "../../plan/consumer-names.ts";
 import { faultLines } from "../../plan/fault.ts";
 import type { MergePlan, MessageSpan, RestorePlan } from "../../plan/restore-plan.ts";
@@ -11,18 +10,6 @@ import type { ExecutedRestore } from "../../send/execute-restore.ts";
 
 /** So many consumers get a line of their own. */
 const shownConsumers = 8;
-
-const happened: Readonly<Record<Accident["kind"], string>> = {
-  purged: "lost messages",
-  deleted: "was deleted",
-  "created-anew": "was deleted and created again",
-  "went-back": "went back to an earlier state",
-  unfinished: "is in the middle of a merge",
-};
-
-/** "ORDERS was deleted after its backup of ...". */
-export const accidentText = ({ stream, kind, backup, deleted }: Accident): string =>
-  `${stream} ${deleted ? `had ${countText(deleted, stream.startsWith("OBJ_") ? "object" : "key")} deleted` : happened[kind]}${kind === "unfinished" ? "" : ` after its backup of ${timeText(backup)}`}`;
 
 const sequencesText = ({ firstSequence: first, lastSequence: last }: MessageSpan): string =>
   first === last ? `sequence ${groupDigits(first)}` : `sequences ${groupDigits(first)} to ${groupDigits(last)}`;

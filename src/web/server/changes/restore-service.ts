@@ -5,6 +5,7 @@ import { shellCommand } from "../../../hints/shell-command.ts";
 import type { Session } from "../../../jetstream/session.ts";
 import { lostStreams } from "../../../maintenance/overview/lost-streams.ts";
 import type { Repository } from "../../../repository/repository.ts";
+import { accidentText } from "../../../restore/choose/accident.ts";
 import {
   type BackupRequest,
   type ChosenBackups,
@@ -17,7 +18,6 @@ import { acrossSites, chooseSites, isGuarded } from "../../../restore/choose/cho
 import { defaultNotesDirectory } from "../../../restore/journal/pending/note-files.ts";
 import { type RestoredFrom, restoreWords } from "../../../restore/journal/pending/pending-restore.ts";
 import { PendingRestores } from "../../../restore/journal/pending/pending-restores.ts";
-import { accidentText } from "../../../restore/merge/report/merge-report.ts";
 import type { Choices } from "../../../restore/plan/choices.ts";
 import type { RestorePlan } from "../../../restore/plan/restore-plan.ts";
 import {

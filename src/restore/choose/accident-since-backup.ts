@@ -1,0 +1,164 @@
+import { isBucketName } from "../../archive/read/bucket-content.ts";
+import type { LossKind } from "../../backup/loss/compare-states.ts";
+import type { KeyCount } from "../../backup/loss/count-keys.ts";
+import { exactState } from "../../backup/repository/live-messages.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import type { Session } from "../../jetstream/session.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { isUndone, type RestoreRecord, type restoresSince } from "../../repository/restores/restore-records.ts";
+import { keyOf, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { type StreamState, statesAt } from "../../source/choose-state.ts";
+import { currentDate } from "../../system/context.ts";
+import { reportedConsumers } from "../swap/find-led.ts";
+import { accident, type FoundAccident, inTimeOrder, withDeletion } from "./accident.ts";
+import { backupsBetween, countLiveKeys, deletionSince, followedAround } from "./deleted-keys.ts";
+import { type LaterStream, lossBetween } from "./loss-between.ts";
+import type { LossesInLog, Span } from "./losses-in-log.ts";
+
+/** What the search for the accidents of one account knows. Its functions throw the errors of repository and API. */
+export interface Search {
+  readonly repository: Repository;
+  readonly session: Session;
+  /** Those that were made on these servers. */
+  readonly restores: readonly RestoreRecord[];
+  readonly since: ReturnType<typeof restoresSince>;
+  readonly log: LossesInLog;
+}
+
+/** The loss that the live stream shows against its last backup. `evenSmall`: also one of a few messages. */
+export async function accidentSinceBackup(
+  search: Search,
+  last: StreamEntry,
+  info: StreamInfo | undefined,
+  evenSmall: boolean,
+): Promise<FoundAccident | undefined> {
+  if (!info) return accident("vanished", last, await lastStates(search, last));
+  const known = await search.repository.readRecord(last.record);
+  const isQueue = removesAcknowledged(info.config);
+  const restored = search.restores.findLast((one) => keyOf(one) === keyOf(last));
+  // A follower has the deletions too, so they are counted from the backup that it builds on.
+  const base = isBucketName(last.stream) ? await snapshotOf(search, last) : undefined;
+  const count = base && (await countLiveKeys(search.session.api, base.record, info));
+  const markers = () => (last.stream.startsWith("KV_") ? count?.markers : undefined);
+  const later = { ...(await lookAtLive(search, last, known, info)), markers };
+  // After an append, the stream still lacks the old sequences.
+  const isAppended = restored?.action === "append" && isUndone(search.since(last), last);
+  const kind =
+    (isAppended ? undefined : lossBetween(known, later, evenSmall)) ?? (restored && lossSince(restored, last, later));
+  const mayHaveDeletions = base && count && (!kind || kind === "messages-lost") && !isUndone(search.since(last), last);
+  const keys = mayHaveDeletions && (await massDeletion(search, last, base, count, evenSmall));
+  if (keys) {
+    const during = keys.start === base.entry ? [] : await backupsBetween(search.repository, keys.start, last.takenAt);
+    const followed = last.record.followed ? await followedAround(search.repository, base.entry, count.moments) : [];
+    const states = inTimeOrder([
+      { entry: keys.start },
+      ...during,
+      ...followed,
+      { entry: base.entry },
+      ...(await lastStates(search, last)),
+    ]);
+    const found = accident("messages-lost", keys.start, states);
+    return withDeletion(found, { keys: keys.deleted, upTo: info.state.last_seq });
+  }
+  if (kind) return accident(kind, last, await lastStates(search, last));
+  if (!last.record.followed || !(isQueue || evenSmall) || (restored?.at ?? "") > last.record.followed.since)
+    return undefined;
+  // The follower has gone on after such a loss, so its last state does not show it.
+  return await accidentWithin(search, { ...(await snapshotOf(search, last)), later }, true);
+}
+
+/** The live stream. `known`: the record of its last backup. */
+export async function lookAtLive(
+  search: Search,
+  last: StreamEntry,
+  known: StreamRecord,
+  info: StreamInfo,
+): Promise<LaterStream> {
+  const now = (): string => currentDate().toISOString();
+  const exact = await exactState(search.session, { info, takenAt: now() }, { known, now });
+  // After the messages: each that is gone by then has been delivered by now.
+  const consumers = removesAcknowledged(info.config) ? await reportedConsumers(search.session, info) : [];
+  const restored = search.restores.findLast((one) => keyOf(one) === keyOf(last));
+  const isRestored = Date.parse(restored?.after.created ?? "") === Date.parse(info.created);
+  return { info: exact?.info ?? info, live: exact?.live, consumers, at: now(), isRestored };
+}
+
+/** A mass deletion that goes on after the last backup, with the last backup before its beginning. */
+async function massDeletion(
+  search: Search,
+  last: StreamEntry,
+  base: Pick<Span, "entry" | "record">,
+  count: KeyCount,
+  isNamed: boolean,
+) {
+  const { entry, record } = base;
+  // An undo since that backup has ended the fall that it saw.
+  const { keyLevel } = record;
+  const isOver = keyLevel && search.since(last).length > 0;
+  const found = deletionSince(
+    { entry, record: isOver ? { ...record, keyLevel: { ...keyLevel, fall: undefined } } : record },
+    count,
+    isNamed,
+  );
+  if (!found) return undefined;
+  const { record: place, takenAt } = found.backup;
+  // Retention may have deleted that backup.
+  const first = takenAt !== entry.takenAt && (await search.repository.readRecord(place).catch(unlessUnreadable));
+  const start = first
+    ? { ...entry, record: place, takenAt, messages: first.live.count, lastSequence: first.through }
+    : entry;
+  return { deleted: found.deleted, start };
+}
+
+/** The backup that a followed state builds on. */
+export async function snapshotOf(search: Search, last: StreamEntry): Promise<Pick<Span, "entry" | "record">> {
+  const { followed, ...place } = last.record;
+  const record = await search.repository.readRecord(place);
+  const own = { record: place, messages: record.live.count, lastSequence: record.through };
+  return { record, entry: followed ? { ...last, ...own, takenAt: followed.since } : last };
+}
+
+/** The loss in a span, with the followed states just before it. `isLast`: its log is searched at any age. */
+export async function accidentWithin(search: Search, span: Span, isLast = false): Promise<FoundAccident | undefined> {
+  const { entry, record, later } = span;
+  const kind = lossBetween(record, later, true);
+  const followed =
+    kind && kind !== "messages-lost" ? [] : await search.log.statesBefore(span, isLast || kind !== undefined);
+  // An older state of a queue would bring back what was consumed since.
+  const isQueue = removesAcknowledged(record.config);
+  const entries = [...(kind && !(isQueue && followed.length > 0) ? [entry] : []), ...followed];
+  const newest = entries.at(-1);
+  return (
+    newest &&
+    accident(
+      kind ?? "messages-lost",
+      newest,
+      entries.map((one) => ({ entry: one })),
+    )
+  );
+}
+
+/** Until a backup follows a merge, the last backup has only what the stream had before it. */
+export async function lastStates(search: Search, last: StreamEntry): Promise<StreamState[]> {
+  const later = search.restores.filter((one) => keyOf(one) === keyOf(last) && one.at > last.takenAt);
+  const times = [...new Set(later.flatMap(({ backups }) => backups))].filter((time) => time < last.takenAt).sort();
+  const states = await Array.fromAsync(times, async (time) =>
+    (await statesAt(search.repository, new Date(time), { withSafety: true })).get(keyOf(last)),
+  );
+  return [...states.filter((state) => state !== undefined), { entry: last }];
+}
+
+/** A loss after a restore that no backup has followed. */
+function lossSince(
+  { at, after }: RestoreRecord,
+  last: StreamEntry,
+  { info, isRestored }: LaterStream,
+): LossKind | undefined {
+  if (at <= last.takenAt || after.messages === 0) return undefined;
+  if (!isRestored) return "created-anew";
+  const { retention = "limits" } = info.config;
+  return retention === "limits" && info.state.first_seq > after.lastSequence ? "messages-lost" : undefined;
+}

@@ -1,0 +1,90 @@
+import { isDeepStrictEqual } from "node:util";
+import type { LossKind } from "../../backup/loss/compare-states.ts";
+import type { MergeNote } from "../../repository/restores/merge-notes.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
+import type { StreamState } from "../../source/choose-state.ts";
+import { countText, timeText } from "../../text/text.ts";
+
+/** `purged` also stands for deleted messages. `went-back`: the stream lost its last messages, as after a crash. */
+type AccidentKind = "purged" | "deleted" | "created-anew" | "went-back";
+
+/** A loss that a merge can undo. */
+export interface Accident {
+  readonly account: string;
+  readonly stream: string;
+  /** `unfinished`: a merge was killed, and the stream may be blocked or missing. */
+  readonly kind: AccidentKind | "unfinished";
+  /** The time of the last backup before it; RFC 3339. */
+  readonly backup: string;
+  /** How many messages that backup has. */
+  readonly messages: number;
+  /** Set for a mass deletion in a bucket: how many keys or objects it took. */
+  readonly deleted?: number | undefined;
+}
+
+/** The words that users and the JSON of an undo have for a loss. */
+const accidentKinds: Readonly<Record<LossKind | "unfinished", Accident["kind"]>> = {
+  vanished: "deleted",
+  "created-anew": "created-anew",
+  "went-back": "went-back",
+  "messages-lost": "purged",
+  unfinished: "unfinished",
+};
+
+/** An accident, and what to merge to undo it, oldest first. */
+export interface FoundAccident extends Accident {
+  readonly states: readonly StreamState[];
+}
+
+/** Whether the backup before a loss is one that a merge has read or saved. */
+export function isNoted({ backup, states }: FoundAccident, { backups, saved }: MergeNote): boolean {
+  const noted = [...backups.map(({ entry }) => entry), ...saved];
+  // A run gives an unchanged record a later time, and a followed state a new record.
+  const isSame = ({ record }: StreamEntry): boolean =>
+    states.some(({ entry }) => entry.record.pack === record.pack && entry.record.offset === record.offset);
+  const times = noted.map(({ takenAt }) => takenAt);
+  return noted.some(isSame) || (times.some((time) => time <= backup) && times.some((time) => time >= backup));
+}
+
+export const isSameStart = ({ states: [one] }: FoundAccident, { states: [other] }: FoundAccident): boolean =>
+  isDeepStrictEqual(one?.entry.record, other?.entry.record);
+
+/** Each state once, oldest first. Pure. */
+export function inTimeOrder(states: readonly StreamState[]): readonly StreamState[] {
+  const timeOf = ({ entry, until }: StreamState): string => until?.toISOString() ?? entry.takenAt;
+  const byTime = new Map(states.map((state) => [timeOf(state), state]));
+  return [...byTime.values()].sort((a, b) => (timeOf(a) < timeOf(b) ? -1 : 1));
+}
+
+/** Whether two backups show the loss. What consumers have got since then cannot explain it. */
+export const isBetweenBackups = (found: Accident | undefined, last: StreamEntry): boolean =>
+  found?.kind === "purged" && found.backup < last.takenAt;
+
+export function accident(
+  kind: LossKind | "unfinished",
+  entry: StreamEntry,
+  states: readonly StreamState[],
+): FoundAccident {
+  const { account, stream, takenAt: backup, messages } = (kind === "unfinished" && states.at(-1)?.entry) || entry;
+  return { account, stream, kind: accidentKinds[kind], backup, messages, states };
+}
+
+/** The deletions lie after the oldest of its states. */
+export function withDeletion(found: FoundAccident, deletion: EarlierStream["deletion"]): FoundAccident {
+  const [first, ...later] = found.states;
+  if (!deletion || !first) return found;
+  return { ...found, deleted: deletion.keys, states: [{ ...first, deletedUpTo: deletion.upTo }, ...later] };
+}
+
+const happened: Readonly<Record<Accident["kind"], string>> = {
+  purged: "lost messages",
+  deleted: "was deleted",
+  "created-anew": "was deleted and created again",
+  "went-back": "went back to an earlier state",
+  unfinished: "is in the middle of a merge",
+};
+
+/** "ORDERS was deleted after its backup of ...". */
+export const accidentText = ({ stream, kind, backup, deleted }: Accident): string =>
+  `${stream} ${deleted ? `had ${countText(deleted, stream.startsWith("OBJ_") ? "object" : "key")} deleted` : happened[kind]}${kind === "unfinished" ? "" : ` after its backup of ${timeText(backup)}`}`;
