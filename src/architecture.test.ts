@@ -138,6 +138,25 @@ new Worker(new URL("./g-worker.ts", import.meta.url));`;
     assert.ok(product.length > 100, `only ${product.length} imports were seen`);
   });
 
+  it("deletes streams only in the restore engine's own steps", () => {
+    const deleting = files.filter(
+      (file) => !isTest(file) && /\.deleteStream\(|`STREAM\.DELETE\./.test(readFileSync(join(src, file), "utf8")),
+    );
+    const others = deleting.filter(
+      (file) => !/^restore\/(?:restore-unless-back|(?:create|merge|swap|send)\/)/.test(file),
+    );
+    assert.deepEqual(others.sort(), [
+      // Names that a cluster has assigned, and that no stream has.
+      "cluster/apply/steps/delete-stub.ts",
+      "cluster/apply/steps/restore-lost.ts",
+      // On its own server.
+      "drill/restore/drill-restore.ts",
+      "jetstream/jetstream-api.ts",
+      // The library's plain transfer removes what it has half made.
+      "jetstream/restore.ts",
+    ]);
+  });
+
   it("knows the place of every folder", () => {
     const folders = new Set(files.filter((file) => !isTest(file)).map((file) => dirname(file)));
     const placed = Object.entries(order).flatMap(([parent, names]) =>

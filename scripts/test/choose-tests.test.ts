@@ -9,7 +9,7 @@ const binary = "scripts/binary/one-file.full.test.ts";
 
 const choose = (choices: Partial<TestChoices>): Readonly<Record<string, readonly string[]>> =>
   Object.fromEntries(
-    chooseTests([full, story, unit, binary], { isFull: false, onlyBinary: false, words: [], ...choices }),
+    chooseTests([full, story, unit, binary], { tier: "first", onlyBinary: false, words: [], ...choices }),
   );
 
 describe("the choice of test files", () => {
@@ -19,14 +19,24 @@ describe("the choice of test files", () => {
     assert.deepEqual(choose({ words: ["links.full"] }), { quick: [full] });
   });
 
+  it("gives a file with a server to the second tier, unless it is a story of kills or damage", () => {
+    const other = "test/stories/sites.test.ts";
+    const filesOf = (tier: "first" | "second", words: string[] = []) =>
+      chooseTests([story, other, unit], { tier, onlyBinary: false, words })[0]?.[1];
+    assert.deepEqual(
+      [filesOf("first"), filesOf("second"), filesOf("first", ["sites"])],
+      [[unit, story], [other], [other]],
+    );
+  });
+
   it("has every file in the full run, and the commands once more with the one file", () => {
-    assert.deepEqual(choose({ isFull: true }), { long: [unit, story, full], binary: [binary, story] });
-    assert.deepEqual(choose({ isFull: true, words: ["stories"] }), { long: [story, full] });
-    assert.deepEqual(choose({ isFull: true, onlyBinary: true, words: ["stories"] }), { binary: [story] });
+    assert.deepEqual(choose({ tier: "full" }), { long: [unit, story, full], binary: [binary, story] });
+    assert.deepEqual(choose({ tier: "full", words: ["stories"] }), { long: [story, full] });
+    assert.deepEqual(choose({ tier: "full", onlyBinary: true, words: ["stories"] }), { binary: [story] });
   });
 
   it("gives each file to exactly one part", () => {
-    const parts = [1, 2].map((number) => choose({ isFull: true, part: { number, count: 2 } }));
+    const parts = [1, 2].map((number) => choose({ tier: "full", part: { number, count: 2 } }));
     assert.deepEqual(parts, [
       { long: [unit, full], binary: [binary] },
       { long: [story], binary: [story] },

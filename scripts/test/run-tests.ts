@@ -1,32 +1,35 @@
-// npm test: runs the formatter, linter, type check, build and all test files but *.full.test.ts.
+// npm test: runs the formatter, linter, type check and build, and the test files of the first tier.
+// npm run test:more: runs those of the second tier.
 // npm run test:full: runs all files with long loops and more server versions, each in a process of its own. Then it
-// builds the one file, and runs the tests of commands against that.
+// builds the one file, and runs the tests of commands against that. It goes on where it was stopped.
 //   words         only the files with one of them in their path; it prepares only what they need
 //   --part 2/8    only the second of eight parts
 //   --at-once 3   so many files with servers at the same time
 //   --unit        only the files that need no server
 //   --binary      of test:full, only the tests of the one file
-// The last line is plain text: "N passed, N failed", and ", N skipped" if some were.
+// The last line is plain text: "N passed, N failed", and ", N skipped" or ", N flaky" if some were.
 
 import { spawn } from "node:child_process";
 import { once, setMaxListeners } from "node:events";
-import { globSync } from "node:fs";
-import { availableParallelism } from "node:os";
+import { globSync, rmSync, writeFileSync } from "node:fs";
+import { availableParallelism, tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { root } from "../project-root.ts";
 import { chooseTests, type Pass } from "./choose-tests.ts";
+import { FinishedFiles, runId, type TriedFile, tryTwice } from "./finished-files.ts";
 import { prepareServers } from "./prepare-servers.ts";
 import { needsOf } from "./test-needs.ts";
-import { inStartOrder } from "./test-order.ts";
-import { longLimits, type TestFileResult, TestRunner, testLimits } from "./test-runner.ts";
+import { inStartOrder, startsCluster } from "./test-order.ts";
+import { longLimits, lowerPriority, type TestFileResult, TestRunner, testLimits } from "./test-runner.ts";
 import { keepScratchInMemory } from "./test-scratch.ts";
 
 const { values: flags, positionals: words } = parseArgs({
   allowPositionals: true,
   options: {
     full: { type: "boolean", default: false },
+    more: { type: "boolean", default: false },
     binary: { type: "boolean", default: false },
     unit: { type: "boolean", default: false },
     part: { type: "string", default: "1/1" },
@@ -45,10 +48,14 @@ if (!/^[1-9]\d*$/.test(flags["at-once"])) refuse("--at-once takes a whole number
 if (flags.binary && !flags.full) refuse("--binary belongs to npm run test:full");
 
 /** Files that run at the same time. Those with servers wait for three quarters of their time, the others compute. */
+const withServers = Number(flags["at-once"]);
 const atOnce = {
-  servers: Number(flags["at-once"]),
-  others: Math.min(Number(flags["at-once"]), 4, availableParallelism() + 1),
+  clusters: Math.ceil(withServers / 2),
+  servers: Math.floor(withServers / 2),
+  others: Math.min(withServers, 4, availableParallelism() + 1),
 };
+const tier = flags.full ? "full" : flags.more ? "second" : "first";
+const isWholeTier = words.length === 0 && !flags.unit;
 
 process.chdir(root);
 // With this cache, processes and worker threads do not strip the types again.
@@ -58,7 +65,10 @@ if (!flags.full) {
   // With huge pages for their buffers, the processes cause a third fewer page faults.
   process.env.GLIBC_TUNABLES ??= "glibc.malloc.hugetlb=1";
 }
-const count = { passed: 0, failed: 0, skipped: 0 };
+const count = { passed: 0, failed: 0, skipped: 0, flaky: 0 };
+const finished = flags.full
+  ? new FinishedFiles(join(root, "node_modules", ".cache", "relight", `test-full-${runId(process.argv.slice(2))}`))
+  : undefined;
 const interrupted = new AbortController();
 setMaxListeners(0, interrupted.signal);
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => interrupted.abort());
@@ -67,16 +77,19 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal
 const failures: string[] = [];
 
 function finish(): never {
-  if (words.length === 0) for (const failure of failures) console.log(failure);
-  const skipped = count.skipped > 0 ? `, ${count.skipped} skipped` : "";
-  console.log(`${count.passed} passed, ${count.failed} failed${skipped}`);
-  process.exit(interrupted.signal.aborted ? 130 : count.failed === 0 && count.passed > 0 ? 0 : 1);
+  if (words.length === 0 || count.flaky > 0) for (const failure of failures) console.log(failure);
+  if (!interrupted.signal.aborted) finished?.forget();
+  else if (finished) console.log("Stopped. The same command goes on from here, while the code stays the same.");
+  const others = (["skipped", "flaky"] as const).map((kind) => (count[kind] > 0 ? `, ${count[kind]} ${kind}` : ""));
+  console.log(`${count.passed} passed, ${count.failed} failed${others.join("")}`);
+  process.exit(interrupted.signal.aborted ? 130 : count.failed + count.flaky === 0 && count.passed > 0 ? 0 : 1);
 }
 
 /** A set-up step counts as one test, so that its failure is not overlooked. */
-async function step(title: string, script: string): Promise<boolean> {
+async function step(title: string, script: string, { givesWay = false } = {}): Promise<boolean> {
   const args = ["--disable-warning=ExperimentalWarning", join("scripts", script)];
   const child = spawn(process.execPath, args, { stdio: ["ignore", "inherit", "inherit"] });
+  if (givesWay) lowerPriority(child);
   const stop = (): boolean => child.kill();
   interrupted.signal.addEventListener("abort", stop);
   const [code] = await once(child, "exit");
@@ -89,7 +102,8 @@ async function step(title: string, script: string): Promise<boolean> {
   return code === 0;
 }
 
-function report({ file, seconds, passed, skipped, failed, output }: TestFileResult): void {
+function report({ file, seconds, passed, skipped, failed, output, flaky }: TriedFile): void {
+  count.flaky += flaky.length;
   count.passed += passed.length;
   count.failed += failed.length;
   count.skipped += skipped.length;
@@ -97,6 +111,7 @@ function report({ file, seconds, passed, skipped, failed, output }: TestFileResu
   const path = relative(root, file).replaceAll("\\", "/");
   console.log(`${failed.length > 0 ? "FAILED" : "ok    "} ${path}: ${facts.join(", ")} (${seconds.toFixed(1)} s)`);
   if (words.length > 0) for (const name of passed) console.log(`         ${name}`);
+  for (const name of flaky) failures.push(`FLAKY  ${path}: ${name}`);
   for (const name of skipped) console.log(`         skipped: ${name}`);
   for (const { name, reason } of failed) console.log(indent(`failed: ${name}\n${indent(reason)}`));
   for (const { name, reason } of failed) failures.push(`FAILED ${path}: ${name}\n${indent(reason.slice(0, 600))}`);
@@ -109,24 +124,34 @@ const passes = chooseTests(
   globSync("{src,test,scripts}/**/*.test.ts")
     .map((file) => file.replaceAll("\\", "/"))
     .filter((file) => !flags.unit || !needsOf(file).servers),
-  { isFull: flags.full, onlyBinary: flags.binary, words, part: { number, count: parts } },
+  { tier, onlyBinary: flags.binary, words, part: { number, count: parts } },
 );
 if (passes.length === 0) refuse(`no test file matches ${words.join(" ")}`);
 
-/** Takes files from the list until it is empty, with so many runners. They begin `gapMs` apart. */
-async function runAll(pass: Pass, list: string[], runners: number, gapMs = 0): Promise<void> {
-  const runSome = async (index: number): Promise<void> => {
-    await sleep(index * gapMs);
-    await using runner = new TestRunner(pass === "quick" ? testLimits : longLimits);
-    for (let file = list.shift(); file && !interrupted.signal.aborted; file = list.shift()) {
-      report(await runner.run(join(root, file), interrupted.signal));
-      if (pass !== "quick") await runner.endProcess();
-    }
-  };
-  await Promise.all(Array.from({ length: runners }, (_, index) => runSome(index)));
+async function runFile(pass: Pass, runner: TestRunner, file: string): Promise<void> {
+  const run = (): Promise<TestFileResult> => runner.run(join(root, file), interrupted.signal);
+  if (!finished) return report({ ...(await run()), flaky: [] });
+  const earlier = finished.get(`${pass} ${file}`);
+  if (earlier) return report(earlier);
+  const stopped = { file, seconds: 0, passed: [], skipped: [], failed: [], output: "" };
+  const result = await tryTwice(async () => (interrupted.signal.aborted ? stopped : await run()));
+  await runner.endProcess();
+  if (interrupted.signal.aborted) return;
+  finished.add(`${pass} ${file}`, result);
+  report(result);
 }
 
-async function runWithServers(pass: Pass, files: string[]): Promise<void> {
+/** Takes files from the list until it is empty, with one runner. */
+async function runList(pass: Pass, list: string[], { givesWay = true } = {}): Promise<void> {
+  await using runner = new TestRunner(pass === "quick" ? testLimits : longLimits, { givesWay });
+  for (let file = list.shift(); file && !interrupted.signal.aborted; file = list.shift())
+    await runFile(pass, runner, file);
+}
+
+const inParallel = (runners: number, run: (index: number) => Promise<void>): Promise<unknown> =>
+  Promise.all(Array.from({ length: runners }, (_, index) => run(index)));
+
+async function runWithServers(pass: Pass, files: readonly string[], others: string[]): Promise<void> {
   if (files.length === 0) return;
   // 2.9 has no wheel, so it may have to be compiled.
   const versions = [...(pass === "long" ? ["2.9"] : []), "2.10", "2.11", "2.12", "2.14", "2.15"];
@@ -145,8 +170,16 @@ async function runWithServers(pass: Pass, files: string[]): Promise<void> {
     count.failed++;
     console.log(`FAILED ${failure}`);
   }
-  // Processes that begin together all miss the compile cache. Lint and types fill the gaps.
-  if (isReady) await runAll(pass, files, atOnce.servers, words.length === 0 ? 2_000 : 0);
+  if (!isReady) return;
+  const { clusters = [], single = [] } = Object.groupBy(files, (file) => (startsCluster(file) ? "clusters" : "single"));
+  await inParallel(atOnce.clusters + atOnce.servers, async (index) => {
+    // Processes that begin together all miss the compile cache. Lint and types fill the gaps.
+    await sleep(words.length === 0 ? index * 1_000 : 0);
+    if (index < atOnce.clusters) await runList(pass, clusters, { givesWay: false });
+    await runList(pass, single);
+    // A few long files are left then, which mostly wait.
+    if (index >= atOnce.clusters + atOnce.servers - atOnce.others + 1) await runList(pass, others);
+  });
 }
 
 async function runPass(pass: Pass, chosen: readonly string[]): Promise<void> {
@@ -157,15 +190,33 @@ async function runPass(pass: Pass, chosen: readonly string[]): Promise<void> {
   }
   const files = inStartOrder(chosen);
   const others = files.filter((file) => pass !== "binary" && !needsOf(file).servers);
-  const withServers = files.filter((file) => !others.includes(file));
+  const needing = files.filter((file) => !others.includes(file));
   const runOthers = async (): Promise<void> => {
-    const isChecked = pass !== "binary" && words.length === 0 && !flags.unit && number === 1;
-    if (isChecked) await step("format, lint and types", "check.ts");
-    await runAll(pass, others, 1);
+    const isChecked = pass !== "binary" && tier !== "second" && isWholeTier && number === 1;
+    if (isChecked) await step("format, lint and types", "check.ts", { givesWay: true });
+    await runList(pass, others);
   };
   // One runner fills the time in which the tests with servers wait. More join it when those are done.
-  await Promise.all([runOthers(), runWithServers(pass, withServers).then(() => runAll(pass, others, atOnce.others))]);
+  const runNeeding = async (): Promise<void> => {
+    await runWithServers(pass, needing, others);
+    await inParallel(atOnce.others, () => runList(pass, others));
+  };
+  await Promise.all([runOthers(), runNeeding()]);
 }
 
+/** Counts as one test. */
+async function requireEachCommand(log: string): Promise<void> {
+  const unrun = (await import("./unrun-commands.ts")).unrunCommands(log);
+  rmSync(log);
+  count[unrun.length > 0 ? "failed" : "passed"]++;
+  if (unrun.length > 0)
+    failures.push(`FAILED no test of npm test runs ${unrun.join(", ")}: see scripts/test/test-tiers.ts`);
+}
+
+const commandLog =
+  tier === "first" && isWholeTier && parts === 1 ? join(tmpdir(), `relight-commands-${process.pid}`) : undefined;
+if (commandLog) writeFileSync(commandLog, "", { flag: "wx" });
+if (commandLog) process.env.RELIGHT_TEST_COMMANDS = commandLog;
 for (const [pass, files] of passes) if (!interrupted.signal.aborted) await runPass(pass, files);
+if (commandLog && !interrupted.signal.aborted) await requireEachCommand(commandLog);
 finish();

@@ -1,5 +1,6 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
+import { constants, getPriority, setPriority } from "node:os";
 import { relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TestEvent } from "./test-process.ts";
@@ -49,11 +50,14 @@ const collectorFlags = ["--expose-gc", "--no-concurrent-array-buffer-sweeping", 
  */
 export class TestRunner implements AsyncDisposable {
   readonly #limits: TestLimits;
+  readonly #givesWay: boolean;
   #child: ChildProcess | undefined;
   #output = "";
 
-  constructor(limits: TestLimits) {
+  /** `givesWay`: its files, and all that they start, get a core only when files with clusters leave one. */
+  constructor(limits: TestLimits, { givesWay = false } = {}) {
     this.#limits = limits;
+    this.#givesWay = givesWay;
   }
 
   /** Runs one file, given by its absolute path. A runner takes each file only once, and one at a time. */
@@ -114,6 +118,7 @@ export class TestRunner implements AsyncDisposable {
       ],
       stdio: ["ignore", "pipe", "pipe", "ipc"],
     });
+    if (this.#givesWay) lowerPriority(child);
     for (const stream of [child.stdout, child.stderr]) {
       stream?.setEncoding("utf8").on("data", (text: string) => {
         if (this.#child === child) this.#output += text;
@@ -138,4 +143,8 @@ export class TestRunner implements AsyncDisposable {
     child?.kill("SIGKILL");
     this.#child = undefined;
   }
+}
+
+export function lowerPriority({ pid }: ChildProcess): void {
+  if (pid !== undefined) setPriority(pid, Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
 }

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { openTestSession } from "../../test/support/open-test-session.ts";
 import { publishAll } from "../../test/support/publish.ts";
-import { pasteIntoShell, type RelightRun, summaryOf } from "../../test/support/relight-process.ts";
+import { pasteIntoShell, type RelightRun, runRelight, summaryOf } from "../../test/support/relight-process.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import type { Session } from "../jetstream/session.ts";
@@ -63,6 +63,16 @@ describe("commands with RELIGHT_CONFIG", () => {
     assert.equal(undone.code, 0, undone.stderr);
     assert.deepEqual([await count("APP"), await count("SHOP")], [2, 2]);
     assert.deepEqual((await sessions.SHOP.api.streamNames()).toSorted(), ["ONLY_SHOP", "ORDERS", "TMP"]);
+  });
+
+  it("give a cluster command the repository of setup's file, unless it goes to other servers", async () => {
+    mkdirSync(join(home, "relight"), { recursive: true });
+    const own = `context: ${join(home, "APP.json")}\nrepository: ${join(home, "backups")}\nidentity: ${join(home, "key.txt")}\n`;
+    writeFileSync(join(home, "relight", "relight.yaml"), own);
+    const said = async (...words: string[]): Promise<string> =>
+      (await runRelight(home, ["cluster", "plan", ...words])).stderr;
+    assert.match(await said(), /from \S+relight.yaml: repository \S+backups/);
+    assert.doesNotMatch(await said("--context", join(home, "SHOP.json")), /relight.yaml/);
   });
 
   it("prefer a flag to a variable, and a variable to the file", async () => {

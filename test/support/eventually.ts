@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** The longest time that tests wait for an event, in ms. Only a failure or a very busy machine takes this long. */
-export const waitTimeoutMs = Number(process.env.RELIGHT_TEST_WAIT_MS ?? 300_000);
+/** The longest time that tests wait for an event, in ms. Only a failure or a very busy machine takes this long, so CI allows more. */
+export const waitTimeoutMs = Number(process.env.RELIGHT_TEST_WAIT_MS ?? 60_000);
 
 /**
  * Repeats the attempt until it does not throw, and returns its result. Throws the last error if that takes too long.

@@ -155,7 +155,7 @@ export class RecoveryCluster implements AsyncDisposable {
         account: this.session,
         words: { ...noWords, ...words },
         ledger: this.at("ledger.json"),
-        maxWaitMs: waitTimeoutMs,
+        maxWaitMs: 5 * waitTimeoutMs,
         tool: "test",
         ...request,
       },

@@ -1,4 +1,5 @@
 import { type ChildProcess, spawn } from "node:child_process";
+import { appendFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { serverCache } from "../../src/drill/servers/server-cache.ts";
@@ -48,6 +49,7 @@ export function startRelight(
   variables: Readonly<Record<string, string>> = {},
 ): RelightProcess {
   const [program, ...first] = relightCommand(entry);
+  noteCommand(args);
   return start(home, program, [...first, ...args], variables);
 }
 
@@ -95,6 +97,7 @@ function start(home: string, program: string, args: readonly string[], variables
 /** Runs `relight` to its end. Commands share processes, except in `npm run test:full`. */
 export function runRelight(home: string, args: readonly string[]): Promise<RelightRun> {
   if (isLong || testedBinary !== undefined) return startRelight(home, args).ended;
+  noteCommand(args);
   const module = new URL(isBuilt() ? "../../dist/program/main.js" : "../../src/cli/main.ts", import.meta.url);
   return runInSharedProcess(module, { args, directory: process.cwd(), env: environment(home) });
 }
@@ -102,4 +105,10 @@ export function runRelight(home: string, args: readonly string[]): Promise<Relig
 /** The last line of JSON output. */
 export function summaryOf(run: RelightRun): Record<string, unknown> {
   return JSON.parse(run.stdout.trim().split("\n").at(-1) ?? "") as Record<string, unknown>;
+}
+
+/** `npm test` checks afterwards that each command has run. */
+function noteCommand(args: readonly string[]): void {
+  const log = process.env.RELIGHT_TEST_COMMANDS;
+  if (log && !args.includes("--help")) appendFileSync(log, `${args.slice(0, 3).join(" ").replaceAll("\n", " ")}\n`);
 }

@@ -1,0 +1,16 @@
+import { needsOf } from "./test-needs.ts";
+
+/** `first`: `npm test`. `second`: `npm run test:more`. `full`: only `npm run test:full`, which runs all three. */
+export type Tier = "first" | "second" | "full";
+
+/** The stories of kills and of damage say so in their names. */
+const killsAndDamage = /kill|crash|interrupted|struck|damage|broken|salvage/;
+
+/** The other files with servers that `npm test` runs. Together they run each command, which the runner checks. */
+const alsoFirst = ["src/cli/blocked-streams.test.ts", "test/stories/repaired-by-hand.test.ts"];
+
+/** `file`: relative to the project, with forward slashes. */
+export function tierOf(file: string): Tier {
+  if (file.endsWith(".full.test.ts")) return "full";
+  return killsAndDamage.test(file) || alsoFirst.includes(file) || !needsOf(file).servers ? "first" : "second";
+}
