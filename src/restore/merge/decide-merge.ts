@@ -45,7 +45,9 @@ export interface MergeDecision {
 
 /** Whether the consumers of a queue may explain what it lacks. Pure. */
 export function mayBeConsumed(situation: Omit<MergeSituation, "seemsConsumed">): boolean {
-  const { holder, isLive, note, isRestored, backupsShowLoss, isLossTold } = situation;
+  const { holder, isLive, note, isRestored, backupsShowLoss, isLossTold, lacking } = situation;
+  // A restore that was cut off has left the stream without its consumers.
+  if (holder.stage === "restored" && lacking.consumers > 0) return false;
   // A blocked stream shows that a killed merge found a loss. Later deliveries must not hide it.
   // And no consumer of the live stream can have had what was gone before a later backup.
   const wasLossFound = note ? holder.stage === "blocked" : backupsShowLoss && !isRestored;
