@@ -107,8 +107,13 @@ it("MG-50: an append gives an interest stream nothing if its consumer cannot com
 
 it("MG-47: a replacement names a mirror that still answers reads of the bucket with later values", async () => {
   await using stage = await UndoStage.start({ version: "2.15" });
-  const bucket = await RawBucket.create(stage.nc, "conf", {});
-  await createStream(stage.nc, { name: "COPY", mirror: { name: bucket.stream }, mirror_direct: true, allow_direct: true });
+  const bucket = await RawBucket.create(stage.nc, "conf", { allow_direct: true });
+  await createStream(stage.nc, {
+    name: "COPY",
+    mirror: { name: bucket.stream },
+    mirror_direct: true,
+    allow_direct: true,
+  });
   await bucket.put("host", "good");
   await stage.expect(0, "backup", bucket.stream);
   await bucket.put("host", "bad");

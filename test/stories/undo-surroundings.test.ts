@@ -178,6 +178,39 @@ describe("the surroundings of an undo", () => {
     assert.match(said, /WRONG: "AUDIT" lacks what "VALUES"/);
   });
 
+  it("MG-47: also if the undo was killed, whether it is then finished or cancelled", async () => {
+    for (const [name, flag] of [
+      ["DONE", "--yes"],
+      ["GONE", "--yes"],
+      ["OFF", "--cancel"],
+    ] as const) {
+      await stage.create(`TO_${name}`, { republish: { src: `TO_${name}.>`, dest: `${name}.>` } });
+      await purged(stage, name);
+      let isBlocked = false;
+      const isDue = ({ text }: { readonly text: string }): boolean => {
+        const wasBlocked = isBlocked;
+        isBlocked ||= text.includes(`_RELIGHT.BLOCKED.${name}.`);
+        return wasBlocked && (name !== "GONE" || text.startsWith("$JS.API.STREAM.RESTORE.GONE "));
+      };
+      await stage.kill(isDue, "undo", name, "--yes");
+      await stage.publish(`TO_${name}.new`, "new", 2);
+      const said = await stage.expect(3, "undo", name, flag);
+      assert.match(said, new RegExp(`WRONG: "${name}" lacks what "TO_${name}" .* sequences 1 to 2`, "s"));
+      assert.doesNotMatch(said, /Publishers got errors/);
+    }
+  });
+
+  it("MG-47: the plan of a stream with sources names who may get a message twice", async () => {
+    await stage.create("PART_OF");
+    await purged(stage, "SUM", { sources: [{ name: "PART_OF" }] });
+    await stage.create("DOWN", { sources: [{ name: "SUM" }] });
+    await createConsumer(stage.nc, "SUM", { durable_name: "work" });
+    assert.match(
+      await stage.expect(0, "undo", "SUM", "--dry-run"),
+      /its consumers and "DOWN" may get those messages twice/,
+    );
+  });
+
   it("MG-47: but not one that republishes only during the hold", async () => {
     await stage.create("EARLY", { republish: { src: "EARLY.>", dest: "HELD.>" } });
     await purged(stage, "HELD");

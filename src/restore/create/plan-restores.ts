@@ -103,6 +103,9 @@ class Restores implements Work {
           after: isSecond ? [key] : after,
           prepared,
           plan: prepared.plan,
+          awaySince: ground.pending.found.find(
+            ({ restore }) => restore.before && restore.stream === prepared.plan.stream,
+          )?.restore.since,
           priority:
             (options.priority?.(prepared.source) ?? 0) +
             (prepared.target.tight ? 0 : reservationPriority(prepared.plan.config)),

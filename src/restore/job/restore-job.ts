@@ -15,6 +15,7 @@ import type { RestorePlan, RestoreTarget, StreamRestoreEvent } from "../plan/res
 import { Connections } from "../send/connections.ts";
 import { withStoppedStreams } from "../send/full-disk.ts";
 import type { CopyPatience } from "./around/check-copies.ts";
+import { checkSendersSince } from "./around/check-sender.ts";
 import { checkSurroundings, noteSurroundings, type Surroundings } from "./around/surroundings.ts";
 import { JobMeter } from "./job-meter.ts";
 import { RestoreLog } from "./restore-log.ts";
@@ -27,6 +28,8 @@ export interface StreamTask extends Task {
   readonly plan: RestorePlan;
   /** What counts for the progress of the whole job. */
   readonly prepared?: PreparedRestore | undefined;
+  /** Set if a killed run has left the stream blocked or missing: when that run began, in RFC 3339. */
+  readonly awaySince?: string | undefined;
   /** Undefined: the stream gets no result. What it throws becomes its result. */
   run(): Promise<StreamRestoreResult | undefined>;
 }
@@ -143,13 +146,13 @@ export class RestoreJob implements AsyncDisposable {
     return this.#opened.disposeAsync();
   }
 
-  async #runTask({ plan, run }: StreamTask, changed: ReadonlySet<string>): Promise<void> {
+  async #runTask({ plan, run, awaySince }: StreamTask, changed: ReadonlySet<string>): Promise<void> {
     try {
       const before = await this.#surroundingsOf(plan, changed);
       const result = await run().catch(async (error: unknown) => {
         throw before && isRelightError(error, "NO_ROOM_LEFT") ? await this.#withFaults(error, plan, before) : error;
       });
-      if (result) this.settle(before && result.status === "restored" ? await this.#checked(result, before) : result);
+      if (result) this.settle(result.status === "restored" ? await this.#checked(result, before, awaySince) : result);
     } catch (error) {
       this.fail(plan.stream, error, plan);
     }
@@ -157,7 +160,10 @@ export class RestoreJob implements AsyncDisposable {
   }
 
   /** Undefined unless the plan changes a live stream. A copy that the job restores too has a result of its own. */
-  async #surroundingsOf({ stream, action }: RestorePlan, changed: ReadonlySet<string>): Promise<Surroundings | undefined> {
+  async #surroundingsOf(
+    { stream, action }: RestorePlan,
+    changed: ReadonlySet<string>,
+  ): Promise<Surroundings | undefined> {
     if (this.choices.dryRun || (action !== "merge" && action !== "replace")) return undefined;
     const streams = await this.streamsNow();
     const { api } = this.session;
@@ -176,10 +182,16 @@ export class RestoreJob implements AsyncDisposable {
     return withFaults(error, faults);
   }
 
-  async #checked(result: Restored, before: Surroundings): Promise<Restored> {
+  async #checked(result: Restored, before: Surroundings | undefined, awaySince: string | undefined): Promise<Restored> {
+    if (!before && !awaySince) return result;
+    const { context, session } = this;
     const { done } = result;
     const after = { ...done, plan: result.plan, patience: this.#copyPatience };
-    const found = joinFindings([done.outcome, await checkSurroundings(this.context, this.session.api, before, after)]);
+    const found = joinFindings([
+      done.outcome,
+      awaySince ? await checkSendersSince(context, session.api, done.info, Date.parse(awaySince)) : {},
+      before ? await checkSurroundings(context, session.api, before, after) : {},
+    ]);
     return { ...result, done: { ...done, outcome: { ...done.outcome, ...found } } };
   }
 }

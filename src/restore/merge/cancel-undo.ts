@@ -7,8 +7,9 @@ import { holderOf } from "../../jetstream/holder.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { EventContext } from "../../system/context.ts";
+import { checkSendersSince } from "../job/around/check-sender.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
-import type { Findings } from "../plan/fault.ts";
+import { type Findings, joinFindings } from "../plan/fault.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { openStream } from "../swap/block-publishers.ts";
 import { withdrawSwap } from "../swap/withdraw-swap.ts";
@@ -46,5 +47,7 @@ export async function cancelUndo(
   if (stage) await openStream(session, withoutAside(info.config));
   const findings = await withdrawSwap(context, api, journal, withoutAside(info.config), { endsKeeping: true });
   await journal.close();
-  return { wasBegun, ...findings };
+  const opened = { ...info, config: withoutAside(info.config) };
+  const missed = stage && unfinished ? await checkSendersSince(context, api, opened, Date.parse(unfinished.since)) : {};
+  return { wasBegun, ...joinFindings([findings, missed]) };
 }

@@ -12,7 +12,7 @@ import type { SwapJob } from "../swap/swap-job.ts";
 import type { Change, SwapOrder } from "../swap/swap-order.ts";
 import { hasLimits } from "./append/live-room.ts";
 import { MergedContent } from "./merged-content.ts";
-import type { PlannedMerge } from "./planned-merge.ts";
+import { awaySince, type PlannedMerge } from "./planned-merge.ts";
 import { swapSummary } from "./swap-summary.ts";
 
 /** What became of one planned merge. */
@@ -65,7 +65,8 @@ export async function mergeStream(
   const { info, sent } = swapped;
   if (!info || planned.work === "none") return { planned, done: undefined };
   const since = blockedAt ?? swapped.blockedAt;
-  const refusedSeconds = since === undefined ? undefined : (swapped.endedAt - since) / 1000;
+  // Nobody knows when a killed run has blocked the stream.
+  const refusedSeconds = since === undefined || awaySince(first) ? undefined : (swapped.endedAt - since) / 1000;
   const replicas = await replicaNotes(session, info, { ...context, wait: replicaWait() });
   replicas.push(...restartNotes(info));
   if (!sent) {

@@ -1,5 +1,3 @@
-import { planOutdated } from "../swap/swap-errors.ts";
-import { receivingStreams } from "../plan/receiving-streams.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
@@ -15,12 +13,14 @@ import { inOrder, streamTask, type Task } from "../job/schedule.ts";
 import { placeFields } from "../journal/safety/saved-stream.ts";
 import type { Choices } from "../plan/choices.ts";
 import { refusal } from "../plan/prepare-restore.ts";
+import { receivingStreams } from "../plan/receiving-streams.ts";
 import type { RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { roomForSwap, smallRoomBytes } from "../plan/room-needed.ts";
 import { reservationPriority } from "../plan/share-quota.ts";
 import { requireRestorable } from "../swap/may-restore.ts";
 import { leftPlaceholders, withoutStreams } from "../swap/name-keeper.ts";
 import { proveRoom } from "../swap/prove-room.ts";
+import { planOutdated } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import type { SwapSafety } from "../swap/swap-safety.ts";
 import { releaseHeld } from "../swap/workers.ts";
@@ -33,6 +33,7 @@ import { withReadOnlyHint } from "./merge-safety.ts";
 import { mergeStream } from "./merge-stream.ts";
 import { endsLoss, lacksOnlyExpired, type MergeEnd, mergedStream } from "./merged-stream.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
+import { awaySince } from "./planned-merge.ts";
 import { RelatedMerges } from "./related-merges.ts";
 import { shareAmongMerges } from "./share-among-merges.ts";
 
@@ -151,6 +152,7 @@ export class StreamMerges implements Work {
       ...taskOf(this.#job, one, this.#target.tight !== undefined),
       prepared: one.prepared,
       plan: one.prepared.plan,
+      awaySince: awaySince(one),
       run: () => (one.append ? this.#append(one, one.append) : this.#merge(one)),
     }));
   }
@@ -257,7 +259,8 @@ export class StreamMerges implements Work {
   async #requireSameReceivers({ config, live, unfinished, append }: PlannedMerge): Promise<void> {
     const { name: stream } = config;
     if (!live || unfinished || this.#related.isAway(stream)) return;
-    const namesIn = (streams: readonly StreamInfo[]): string[] => receivingStreams(config, streams).map((one) => one.config.name);
+    const namesIn = (streams: readonly StreamInfo[]): string[] =>
+      receivingStreams(config, streams).map((one) => one.config.name);
     const receivers = namesIn((await this.#job.streamsNow()) ?? []);
     const planned = receivers.length > 0 ? [...namesIn(this.#target.streams), ...this.#target.missing] : [];
     const added = receivers.find((name) => !planned.includes(name) && !this.#ready.has(name));

@@ -1,3 +1,4 @@
+import { holderOf } from "../../jetstream/holder.ts";
 import type { Merge, Merged } from "../../source/merge/merge-histories.ts";
 import type { Renumbering } from "../../source/merge/renumbering.ts";
 import type { BegunSwap, UnfinishedMerge } from "../journal/swap-journal.ts";
@@ -29,3 +30,7 @@ export interface PlannedMerge extends BegunSwap {
   /** The creation time in its first backup. */
   readonly backupCreated: string | undefined;
 }
+
+/** When a killed merge began that has left the stream blocked or missing; RFC 3339. Pure. */
+export const awaySince = ({ unfinished, live }: PlannedMerge): string | undefined =>
+  !live || holderOf(live.info).stage ? unfinished?.since : undefined;

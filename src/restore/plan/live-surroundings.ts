@@ -1,14 +1,14 @@
-import { notesWithFaults } from "./fault.ts";
-import { staleReadFaults } from "./receiving-streams.ts";
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { BackupDescription } from "../../source/backup-source.ts";
+import { notesWithFaults } from "./fault.ts";
 import { type LiveContent, sequencesOf } from "./live-content.ts";
 import type { LiveCopy } from "./live-copies.ts";
 import { copyText, keepsCreated, planCopies } from "./plan-copies.ts";
 import { leavingWarnings, planLeaving } from "./plan-leaving.ts";
+import { staleReadFaults } from "./receiving-streams.ts";
 import type { RestorePlan, RestoreTarget } from "./restore-plan.ts";
 
 /** What the server has under the stream's name, and who copies from that name. */
@@ -60,7 +60,15 @@ export function withSurroundings(
       ...(live.workers ?? []),
       ...(isReadAhead ? [restart] : []),
       ...copies.map((copy) => copyText(copy, stream, last)),
-      ...(action === "replace" ? notesWithFaults({ faults: staleReadFaults(stream, live.copies.map(({ info }) => info), last) }) : []),
+      ...(action === "replace"
+        ? notesWithFaults({
+            faults: staleReadFaults(
+              stream,
+              live.copies.map(({ info }) => info),
+              last,
+            ),
+          })
+        : []),
       ...(isMirrorAhead ? [`${Flag.ifExists} merge takes the messages after the backup from a mirror`] : []),
     ],
     ...(copies.length > 0 && { copies }),

@@ -1,8 +1,9 @@
-import type { Fault } from "./fault.ts";
-import { shellCommand } from "../../hints/shell-command.ts";
 import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { republishOf } from "../../jetstream/republish-of.ts";
+import { shortNameList } from "../../text/text.ts";
+import type { Fault } from "./fault.ts";
 import { originNames } from "./schedule.ts";
 
 /** The streams among `streams` that store what this one republishes. Pure. */
@@ -58,9 +59,27 @@ export type Reach = ReadonlyMap<string, Received>;
  * the direct reads of its origin. `last`: the origin's last sequence in the backup. Pure.
  */
 export function staleReadFaults(origin: string, copies: readonly StreamInfo[], last: number): Fault[] {
-  const stale = copies.filter(({ config, state }) => config.mirror && config.mirror_direct && state.messages > 0 && state.last_seq > last);
+  const stale = copies.filter(
+    ({ config, state }) => config.mirror && config.mirror_direct && state.messages > 0 && state.last_seq > last,
+  );
   return stale.map(({ config: { name } }) => ({
     text: `its mirror "${name}" keeps the later messages and has mirror_direct, so some reads of "${origin}" still get those`,
     hint: `Create the mirror again, or switch that off: ${shellCommand`nats stream edit ${name} --no-allow-mirror-direct`}`,
   }));
+}
+
+/**
+ * For a stream with sources that comes back. The server goes on after the last message that the stream has of each source,
+ * also if the old stream had got further. `hasConsumers`: they keep their positions. Pure.
+ */
+export function copiedAgainWarnings(
+  config: StreamConfig,
+  streams: readonly StreamInfo[],
+  hasConsumers: boolean,
+): string[] {
+  if (!config.sources?.length) return [];
+  const receivers = receivingStreams(config, streams).filter((one) => one.config.name !== config.name);
+  const names = [...(hasConsumers ? ["its consumers"] : []), ...receivers.map((one) => `"${one.config.name}"`)];
+  const cause = "it copies again what a source has after the last message that the restored stream has of it";
+  return names.length > 0 ? [`${cause}, so ${shortNameList(names)} may get those messages twice`] : [];
 }

@@ -10,6 +10,7 @@ import { configRefusals, sourceRefusals } from "./config-refusals.ts";
 import { ConsumerFit } from "./consumer-fit.ts";
 import { gapBytes, messageRefusals, messageWarnings } from "./plan-by-message.ts";
 import { checkAges, checkCopying, checkTtl, type Findings, type PlanChecks } from "./plan-checks.ts";
+import { copiedAgainWarnings } from "./receiving-streams.ts";
 import type { Refusal, RestoreOptions, RestorePlan, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 import { leftoverOf, targetStreams } from "./target-streams.ts";
 
@@ -210,6 +211,8 @@ export const restoreChecks: PlanChecks<RestoreCase> = {
     ({ source }) => checkTtl(source.facts.ttlMessages),
     ({ consumers }) => consumers,
     ({ config }) => checkCopying(config, "it is restored"),
+    ({ config, target, source, outcome }) =>
+      copiedAgainWarnings(config, target.streams, outcome === "merge" && source.facts.consumers.length > 0),
     checkDuplicates,
     checkSources,
     checkPending,

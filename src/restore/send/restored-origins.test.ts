@@ -119,7 +119,7 @@ describe("a stream that is restored together with its origins, on nats-server 2.
     const { streams } = await readConfiguration(join(home, "account"));
     for (const { status, error } of await restoreConfiguration(session, {
       streams,
-choices: { ifExists: "fail" },
+      choices: { ifExists: "fail" },
       tool: "test",
     }))
       assert.equal(status, "restored", error?.message);

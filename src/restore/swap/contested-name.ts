@@ -1,7 +1,7 @@
-import { holderOf, isUnopened } from "../../jetstream/holder.ts";
 import { ignoring, isRelightError } from "../../errors.ts";
 import { silentStream } from "../../jetstream/api-error.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { holderOf, isUnopened } from "../../jetstream/holder.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { timings } from "../../jetstream/timings.ts";

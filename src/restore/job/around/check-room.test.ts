@@ -18,7 +18,7 @@ it("a copy that has dropped messages is named, also if it is no longer full", ()
   const queue = { retention: "workqueue", max_msgs: 100 };
   assert.equal(checkRemoved(roomOf(queue, 1, 90, 900), roomOf(queue, 76, 170, 950)).faults?.length, 1);
   const [fault] = checkRemoved(roomOf(queue, 1, 90, 900), roomOf(queue, 76, 170, 950)).faults ?? [];
-  assert.match(fault?.hint ?? "", /relight undo COPY --to 2026-12-18T03:10:00Z$/);
+  assert.match(fault?.hint ?? "", /relight undo COPY --at 2026-12-18T03:10:00Z$/);
   const sized = { max_bytes: 100_000 };
   assert.equal(checkRemoved(roomOf(sized, 1, 51, 94_000), roomOf(sized, 2, 101, 25_000)).faults?.length, 1);
 });

@@ -7,13 +7,19 @@ import { lastStoredBy } from "../../../jetstream/capture/last-stored-by.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { republishOf } from "../../../jetstream/republish-of.ts";
 import { type Context, clockOf } from "../../../system/context.ts";
-import type { Findings } from "../../plan/fault.ts";
-import type { RestorePlan } from "../../plan/restore-plan.ts";
+import { type Findings, joinFindings } from "../../plan/fault.ts";
+import { republishingInto } from "../../plan/receiving-streams.ts";
 
-export interface Swapped {
-  readonly plan: RestorePlan;
-  /** From when until when publishers were refused, in ms since 1970. */
-  readonly blocked?: { readonly from: number; readonly until: number } | undefined;
+/** From when until when a stream refused publishers, in ms since 1970. */
+export interface Blocked {
+  readonly from: number;
+  readonly until: number;
+}
+
+interface Sender {
+  readonly config: StreamConfig;
+  /** Its last sequence before the block. Undefined if a killed run has made the block. */
+  readonly after: number | undefined;
 }
 
 /** For the time that the block and its end take to reach every server. */
@@ -21,15 +27,14 @@ const marginMs = 500;
 
 /**
  * Whether a stream has republished into the restored one while that was away. Its publishers got no error, so none of
- * them sends again. `before`: the sender before the restore. Never throws.
+ * them sends again. Never throws.
  */
 export async function checkSender(
   context: Context,
   api: JetStreamApi,
-  before: StreamInfo,
-  { plan, blocked }: Swapped,
+  { config, after: before }: Sender,
+  { restored, blocked }: { readonly restored: StreamConfig; readonly blocked: Blocked | undefined },
 ): Promise<Partial<Findings>> {
-  const { config } = before;
   const askedAt = clockOf(context).now();
   const info = await api.findStream(config.name).catch(ignoring());
   const unknown = { notes: [`it is unknown whether "${config.name}" has republished anything meanwhile`] };
@@ -39,14 +44,31 @@ export async function checkSender(
   const from = (blocked?.from ?? Number.NaN) + told - clockOf(context).now() - marginMs;
   const until = (blocked?.until ?? Number.NaN) + told - askedAt + marginMs;
   if (Date.parse(info.state.last_ts) < from) return {};
-  const whole = { after: before.state.last_seq, last: info.state.last_seq };
+  if (before === undefined && Number.isNaN(from)) return unknown;
+  const whole = { after: before ?? 0, last: info.state.last_seq };
   const range = from < until ? await narrowed(api, info, whole, { from, until }).catch(() => whole) : whole;
   const { after, last } = range;
-  const hasSent = await hasRepublished(api, info, range, plan.config.subjects ?? []).catch(ignoring());
+  const hasSent = await hasRepublished(api, info, range, restored.subjects ?? []).catch(ignoring());
   if (!hasSent) return hasSent === undefined ? unknown : {};
-  const text = `"${plan.stream}" lacks what "${config.name}" has republished while it was blocked`;
+  const text = `"${restored.name}" lacks what "${config.name}" has republished while it was blocked`;
   const hint = `Look for those in "${config.name}", among the sequences ${after + 1} to ${last}. Some of them may have arrived.`;
   return { faults: [{ text, hint }] };
+}
+
+/**
+ * The same for each stream that republishes into one which a killed run has left blocked or missing. `since`: when that run
+ * began, in ms since 1970. Never throws.
+ */
+export async function checkSendersSince(
+  context: Context,
+  api: JetStreamApi,
+  opened: StreamInfo,
+  since: number,
+): Promise<Findings> {
+  const swapped = { restored: opened.config, blocked: { from: since, until: clockOf(context).now() } };
+  const { streams } = await api.streams().catch(() => ({ streams: [] }));
+  const senders = republishingInto(opened, streams).map(({ config }) => ({ config, after: undefined }));
+  return joinFindings(await Promise.all(senders.map((one) => checkSender(context, api, one, swapped))));
 }
 
 interface Range {

@@ -1,17 +1,16 @@
-import { staleReadFaults } from "../../plan/receiving-streams.ts";
 import { ignoring } from "../../../errors.ts";
 import type { AccountInfo, ConsumerInfo, StreamInfo } from "../../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { Context } from "../../../system/context.ts";
 import { consumerNames } from "../../plan/consumer-names.ts";
 import { type Findings, joinFindings } from "../../plan/fault.ts";
-import { type Reach, receivingStreams, republishingInto } from "../../plan/receiving-streams.ts";
+import { type Reach, receivingStreams, republishingInto, staleReadFaults } from "../../plan/receiving-streams.ts";
 import type { RestorePlan } from "../../plan/restore-plan.ts";
 import { originNames } from "../../plan/schedule.ts";
 import { isListening, isReader } from "../../plan/workers-in-use.ts";
 import { type CopyPatience, checkCopies, checkOvertaken } from "./check-copies.ts";
 import { checkAccount, checkAppended, checkRemoved, checkRoom, type Room, readRoom } from "./check-room.ts";
-import { checkSender, type Swapped } from "./check-sender.ts";
+import { type Blocked, checkSender } from "./check-sender.ts";
 
 /** What depends on a live stream, before a restore changes it. */
 export interface Surroundings {
@@ -29,7 +28,9 @@ export interface Surroundings {
 }
 
 /** A stream after a restore has changed it. */
-interface Changed extends Swapped {
+interface Changed {
+  readonly plan: RestorePlan;
+  readonly blocked?: Blocked | undefined;
   readonly info: StreamInfo;
   /** Set for an append. */
   readonly reach?: Reach | undefined;
@@ -81,7 +82,11 @@ export async function checkSurroundings(
   return joinFindings([
     await checkConsumers(api, before, plan),
     ...(wasDeleted(plan)
-      ? await Promise.all(before.senders.map((one) => checkSender(context, api, one, { plan, blocked })))
+      ? await Promise.all(
+          before.senders.map(({ config, state }) =>
+            checkSender(context, api, { config, after: state.last_seq }, { restored: plan.config, blocked }),
+          ),
+        )
       : []),
     plan.merge?.way === "append" ? checkAppended(before.own, own) : {},
     checkRoom(before.own, own),
