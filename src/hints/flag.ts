@@ -1,9 +1,9 @@
 import { agentFlags } from "./flags/agent-flags.ts";
 import { backupFlags } from "./flags/backup-flags.ts";
 import { clusterFlags } from "./flags/cluster-flags.ts";
-import { commonFlags } from "./flags/common-flags.ts";
 import { connectionFlags } from "./flags/connection-flags.ts";
 import type { FlagDeclaration } from "./flags/flag-declaration.ts";
+import { generalFlags } from "./flags/general-flags.ts";
 import { messageFlags } from "./flags/message-flags.ts";
 import { repositoryFlags } from "./flags/repository-flags.ts";
 import { restoreFlags } from "./flags/restore-flags.ts";
@@ -12,7 +12,7 @@ const declared = {
   ...agentFlags,
   ...backupFlags,
   ...clusterFlags,
-  ...commonFlags,
+  ...generalFlags,
   ...connectionFlags,
   ...messageFlags,
   ...repositoryFlags,

@@ -1,8 +1,8 @@
-import { clockOf } from "../../system/context.ts";
 import { isDeepStrictEqual } from "node:util";
 import type { Repository } from "../../repository/repository.ts";
 import { isDamage, keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { clockOf } from "../../system/context.ts";
 import type { RepositoryBackup } from "../repository/backup-to-repository.ts";
 import type { FollowedAccount } from "./followed-account.ts";
 import { type FollowContext, FollowedStream } from "./followed-stream.ts";

@@ -6,7 +6,7 @@ import {
   resolveConnectionSettings,
 } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { addConnectionOptions, connectionFlags } from "./connection-options.ts";
-import { flagOption } from "./flag-option.ts";
+import { acceptOtherSpellings, flagOption } from "./flag-option.ts";
 
 /** The flags that are set after `relight stream ls <words>`, with the options on the program or on the last command. */
 function flagsOf(words: readonly string[], on: "program" | "command" = "command"): Partial<ConnectionFlags> {
@@ -16,7 +16,7 @@ function flagsOf(words: readonly string[], on: "program" | "command" = "command"
     .command("ls")
     .exitOverride()
     .configureOutput({ writeErr: () => {} });
-  addConnectionOptions(on === "program" ? program : command);
+  acceptOtherSpellings(addConnectionOptions(on === "program" ? program : command));
   let flags: ConnectionFlags = {};
   command.action(() => {
     flags = connectionFlags(command);

@@ -34,7 +34,7 @@ function planUndo({ body, services, signal }: Ask): Promise<RestorePlanDocument>
   // The engine takes patterns, in which these would stand for other names too.
   if (key?.includes("*") || (key?.includes(">") && String(stream).startsWith("KV_"))) {
     throw new RelightError("USAGE", `"${key}" has a wildcard, so it cannot be named alone`, {
-      hint: `Use relight undo with ${Flag.key}, and read its plan.`,
+      hint: `Undo it on the command line with ${Flag.key}, and read the plan.`,
     });
   }
   return services.restore.plan(

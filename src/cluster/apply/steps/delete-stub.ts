@@ -1,7 +1,7 @@
-import { holderOf, isUnopened } from "../../../jetstream/holder.ts";
 import { type ErrorCode, isRelightError } from "../../../errors.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { withoutAside } from "../../../jetstream/aside.ts";
+import { holderOf, isUnopened } from "../../../jetstream/holder.ts";
 import { takeAway } from "../../../restore/swap/take-away.ts";
 import { newConsumers } from "../../plan/merged-in-place.ts";
 import { isNamed } from "../../plan/plan-request.ts";

@@ -1,7 +1,7 @@
 import type { FlagDeclarations } from "./flag-declaration.ts";
 
 /** The flags that commands of all kinds have. */
-export const commonFlags = {
+export const generalFlags = {
   yes: { name: "--yes", short: "-y", help: "do not ask" },
   dryRun: { name: "--dry-run", help: "say what would happen; change nothing" },
   noProgress: { name: "--no-progress", help: "log lines instead of a progress bar" },
