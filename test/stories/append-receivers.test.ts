@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { StreamInfo } from "../../src/jetstream/api-types.ts";
+import type { ConsumerInfo, StreamInfo } from "../../src/jetstream/api-types.ts";
 import { RawBucket } from "../support/bucket-clients.ts";
 import { Fetcher } from "../support/bystanders/fetcher.ts";
 import { eventually } from "../support/eventually.ts";
@@ -121,3 +121,21 @@ it("MG-47: a replacement names a mirror that still answers reads of the bucket w
   const said = await stage.expect(3, "restore", "latest", bucket.stream, "--if-exists", "replace", "--safety-snapshot");
   assert.match(said, /WRONG: its mirror "COPY" keeps the later messages/);
 });
+
+for (const version of ["2.14", "2.15"] as const) {
+  it(`an interest stream that has a mirror keeps what only its other consumer wants, on ${version}`, async () => {
+    await using stage = await UndoStage.start({ version });
+    await stage.create("O", { retention: "interest" });
+    await createConsumer(stage.nc, "O", { durable_name: "work" });
+    await createStream(stage.nc, { name: "COPY", mirror: { name: "O" } });
+    await eventually(async () => assert.equal((await stage.info("O")).state.consumer_count, 2));
+    const texts = await stage.publish("O.old", "old", 30);
+    await eventually(async () => {
+      const { consumers } = await jsRequest<{ consumers: ConsumerInfo[] }>(stage.nc, "CONSUMER.LIST.O");
+      assert.ok(consumers.some(({ ack_floor }) => ack_floor.stream_seq === 30));
+    });
+    await stage.expect(0, "backup", "O");
+    await stage.expect(0, "restore", "latest", "O", "--if-exists", "replace", "--safety-snapshot");
+    assert.deepEqual([await stage.texts("O"), (await stage.info("O")).config.retention], [texts, "interest"]);
+  });
+}

@@ -29,8 +29,9 @@ export function lateConsumers({ plan, facts }: PreparedRestore): readonly Consum
 export function configToSend({ api }: Session, prepared: PreparedRestore): StreamConfig {
   const { plan, facts } = prepared;
   const { config } = plan;
-  // A single server has the same trouble with consumers that are created after the restore.
-  const inSteps = api.connection.info?.cluster !== undefined || lateConsumers(prepared).length > 0;
+  // A single server has the same trouble with consumers that are created after the restore, and with that of a copy.
+  const hasCopy = facts.consumers.length > 1 && facts.consumers.some((one) => one.config.ack_policy === "flow_control");
+  const inSteps = api.connection.info?.cluster !== undefined || lateConsumers(prepared).length > 0 || hasCopy;
   // 2.9 cannot change the retention, and no server changes a sealed stream.
   const changeable = versionRules(api.serverVersion).readsDeletes && config.sealed !== true;
   const isInterestLast = inSteps && changeable && config.retention === "interest" && facts.consumers.length > 0;
