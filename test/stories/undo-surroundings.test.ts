@@ -200,6 +200,16 @@ describe("the surroundings of an undo", () => {
     }
   });
 
+  it("MG-47: the plan and the result both name the old messages that do not fit", async () => {
+    await purged(stage, "TIGHT", { max_msgs: 20 });
+    await stage.publish("TIGHT.new", "new", 5);
+    const said = await stage.expect(0, "undo", "TIGHT", "--yes");
+    assert.match(
+      said,
+      /raise max_msgs first.*Only the backup has the 5 messages that did not fit \(sequences 1 to 5\)/s,
+    );
+  });
+
   it("MG-47: the plan of a stream with sources names who may get a message twice", async () => {
     await stage.create("PART_OF");
     await purged(stage, "SUM", { sources: [{ name: "PART_OF" }] });
@@ -290,8 +300,8 @@ describe("the surroundings of an undo", () => {
     const keys = Array.from({ length: 200 }, (_, at) => `k${at}`);
     const all = (value: string) => Object.fromEntries(keys.map((key) => [key, value]));
     const cases = [
-      ["short", 1, /200 keys may get too old a value: 200 later writes.*--to (\S+)/],
-      ["long", 5, /200 keys will get a value from just before the deletion.*--to (\S+)/],
+      ["short", 1, /200 keys may get too old a value: 200 later writes.*--at (\S+)/],
+      ["long", 5, /200 keys will get a value from just before the deletion.*--at (\S+)/],
     ] as const;
     for (const [name, history, warning] of cases) {
       const bucket = await RawBucket.create(stage.nc, name, { max_msgs_per_subject: history });

@@ -34,6 +34,7 @@ export function mergePlanText(plan: RestorePlan, merge: MergePlan): string {
     ...takenLines(merge),
     ...(isAppend ? [] : stayingLines(plan, merge)),
     ...leftOutLines(merge),
+    ...withoutRoom(merge).map(({ limit }) => `The loss ends without those, so raise ${limit} first if you need them.`),
     ...consumerLines(merge),
     ...(isAppend ? appendLines : found === "missing" ? [] : swapLines(merge)),
     ...roomLines(plan, merge),
@@ -103,6 +104,10 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
       ...takenLines(merge),
       ...(isAppend ? ["They are at its end. Nothing was deleted, and nobody was blocked."] : stayingLines(plan, merge)),
       ...(isPlanShown ? [] : [...leftOutLines(merge), ...consumerLines(merge)]),
+      ...withoutRoom(merge).map(
+        (one) =>
+          `Only the backup has the ${countText(one.messages, "message")} that did not fit (${sequencesText(one)}). Restore it with ${Flag.as} to get them.`,
+      ),
       ...(refusedSeconds === undefined || isAppend
         ? []
         : [`Publishers got errors for ${formatSeconds(refusedSeconds)}.`]),
@@ -114,6 +119,10 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
     ],
   );
 }
+
+/** What is left out although it may still be wanted. */
+const withoutRoom = ({ removedAgain }: MergePlan): MergePlan["removedAgain"] =>
+  removedAgain.filter(({ limit }) => limit === "max_msgs" || limit === "max_bytes");
 
 const takenLines = ({ fromCopies }: MergePlan): string[] =>
   fromCopies.map(({ stream, messages }) => `The backup lacks ${groupDigits(messages)} of them, which "${stream}" has.`);
