@@ -7,6 +7,7 @@ import { openTestSession } from "../../test/support/open-test-session.ts";
 import { publishAll } from "../../test/support/publish.ts";
 import { pasteIntoShell, type RelightRun, runRelight, summaryOf } from "../../test/support/relight-process.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
+import { freePorts } from "../drill/servers/free-ports.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import type { Session } from "../jetstream/session.ts";
 import { newKeyPair } from "../repository/packs/keys.ts";
@@ -73,6 +74,10 @@ describe("commands with RELIGHT_CONFIG", () => {
       (await runRelight(home, ["cluster", "plan", ...words])).stderr;
     assert.match(await said(), /from \S+relight.yaml: repository \S+backups/);
     assert.doesNotMatch(await said("--context", join(home, "SHOP.json")), /relight.yaml/);
+    assert.match(await said("--system-context", join(home, "SHOP.json")), /relight.yaml/);
+    const [port] = await freePorts(1);
+    writeFileSync(join(home, "far.json"), JSON.stringify({ url: `nats://127.0.0.1:${port}` }));
+    assert.doesNotMatch(await said("--system-context", join(home, "far.json")), /relight.yaml/);
   });
 
   it("prefer a flag to a variable, and a variable to the file", async () => {
@@ -83,4 +88,35 @@ describe("commands with RELIGHT_CONFIG", () => {
     const other = await run("one.yaml", "relight init </dev/null", { RELIGHT_REPOSITORY: join(home, "other") });
     assert.match(other.stderr, /RELIGHT_PASSWORD/);
   });
+});
+
+it("--all-accounts refuses a user on other servers than those of the system account", async () => {
+  await using resources = new AsyncDisposableStack();
+  const home = mkdtempSync(join(tmpdir(), "relight-mixed-"));
+  resources.defer(() => rmSync(home, { recursive: true }));
+  const users = (name: string): string => `users: [{user: ${name}, password: secret}]`;
+  const config = `accounts: {APP: {jetstream: on, ${users("app")}}, SYS: {${users("sys")}}}, system_account: SYS`;
+  const urls = await Array.fromAsync(["one", "two"], async (name) => {
+    const { url } = resources.use(await LocalServer.start({ version: "2.15", name, config }));
+    const session = resources.use(await openTestSession(url.replace("//", "//app:secret@")));
+    await createStream(session.api.connection, { name: "ORDERS" });
+    writeFileSync(join(home, `${name}.json`), JSON.stringify({ url, user: "sys", password: "secret" }));
+    return url.replace("//", "//app:secret@");
+  });
+  const place = ["-r", join(home, "backups")];
+  await runRelight(home, ["init", "--no-encryption", ...place]);
+  const backUp = (system: string): Promise<RelightRun> =>
+    runRelight(home, [
+      "backup",
+      "--all-accounts",
+      "-s",
+      String(urls[0]),
+      "--system-context",
+      join(home, system),
+      ...place,
+    ]);
+  const mixed = await backUp("two.json");
+  assert.notEqual(mixed.code, 0);
+  assert.match(mixed.stdout + mixed.stderr, /on server one, which the system account on two does not know/);
+  assert.match((await backUp("one.json")).stdout, /ORDERS/);
 });

@@ -4,7 +4,7 @@ import { withoutUsers } from "../../agent/configuration/accounts.ts";
 import type { ConfigurationText } from "../../agent/configuration/configuration-text.ts";
 import { readConnections } from "../../agent/configuration/for-commands.ts";
 import type { Connections, SiteSettings } from "../../agent/configuration/site.ts";
-import { selectedContext } from "../../jetstream/connection/nats-context.ts";
+import { loadContext, selectedContext } from "../../jetstream/connection/nats-context.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { commandPath } from "../command-path.ts";
 import { chooseAccount } from "./choose-account.ts";
@@ -134,13 +134,25 @@ export function takeDrillKeys(command: Command, file: ConfigurationText): void {
   setConfigured(command, { systemContext, systemCreds, signingKeys, credentialsCommand });
 }
 
-/** Whether flags, variables and the selected context name no other servers than the file does. */
+/** Whether flags, variables, the selected context and that of the system account name no other servers than the file does. */
 export function meansServersOf(command: Command, { accounts, site }: Connections): boolean {
   const given = givenConnection(command);
   const meant = { ...given, context: given.context ?? (given.server ? undefined : selectedContext(process.env)) };
   const isOfFile = (connection: ConnectionFlags): boolean =>
     (["server", "context"] as const).every((name) => !meant[name] || isSame(name, meant, connection));
-  return [...accounts.map(({ connection }) => connection), site?.connection ?? {}].some(isOfFile);
+  const connections = [...accounts.map(({ connection }) => connection), site?.connection ?? {}];
+  const { systemContext: context } = systemFlags(command);
+  const systemUrl = context === site?.systemContext ? undefined : urlOf({ context });
+  return connections.some((one) => isOfFile(one) && (systemUrl === undefined || systemUrl === urlOf(one)));
+}
+
+/** Undefined also for a context that cannot be read, which fails later with its reason. */
+function urlOf({ server, context }: ConnectionFlags): string | undefined {
+  try {
+    return server ?? (context ? loadContext(context, process.env).fields.url : undefined);
+  } catch {
+    return undefined;
+  }
 }
 
 /** A variable that the file itself refers to replaces nothing. */

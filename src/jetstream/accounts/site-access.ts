@@ -1,6 +1,7 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { ignoring, isRelightError, type RelightError } from "../../errors.ts";
 import { type Context, clockOf } from "../../system/context.ts";
+import { ResourceStack } from "../../system/resource-stack.ts";
 import { announcedServers } from "../connection/announced-servers.ts";
 import type { ConnectionSettings } from "../connection/connection-settings.ts";
 import type { Asked, Witness } from "../landing.ts";
@@ -16,7 +17,7 @@ import { readJwt } from "./read-jwts.ts";
 import { isWholeSurvey, type SiteSurvey, splitIdentity, streamsOfSite } from "./site.ts";
 import { surveySite } from "./survey-site.ts";
 import type { SystemLink } from "./system-requests.ts";
-import { accountByJwt, accountSeenBySystem } from "./system-witness.ts";
+import { accountByJwt, accountSeenBySystem, requireSameServers } from "./system-witness.ts";
 import { type WayOptions, WaysIn } from "./ways-in.ts";
 
 export interface SiteAccessOptions extends WayOptions, Pick<Logins, "told"> {
@@ -94,7 +95,13 @@ export class SiteAccess implements AccountAccess {
       try {
         // The given servers may have died since the system account connected.
         const told = announcedServers(this.#system);
-        return await logIn({ signal }, { settings: { ...settings, account: id }, told, identity, witness });
+        await using opening = new ResourceStack();
+        const session = opening.use(
+          await logIn({ signal }, { settings: { ...settings, account: id }, told, identity, witness }),
+        );
+        await requireSameServers(this.link(signal), session.api.connection);
+        opening.move();
+        return session;
       } catch (error) {
         if (!isRelightError(error) || signal?.aborted) throw error;
         failure ??= explainRefusal(error, wanted, clockOf(this.#options).now());

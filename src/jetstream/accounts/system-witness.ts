@@ -1,4 +1,6 @@
-import { ignoring } from "../../errors.ts";
+import { NoRespondersError } from "@nats-io/nats-core";
+import { ignoring, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { type Asked, mayHaveCallout } from "../landing.ts";
 import { accountOfUser, calloutOf, claimsOf } from "./account-jwt.ts";
 import { askOne, type SystemLink } from "./system-requests.ts";
@@ -24,4 +26,27 @@ export function accountByJwt(connection: Asked, userJwt: string | undefined, acc
   if (accountJwt === undefined) return undefined;
   const callout = calloutOf(accountJwt);
   return !callout || callout.auth_users?.includes(claimsOf(userJwt).sub ?? "") ? accountOfUser(userJwt) : undefined;
+}
+
+/**
+ * Throws NO_CREDENTIALS if a user's server is known to be none of those of the system account. Accounts of two
+ * installations can have the same names, so the account proves nothing.
+ */
+export async function requireSameServers({ system, timeoutMs }: SystemLink, { info }: Asked): Promise<void> {
+  const isNear = info?.server_id === system.info?.server_id || (info?.cluster && info.cluster === system.info?.cluster);
+  // A leaf node in a domain of its own, or without JetStream, need not share the system account.
+  if (!info?.jetstream || isNear || Reflect.get(info, "domain") !== Reflect.get(system.info ?? {}, "domain")) return;
+  const isUnknown = await system.request(`$SYS.REQ.SERVER.${info.server_id}.VARZ`, "", { timeout: timeoutMs }).then(
+    () => false,
+    (error: Error) => error.cause instanceof NoRespondersError,
+  );
+  if (!isUnknown) return;
+  const [own, other] = [info.server_name, system.info?.server_name];
+  throw new RelightError(
+    "NO_CREDENTIALS",
+    `its user is on server ${own}, which the system account on ${other} does not know`,
+    {
+      hint: `Pass ${Flag.context} and ${Flag.systemContext} of the same servers.`,
+    },
+  );
 }
