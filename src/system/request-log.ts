@@ -44,25 +44,6 @@ export async function logRequest<Answer>(
   return answer;
 }
 
-/** The same for a request with many answers. */
-export async function* logAnswers<Answer>(
-  end: (outcome: string) => void,
-  answers: AsyncIterable<Answer>,
-): AsyncGenerator<Answer> {
-  let [count, failure] = [0, ""];
-  try {
-    for await (const answer of answers) {
-      count++;
-      yield answer;
-    }
-  } catch (error) {
-    failure = failureOf(error);
-    throw error;
-  } finally {
-    end(failure || `${count} ${count === 1 ? "answer" : "answers"}`);
-  }
-}
-
 /** Only the kind of an error, because its message may repeat what was sent. */
 function failureOf(error: unknown): string {
   const { name, code, cause } = Object(error) as Partial<NodeJS.ErrnoException>;

@@ -1,5 +1,6 @@
-import type { NatsConnection } from "@nats-io/nats-core";
-import { beginRequest, isLoggingRequests, logAnswers, logRequest } from "../../system/request-log.ts";
+import type { Msg, NatsConnection, QueuedIterator } from "@nats-io/nats-core";
+import { beginRequest, isLoggingRequests, logRequest } from "../../system/request-log.ts";
+import { countText } from "../../text/text.ts";
 import type { Wire } from "../wire/wire.ts";
 
 /** Makes a connection log its requests, if somebody listens. `peer`: the server that it was made to. */
@@ -12,8 +13,15 @@ export function loggingRequests<Connection extends Wire>(connection: Connection,
     logRequest(server(), subject, () => send(subject, ...rest), outcomeOf);
   const many: NatsConnection["requestMany"] | undefined =
     requestMany &&
-    (async (subject, ...rest) =>
-      logAnswers(beginRequest(server(), subject), await requestMany.call(connection, subject, ...rest)));
+    (async (subject, ...rest) => {
+      const end = beginRequest(server(), subject);
+      // Callers stop the client's own iterator, so it must not be wrapped.
+      const answers = (await requestMany.call(connection, subject, ...rest)) as QueuedIterator<Msg> & {
+        readonly iterClosed: Promise<unknown>;
+      };
+      void answers.iterClosed.then(() => end(countText(answers.getProcessed() + answers.getPending(), "answer")));
+      return answers;
+    });
   return Object.assign(connection, { request }, many && { requestMany: many });
 }
 

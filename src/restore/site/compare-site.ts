@@ -1,9 +1,11 @@
 import { bucketKind } from "../../archive/read/bucket-content.ts";
 import { asRelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { isOlderJwt } from "../../jetstream/accounts/account-jwt.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { holderOf } from "../../jetstream/holder.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { timings } from "../../jetstream/timings.ts";
 import type { StreamState } from "../../source/choose-state.ts";
@@ -152,7 +154,20 @@ async function differencesOf(
     { info, consumers: names.map((name) => ({ name })) },
   );
   const { differences } = judgeDeviations(deviations, { "removed-messages": "ignore", "consumer-added": "ignore" });
-  return isShort ? ["it does not have the last messages of its backup", ...differences] : differences;
+  if (isShort) return ["it does not have the last messages of its backup", ...differences];
+  const hasLostFirst = keepsAll && facts.messages > 0 && info.state.first_seq > facts.firstSequence;
+  const isPurged = hasLostFirst && !limitsExplain(info, facts.firstTime, clockOf(run.options).now());
+  const purged = `it lacks the messages of its backup before sequence ${info.state.first_seq}; ${Flag.ifExists} merge brings them back`;
+  return isPurged ? [purged, ...differences] : differences;
+}
+
+/** Whether a limit may have removed the oldest messages. `firstTime`: of the first one in the backup. Pure. */
+function limitsExplain({ config, state, ts }: StreamInfo, firstTime: string | null, now: number): boolean {
+  const ageMs = (Date.parse(String(ts)) || now) - Date.parse(firstTime ?? "");
+  const hasExpired = (config.max_age ?? 0) > 0 && !(ageMs < Number(config.max_age) / 1e6);
+  // One large message can push out many small ones. A schedule is removed when it has fired.
+  const isNearlyFull = state.messages >= limitOf(config.max_msgs) / 2 || state.bytes >= limitOf(config.max_bytes) / 2;
+  return hasExpired || isNearlyFull || Boolean(config.allow_msg_schedules);
 }
 
 interface LinkState {

@@ -36,4 +36,9 @@ it("brings a wiped site back with one command, and changes nothing when that is 
   for (const copy of ["AUDIT/COPY", "AUDIT/ALL"] as const) await awaitMessages(site, copy, 7);
   const again = await story.restoreJson(0);
   assert.deepEqual([again.pushed, again.streams.map(({ status }) => status)], [[], ["back", "back", "back"]]);
+
+  await jsRequest(await site.connect("SHOP"), "STREAM.PURGE.ORDERS");
+  const purged = await story.restore(3, "--yes", "--verbose");
+  assert.match(purged.stdout, /ORDERS: it lacks the messages of its backup before sequence 8/);
+  assert.match(purged.stderr, /\$SYS\.REQ\.SERVER\.PING: 1 answer$/m);
 });
