@@ -4,10 +4,11 @@ import { commandPath } from "../../src/cli/command-path.ts";
 
 /** The commands that no test has started. `log`: the file in which `test/support/relight-process.ts` notes them. */
 export function unrunCommands(log: string): readonly string[] {
-  const lines = readFileSync(log, "utf8").split("\n");
+  const lines = readFileSync(log, "utf8");
   const commands = everyCommand(buildProgram()).filter((command) => command.parent && command.commands.length === 0);
-  return [...commands.map(commandPath), "agent", "web"].filter(
-    (path) =>
-      !lines.some((line) => line === path || line.startsWith(`${path} ${/^(agent|web)$/.test(path) ? "-" : ""}`)),
-  );
+  // Flags may come before a command.
+  const patterns = new Map(commands.map(commandPath).map((path) => [path, `^(?:-\\S+ \\S+ )*${path}(?: |$)`]));
+  // These two also have commands below them.
+  for (const path of ["agent", "web"]) patterns.set(path, `^${path}(?: -|$)`);
+  return [...patterns].flatMap(([path, pattern]) => (new RegExp(pattern, "m").test(lines) ? [] : path));
 }

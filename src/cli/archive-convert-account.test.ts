@@ -125,6 +125,6 @@ describe("relight archive convert of an account's backup", () => {
     assert.match(stderr, /stream_KV_users\.json: not a file of the configuration layout/);
     assert.match(stdout, /^✓ ORDERS: 297 messages, 1 consumer, v1/m);
     const renamed = await run("archive", "convert", at("all"), at("never"), "--rename", "X");
-    assert.deepEqual([renamed.code, /which --rename cannot name/.test(renamed.stderr)], [2, true]);
+    assert.deepEqual([renamed.code, /which --as cannot name/.test(renamed.stderr)], [2, true]);
   });
 });

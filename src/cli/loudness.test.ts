@@ -25,7 +25,7 @@ it("--quiet prints nothing on a good day, and all on a bad one", async () => {
   assert.equal(await stage.expect(0, "backup", "--quiet"), "");
   assert.match(await stage.expect(0, "backup", "--quiet", "--json"), /"summary"/);
   await purgeStream(stage.nc, "S");
-  assert.match(await stage.expect(16, "backup", "--quiet"), /relight undo S/);
+  assert.match(await stage.expect(16, "backup", "--quiet"), /relight undo .\$G\/S/);
   assert.match(await stage.expect(2, "backup", "--quiet", "--follow"), /runs until it is stopped/);
 });
 

@@ -74,12 +74,12 @@ describe("commands that Relight suggests", () => {
     const root = fileURLToPath(new URL("../..", import.meta.url));
     // These declare or parse flags, have the examples of the help, or give flags to other programs.
     const exempt =
-      /^src\/(?:hints\/|cli\/(?:commands|correction|completion|build-program|setup\/service-files|output\/(?:command-help|completion))|drill\/servers|web\/ui|restore\/extract\/server-stores)|\.test\.ts$/;
+      /^src\/(?:hints\/|cli\/(?:commands|correction|completion|build-program|setup\/service-files|output\/(?:command-help|completion))|drill\/servers|web\/ui|extract\/server-stores)|\.test\.ts$/;
     const spelled = globSync("src/**/*.ts", { cwd: root }).flatMap((file) => {
       const prose = (exempt.test(file) ? "" : readProjectFile(file))
         .replace(/^\s*(?:\/\/|\/?\*).*$|\/\*\*.*?\*\//gm, "")
         .replace(
-          /(?:shellCommand|suggested)`(?:[^`$]|\$\{(?:[^`}]|`[^`]*`)*\}|\$)*`|\b(?:relight|nats) .*|"restore --all-accounts"|flagOption\([^)]*/g,
+          /(?:shellCommand|suggested)`(?:[^`$]|\$\{(?:[^`}]|`[^`]*`)*\}|\$)*`|\b(?:relight|nats|nsc) .*|String\.raw.*|"restore --all-accounts"|flagOption\([^)]*/g,
           "",
         );
       return (prose.match(/--[a-z][a-z0-9-]+/g) ?? []).flatMap((name) =>

@@ -110,5 +110,5 @@ export function summaryOf(run: RelightRun): Record<string, unknown> {
 /** `npm test` checks afterwards that each command has run. */
 function noteCommand(args: readonly string[]): void {
   const log = process.env.RELIGHT_TEST_COMMANDS;
-  if (log && !args.includes("--help")) appendFileSync(log, `${args.slice(0, 3).join(" ").replaceAll("\n", " ")}\n`);
+  if (log && !args.includes("--help")) appendFileSync(log, `${args.join(" ").slice(0, 400).replaceAll("\n", " ")}\n`);
 }

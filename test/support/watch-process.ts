@@ -8,6 +8,9 @@ import { waitTimeoutMs } from "./eventually.ts";
 import type { RecoveryCluster } from "./recovery-cluster.ts";
 import { type RelightProcess, type RelightRun, startRelight } from "./relight-process.ts";
 
+/** A cluster takes this long to call a server offline, which a watch waits for. */
+const offlineAfterMs = 150_000;
+
 /** A line of `relight cluster watch --json`, with the fields that tests use. */
 export interface WatchLine extends Partial<Proposal> {
   readonly type: string;
@@ -81,7 +84,7 @@ export class WatchProcess implements AsyncDisposable {
   }
 
   async #until<Value>(what: string, look: () => Value | undefined): Promise<Value> {
-    const until = Date.now() + waitTimeoutMs;
+    const until = Date.now() + waitTimeoutMs + offlineAfterMs;
     for (;;) {
       const value = look();
       if (value !== undefined) return value;

@@ -39,7 +39,7 @@ it("the page takes a key or a bucket back to a moment, downloads an object, and 
     values.map(({ text }) => text),
     ["second host", "first host"],
   );
-  assert.match((await undo({ stream: "KV_conf", to: moments[0], key: "host" })).command, /undo .*--to \S+ --key host/);
+  assert.match((await undo({ stream: "KV_conf", to: moments[0], key: "host" })).command, /undo .*--at \S+ --key host/);
   assert.deepEqual(await bucket.values(), { host: "first host", port: "second port" });
   await undo({ stream: "KV_conf", to: moments[0] });
   assert.deepEqual(await bucket.values(), { host: "first host", port: "first port" });

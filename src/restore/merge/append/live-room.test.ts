@@ -26,7 +26,8 @@ describe("an append to a stream that changes while the plan is shown", () => {
     await purgeStream(scene.nc, "WANTED");
     const agree = async (): Promise<boolean> => Boolean(await jsRequest(scene.nc, "CONSUMER.DELETE.WANTED.work"));
     const result = await scene.undo({ append: true, agree });
-    assert.equal("error" in result && result.error.code, "PLAN_OUTDATED");
+    assert.equal("error" in result && result.error.code, "RESTORE_REFUSED");
+    assert.equal((await story.server.session.api.streamInfo("WANTED")).state.last_seq, 5);
   });
 
   for (const [limit, most] of Object.entries({ max_msgs: 20, max_bytes: 900 })) {

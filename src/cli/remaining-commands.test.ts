@@ -1,0 +1,64 @@
+// One real run of the commands whose stories are too long for `npm test`.
+
+import assert from "node:assert/strict";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, describe, it } from "node:test";
+import { eventually } from "../../test/support/eventually.ts";
+import { RecoveryCluster } from "../../test/support/recovery-cluster.ts";
+import { runRelight } from "../../test/support/relight-process.ts";
+import { WatchProcess } from "../../test/support/watch-process.ts";
+
+const home = await mkdtemp(join(tmpdir(), "relight-remaining-"));
+after(() => rm(home, { recursive: true, force: true }));
+
+async function outputOf(...words: readonly string[]): Promise<string> {
+  const { code, stdout, stderr } = await runRelight(home, words);
+  assert.equal(code, 0, `${words.join(" ")}\n${stdout}${stderr}`);
+  return stdout;
+}
+
+describe("the remaining commands", { concurrency: true }, () => {
+  it("version, schema and completion need nothing", async () => {
+    assert.match(await outputOf("version"), /^\d+\.\d+\.\d+/);
+    assert.equal(typeof JSON.parse(await outputOf("schema", "status.json")).$schema, "string");
+    assert.match(await outputOf("completion", "bash"), /^complete .*relight$/m);
+  });
+
+  it("key list shows a key, and drill verify-report refuses an invented signature", async () => {
+    await writeFile(join(home, "password"), "secret");
+    const repository = ["-r", join(home, "backups"), "--password-file", join(home, "password")];
+    await outputOf("init", ...repository);
+    assert.match(await outputOf("key", "list", ...repository), /password/);
+    const { code, stderr } = await runRelight(home, ["drill", "verify-report", "5f1c9a02-0d6b7e9c", ...repository]);
+    assert.deepEqual([code, /no report of a drill with this signature/.test(stderr)], [13, true]);
+  });
+
+  it("move replicas, watch a cluster, and remove its dead server", async () => {
+    await using on = await RecoveryCluster.start({ version: "2.15", size: 4 });
+    const [first = "", second = ""] = await on.fillReplicated("ORDERS", 3);
+    await on.goodDay();
+    const ledger = on.at("commands.json");
+    const { url } = on.cluster.node(second);
+    const access = ["--server", url, "--system-user", "sys", "--system-password", "sys", "--ledger", ledger];
+    await using watch = WatchProcess.start(on, ["--json"], { ledger, url });
+    await watch.remembers("ORDERS");
+    await watch.stop();
+    const whenSettled = (...words: readonly string[]): Promise<string> =>
+      eventually(() => outputOf(...words, "--dry-run", ...access), 1_000).then(() => outputOf(...words, ...access));
+    assert.match(await whenSettled("stream", "cluster", "peer-remove", "ORDERS", first, "--yes"), /ORDERS/);
+    assert.match(await whenSettled("stream", "cluster", "move", "ORDERS", "--from", second), /ORDERS/);
+    await on.cluster.node(first).kill();
+    await eventually(
+      () => outputOf("server", "raft", "peer-remove", first, "--dry-run", "--force", first, ...access),
+      1_000,
+    );
+    await outputOf("cluster", "apply", "--gone", first, "--yes", ...access);
+    assert.match(await outputOf("cluster", "status", ...access), /3 of 3 members/);
+  });
+
+  it("drill cluster recovers a cluster of its own", async () => {
+    assert.equal(JSON.parse(await outputOf("drill", "cluster", "--json")).ok, true);
+  });
+});
