@@ -75,8 +75,9 @@ export function registerForget(parent: Command): void {
       renderer: {
         eventText: ({ keepsMs }) => printMessage(`Keeping all snapshots of the last ${durationWords(keepsMs)}.\n`),
         text: (snapshots) => {
-          for (const [index, [site, own]] of [...Map.groupBy(snapshots, (one) => one.site)].entries()) {
-            if (site !== undefined) printSiteHeading(site, index);
+          const bySite = Map.groupBy(snapshots, (one) => one.site);
+          for (const [index, [site, own]] of [...bySite].entries()) {
+            if (site !== undefined && bySite.size > 1) printSiteHeading(site, index);
             const rows = own.map(({ id, kept, reasons }) => [id, kept ? "kept" : "forgotten", reasons.join(", ")]);
             printText(renderTable(["Snapshot", "", "Why"], rows));
           }

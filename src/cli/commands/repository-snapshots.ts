@@ -34,7 +34,7 @@ export function registerSnapshots(parent: Command): void {
       endsWithReader: true,
       call: async () => {
         const { listSnapshots } = await import("../../maintenance/inspect/list-snapshots.ts");
-        const { sites, showsNames } = await openSites(flags);
+        const { sites, areMany, showsNames } = await openSites(flags);
         const list = async (repository: OfSite) => ({ ...(await listSnapshots(repository, streams)), repository });
         const lists = await Array.fromAsync(sites, list);
         if (sites[0] && streams.length > 0 && lists.every(({ snapshots }) => snapshots.length === 0)) {
@@ -42,7 +42,7 @@ export function registerSnapshots(parent: Command): void {
           const { findStreams } = await import("../../source/select-streams.ts");
           await findStreams(sites[0], { snapshot: "latest", streams });
         }
-        return { lists, showsNames };
+        return { lists, areMany, showsNames };
       },
       exitCode: ({ lists }) => (lists.some(({ damaged }) => damaged.length > 0) ? ExitCode.damaged : ExitCode.ok),
       renderer: snapshotsRenderer,
@@ -76,18 +76,18 @@ function showStreams(command: Command, snapshot: string, { at, ...flags }: ShowS
     endsWithReader: true,
     call: async () => {
       const { describeSnapshot } = await import("../../maintenance/inspect/describe-snapshot.ts");
-      const { sites, showsNames } = await openSites(flags);
+      const { sites, areMany, showsNames } = await openSites(flags);
       const describe = async (repository: OfSite) => ({
         ...(await describeSnapshot(repository, { snapshot, at })),
         repository,
       });
-      return { shown: await Array.fromAsync(sites, describe), showsNames };
+      return { shown: await Array.fromAsync(sites, describe), areMany, showsNames };
     },
     renderer: {
-      text: ({ shown, showsNames }) => {
+      text: ({ shown, areMany }) => {
         for (const [index, { states, site, isLatest, restores, repository }] of shown.entries()) {
           const entries = states.map(({ entry }) => entry);
-          if (showsNames) printSiteHeading(repository.site.name, index);
+          if (areMany) printSiteHeading(repository.site.name, index);
           printEntries(states);
           warnOfOtherTimes(states);
           if (site) printStreamsWithoutBackup(site, entries);

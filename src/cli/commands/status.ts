@@ -57,7 +57,7 @@ export function registerStatus(parent: Command): void {
         }
         const { RepositoryView } = await import("../../agent/repository-view.ts");
         const { overviewDocument } = await import("../../web/server/documents/overview-document.ts");
-        const { sites, showsNames } = await sitesToShow(context, flags);
+        const { sites, areMany, showsNames } = await sitesToShow(context, flags);
         return await Array.fromAsync(sites, async (repository) => {
           const site = showsNames ? repository.site.name : undefined;
           const view = new RepositoryView(
@@ -76,7 +76,7 @@ export function registerStatus(parent: Command): void {
             // Only the page's graphs need the older snapshots.
             histories: { since: "", pointsOf: () => [], bytesOf: () => null },
           });
-          return { site, status, isRetired: facts.standing?.retired !== undefined };
+          return { site, areMany, status, isRetired: facts.standing?.retired !== undefined };
         });
       },
     });
@@ -90,12 +90,13 @@ async function sitesToShow(context: Context, flags: RepositoryFlags): Promise<Om
   const { siteOfFile } = await import("../../agent/configured-site.ts");
   const whole = await openWhole(flags, { wrap: readOnlyStore });
   const { site, areMany } = await siteOfFile(context, whole, connections);
-  return { sites: [await enterSite(whole.ofSite(site), areMany)], showsNames: areMany };
+  return { sites: [await enterSite(whole.ofSite(site), areMany)], areMany, showsNames: areMany };
 }
 
 interface SiteStatus {
   /** Set if the repository has several, or a named one. */
   readonly site: string | undefined;
+  readonly areMany: boolean;
   readonly status: Status;
   readonly isRetired: boolean;
 }
@@ -111,8 +112,8 @@ const worstOf = (sites: readonly SiteStatus[]): SiteStatus =>
 const renderer: Renderer<readonly SiteStatus[]> = {
   text: (sites) => {
     const questions = new Set<string>();
-    for (const [index, { site, status }] of sites.entries()) {
-      if (site !== undefined) printSiteHeading(site, index);
+    for (const [index, { site, areMany, status }] of sites.entries()) {
+      if (site !== undefined && areMany) printSiteHeading(site, index);
       // Both sides of a claim have its alarm.
       printStatus({ ...status, alarms: status.alarms.filter(({ id }) => !questions.has(id)) });
       if (status.alarms.some(({ id }) => questions.has(id))) printText("The question and its answers are above.\n");

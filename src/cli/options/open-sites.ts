@@ -30,7 +30,9 @@ export interface OpenSites {
   readonly whole: Repository;
   /** Oldest first, and never empty. */
   readonly sites: readonly OfSite[];
-  /** Whether output has to name them: the repository has several with backups, or a person has named the one. */
+  /** The repository has several with backups, so text names them. */
+  readonly areMany: boolean;
+  /** JSON also names the only one, if a person has given it a name. */
   readonly showsNames: boolean;
 }
 
@@ -48,7 +50,7 @@ export async function openSites(flags: RepositoryFlags, opening: Opening = {}): 
     : await pickSites(whole, choice, known);
   const sites: OfSite[] = [];
   for (const site of picked) sites.push(await enterSite(whole.ofSite(site), areMany));
-  return { whole, sites, showsNames: areMany || picked.some(({ isNamed }) => isNamed) };
+  return { whole, sites, areMany, showsNames: areMany || picked.some(({ isNamed }) => isNamed) };
 }
 
 /** From now on, text has the names of the site's accounts. With `isNamed`, suggested commands name the site. */

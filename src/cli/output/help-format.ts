@@ -4,7 +4,8 @@ import { type Command, Help, type HelpConfiguration } from "commander";
 export const helpFormat: HelpConfiguration = {
   sortSubcommands: false,
   // The help wraps it to the terminal, so line breaks in the source do not count.
-  commandDescription: (command) => sentence((command.description() || command.summary()).replaceAll("\n", " ")),
+  commandDescription: (command) =>
+    sentence((command.description() || command.summary()).replace(/(?<!\n)\n(?!\n)/g, " ")),
   // Without aliases and "[options]" there is more room for the summary. The first page has names only.
   subcommandTerm: (command) =>
     [command.name(), ...(command.parent?.parent ? command.registeredArguments.map(argumentTerm) : [])].join(" "),

@@ -19,14 +19,15 @@ import { renderTable } from "./table.ts";
 
 interface SiteLists {
   readonly lists: readonly (SnapshotList & { readonly repository: OfSite })[];
+  readonly areMany: boolean;
   readonly showsNames: boolean;
 }
 
 /** For `relight snapshots`. */
 export const snapshotsRenderer: Renderer<SiteLists> = {
-  text: async ({ lists, showsNames }) => {
+  text: async ({ lists, areMany }) => {
     for (const [index, { repository, ...list }] of lists.entries()) {
-      if (showsNames) printSiteHeading(repository.site.name, index);
+      if (areMany) printSiteHeading(repository.site.name, index);
       await printList(list, repository.store);
     }
   },

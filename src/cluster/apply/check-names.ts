@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { nameList } from "../../text/text.ts";
 import type { OperatorWords } from "../plan/plan-request.ts";
 import type { Probe } from "../state/cluster-state.ts";
@@ -28,7 +29,7 @@ function checkServers({ gone, drain }: OperatorWords, { probe, ledger }: KnownNa
   if (!isKnown(probe.sight.system)) return;
   const members = isKnown(probe.meta) ? knownOr(probe.meta.peers, []) : [];
   const servers = [...probe.servers, ...members, ...(ledger?.servers ?? [])];
-  refuseUnknown({ "--gone": gone, "--drain": drain }, (word) => servers.some((server) => isMeant(word, server)), {
+  refuseUnknown({ [Flag.gone]: gone, [Flag.drain]: drain }, (word) => servers.some((server) => isMeant(word, server)), {
     message: (names) => `no server ${names} is known in this cluster`,
     // The peer id stands for a server without a name.
     hint: `Known servers: ${nameList([...new Set(servers.map(({ name, peer }) => name ?? peer))].sort())}.`,
@@ -51,7 +52,7 @@ function checkStreams({ released, restore }: OperatorWords, { probe, ledger, inB
     // If an account could not list its streams, the stream may be there.
     return accounts.some(({ name, inventory }) => name === account && !isKnown(inventory));
   };
-  refuseUnknown({ "--release": released, "--restore": restore }, exists, {
+  refuseUnknown({ [Flag.release]: released, [Flag.restore]: restore }, exists, {
     message: (unknown) => `no stream ${unknown} is known here, nor in a backup`,
     hint: `Name streams as the plan does: ACCOUNT/STREAM. The accounts are ${nameList([...names].sort())}.`,
   });
