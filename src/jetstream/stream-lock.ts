@@ -85,8 +85,8 @@ export class StreamLock implements Disposable {
   }
 
   /**
-   * Waits for the turn to begin or end a transfer, and returns what passes it on. A server outside a cluster crashes if
-   * one restore begins while another creates its stream: it walks its streams without a lock (seen on 2.15.3).
+   * Waits for the turn to begin or end a transfer, or to delete a stream, and returns what passes it on. A single server
+   * crashes if a restore begins while a stream comes or goes: it walks its streams without a lock (seen on 2.15.3).
    * Source: nats-server server/stream.go (`RestoreStream`, `tieredReservation`).
    */
   async turn(): Promise<() => void> {

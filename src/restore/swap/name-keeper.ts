@@ -55,6 +55,10 @@ export class NameKeeper {
     });
   }
 
+  get isHolding(): boolean {
+    return this.#placeholder !== undefined;
+  }
+
   /** Call this between the deletion and the restore. */
   async letRivalGoFirst(context: Context): Promise<void> {
     if (this.#mayCollide) await pause(context, headStartMs);

@@ -123,7 +123,7 @@ export class ServerSteps implements SwapSteps {
   }
 
   delete(): Promise<void> {
-    return this.#remove("saved");
+    return this.#inTurn(() => this.#remove("saved"));
   }
 
   async restore(): Promise<void> {
@@ -144,8 +144,9 @@ export class ServerSteps implements SwapSteps {
     if (prepared.plan.action === "refuse") throw refusal(prepared);
     this.#noteHeld(prepared);
     const free = async (): Promise<void> => {
-      if (state === "missing" && isContinued) await this.#holdName(false);
-      if (state !== "missing") await this.#remove(state);
+      const change = (): Promise<void> => (state === "missing" ? this.#holdName(false) : this.#remove(state));
+      // A transfer has the turn already when it calls this.
+      if (state !== "missing" || isContinued) await (isStreamed ? change() : this.#inTurn(change));
       if (state !== "missing") await this.#keeper.letRivalGoFirst(uncancelled(this.#context));
       prepared = await content.whileMissing(prepared, taken, isPutBack);
       isFree = true;
@@ -210,7 +211,7 @@ export class ServerSteps implements SwapSteps {
     ]);
     if (work !== "create") this.#kept = await keepForCopies(session.api, config);
     await this.#workers.release();
-    await this.#keeper.release();
+    await this.#releaseName();
     if (hasToOpen) {
       this.info = await openStream(session, config);
       // The update reaches whichever stream has the name. Only a leader's answer shows which one that was.
@@ -223,7 +224,7 @@ export class ServerSteps implements SwapSteps {
     const { session } = this.#job;
     const found = this.info;
     if (found) await this.#workers.release();
-    await this.#keeper.release();
+    await this.#releaseName();
     // What a killed restore has left may lack messages or consumers, so it stays closed.
     const closed = planOf(this.facts).wasClosed ? this.order.live?.config : undefined;
     if (found && holderOf(found).stage === "blocked") await openStream(session, closed ?? withoutAside(found.config));
@@ -285,6 +286,17 @@ export class ServerSteps implements SwapSteps {
     if (lock?.wasContested(this.#stream)) this.facts.push({ kind: "news" });
     this.#live = this.info && (await liveStream(session, this.facts, this.info));
     return this.#live;
+  }
+
+  /** For what creates or deletes a stream, which can crash a single server while another restore begins. */
+  async #inTurn(change: () => Promise<void>): Promise<void> {
+    const { session, lock } = this.#job;
+    const passTurn = session.api.topology === "cluster" ? undefined : await lock?.turn();
+    await change().finally(passTurn);
+  }
+
+  async #releaseName(): Promise<void> {
+    if (this.#keeper.isHolding) await this.#inTurn(() => this.#keeper.release());
   }
 
   /** Deletes the stream, if one more look finds it in this state. */
