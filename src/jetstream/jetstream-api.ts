@@ -15,6 +15,8 @@ import { parseServerVersion, type ServerVersion } from "./server-version.ts";
 import { timings } from "./timings.ts";
 import type { Wire } from "./wire/wire.ts";
 
+const decoder = new TextDecoder();
+
 export interface JetStreamApiOptions extends Pick<Context, "clock"> {
   /** Prefix of the API's subjects. Default "$JS.API"; a domain or an import has another one. */
   readonly prefix?: string | undefined;
@@ -131,7 +133,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
     }
     let parsed: T & { readonly error?: ApiErrorBody };
     try {
-      parsed = JSON.parse(new TextDecoder().decode(data));
+      parsed = JSON.parse(decoder.decode(data));
     } catch (error) {
       throw new RelightError("API_ERROR", `${full} answered with something that is not JSON`, { cause: error });
     }

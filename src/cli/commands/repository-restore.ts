@@ -152,7 +152,7 @@ async function restoreOne(
   // A shard continues with the same command.
   const repeated: typeof suggested = (from, mode, isAll) =>
     suggested(from, isAll && flags.shard ? flags.ifExists : mode, isAll);
-  const pending = { near: [safetyDirectory], command: repeated };
+  const pending = { safetyDirectory, command: repeated };
   const restores = async () => {
     const { repository } = await sites();
     return { repository, snapshot, at, streams: await meantStreams(repository, streams, flags) };

@@ -147,7 +147,7 @@ function pendingIn(directory: string, command: Command, stream: string): Pending
   ];
   const restore = restoreCommand(command);
   return {
-    near: [directory],
+    safetyDirectory: directory,
     command: (from, ifExists, anew) =>
       anew ? shellCommand`relight undo ${stream} ${{ typed }}` : restore(from, ifExists, anew),
   };

@@ -24,8 +24,8 @@ export const reportPrefix = "reports/";
 
 /** `kind` consists of lowercase letters, digits and hyphens. Throws the store's errors. */
 export async function writeReport(repository: Reports, kind: string, content: object): Promise<ReportName> {
-  const last = (await listReports(repository, kind)).at(-1);
   const now = await repository.store.now();
+  const last = (await listReports(repository, kind, reportPrefix + snapshotId(new Date(now.getTime() - 1)))).at(-1);
   // Names give the order, so a report's name follows the last one even if the clock has gone back.
   const place = new Date(Math.max(now.getTime(), Number(timeOf(last?.id ?? "") ?? 0) + 1));
   const report = reportName(`${reportPrefix}${snapshotId(place)}-${kind}`, now);
@@ -39,8 +39,13 @@ export async function writeReport(repository: Reports, kind: string, content: ob
  * A folder that this user may not read counts as
  * empty, because reports must not stop a backup. `verify` names it.
  */
-export async function listReports(repository: Reports, kind?: string, after?: string): Promise<readonly ReportName[]> {
-  const objects = await repository.store.list(reportPrefix, after || undefined).catch((error: unknown) => {
+export async function listReports(
+  repository: Reports,
+  kind?: string,
+  after?: string,
+  isKnown?: (name: string) => boolean,
+): Promise<readonly ReportName[]> {
+  const objects = await repository.store.list(reportPrefix, after || undefined, isKnown).catch((error: unknown) => {
     if (isWithheld(error) && error.code === "FILE_SYSTEM") return [];
     throw error;
   });

@@ -7,7 +7,7 @@ export function changedStore(store: Store, methods: Partial<Store>): Store {
   const { renewLocks, rules, listEnds, lookUp } = store;
   return {
     address: store.address,
-    list: (prefix, after) => store.list(prefix, after),
+    list: (...request) => store.list(...request),
     ...(listEnds && { listEnds: listEnds.bind(store) }),
     ...(lookUp && { lookUp: lookUp.bind(store) }),
     get: (name, range, pace) => store.get(name, range, pace),

@@ -8,11 +8,11 @@ export function loggedStore(store: Store): Store {
   const { address, listEnds, lookUp } = store;
   const sizeOf = (bytes: Uint8Array): string => `${bytes.length} bytes`;
   return changedStore(store, {
-    list: (prefix, after) =>
+    list: (prefix, ...rest) =>
       logRequest(
         address,
         `list ${prefix}`,
-        () => store.list(prefix, after),
+        () => store.list(prefix, ...rest),
         ({ length }) => `${length} found`,
       ),
     get: (name, ...rest) => logRequest(address, `get ${name}`, () => store.get(name, ...rest), sizeOf),

@@ -42,7 +42,8 @@ export function siteStore(store: Store, { number, aside, setAside = [], restored
     address: store.address,
     asOf: store.asOf,
     now: () => store.now(),
-    list: async (prefix, after) => own(await store.list(listed(prefix), after && stored(after))),
+    list: async (prefix, after, isKnown) =>
+      own(await store.list(listed(prefix), after && stored(after), isKnown && ((name) => isKnown(withinSite(name))))),
     ...(listEnds && {
       listEnds: async (prefix, count) => {
         const ends = await listEnds.call(store, stored(prefix), count);

@@ -77,8 +77,11 @@ export interface ByteRange {
 export interface Store {
   /** The address for messages: a path, or "s3://bucket/prefix". It must not contain a secret. */
   readonly address: string;
-  /** Lists all objects whose names begin with `prefix`, sorted by name. It may leave out the names up to `after`. */
-  list(prefix: string, after?: string): Promise<readonly StoredObject[]>;
+  /**
+   * Lists all objects whose names begin with `prefix`, sorted by name. It may leave out the names up to `after`, and those
+   * that the caller knows.
+   */
+  list(prefix: string, after?: string, isKnown?: (name: string) => boolean): Promise<readonly StoredObject[]>;
   /**
    * Like `list`, but of the names that go on with a time ("20261218T170500.123Z") it may leave out all but the first and
    * the last `count`. Its effort must not depend on how many it leaves out.

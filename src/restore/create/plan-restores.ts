@@ -1,7 +1,9 @@
 import { RelightError } from "../../errors.ts";
 import { hasErrCode } from "../../jetstream/api-error.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { withoutAside } from "../../jetstream/aside.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { Ground, RestoreJob, StreamTask, Work } from "../job/restore-job.ts";
 import { known, type StreamRestoreResult } from "../job/restore-result.ts";
@@ -11,9 +13,11 @@ import { HostJournal } from "../journal/host-journal.ts";
 import { inDirectories } from "../journal/safety/in-directories.ts";
 import { inRepository } from "../journal/safety/in-repository.ts";
 import { SafetyBackups } from "../journal/safety/safety-backups.ts";
+import { limitsFor } from "../plan/account-limits.ts";
 import { type PreparedRestore, refusal, withContent } from "../plan/prepare-restore.ts";
 import { verifyRestore } from "../plan/read-content.ts";
 import { replicaWait } from "../plan/replicas-behind.ts";
+import { smallRoomBytes } from "../plan/room-needed.ts";
 import { originNames } from "../plan/schedule.ts";
 import { asTight, reservationPriority } from "../plan/share-quota.ts";
 import { targetStreams } from "../plan/target-streams.ts";
@@ -248,11 +252,28 @@ function replaceSafety({ session, place, context, options, choices }: RestoreJob
   return new SafetyBackups([...directories, ...snapshots], { passesOver: ({ code }) => code === "FILE_SYSTEM" });
 }
 
-function weightOf({ plan: { action, route }, facts, target }: PreparedRestore, parallel: number | undefined): number {
+function weightOf(prepared: PreparedRestore, parallel: number | undefined): number {
+  const {
+    plan: { action, route },
+    facts,
+    target,
+  } = prepared;
   if (action === "skip" || action === "refuse") return 1;
   // Tight streams fit only in their order.
   if (target.tight) return Number.POSITIVE_INFINITY;
-  // Putting a replaced stream back must find the room that it had. All three create and delete streams out of turn.
-  if (action === "replace" || route === "by-message" || route === "through-mirror") return Number.POSITIVE_INFINITY;
+  // Putting a replaced stream back must find the room that it had. The two routes create and delete streams out of turn.
+  if ((action === "replace" && !isSelfContained(prepared)) || route === "by-message" || route === "through-mirror")
+    return Number.POSITIVE_INFINITY;
   return parallel === undefined && facts.decodedBytes > largeBytes ? weights.large : 1;
+}
+
+/** Whether a replacement is small, and neither needs nor frees anything that the order of the streams could decide. Pure. */
+function isSelfContained({ plan: { config }, facts, live: { existing, copies }, target }: PreparedRestore): boolean {
+  if (!existing || copies.length > 0 || Math.max(facts.decodedBytes, existing.state.bytes) >= smallRoomBytes)
+    return false;
+  const isPlain = (one: StreamConfig): boolean =>
+    originNames(one).length === 0 && limitOf(one.max_bytes) === Number.POSITIVE_INFINITY && one.storage !== "memory";
+  const { max_storage, max_consumers } = limitsFor(target.account, config);
+  const hasSameSubjects = String(config.subjects) === String(existing.config.subjects);
+  return max_storage < 0 && max_consumers <= 0 && hasSameSubjects && isPlain(config) && isPlain(existing.config);
 }

@@ -68,7 +68,7 @@ export class Replacement implements SwapContent {
     const live = await requireRestorable(session, prepared);
     await proveRoom(context, job, live, roomForSwap(session.api.serverVersion, live, prepared.facts));
     const [saved] = await safety.saveAhead(context, [live], prepared.source.location);
-    if (saved && !job.isHalfMade(live.config.name)) await requireWayBack(session, saved.source);
+    if (saved && !job.isHalfMade(live.config.name)) await requireWayBack(session, saved.source, prepared);
     return new Replacement(context, job, prepared, live, started);
   }
 

@@ -17,6 +17,7 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import type { StreamState } from "../../source/choose-state.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import { inParallel } from "../../system/in-parallel.ts";
+import { sharedRun } from "../../system/shared-run.ts";
 import type { SavedStream } from "./safety/saved-stream.ts";
 import type { BegunSwap, SwapJournal, UnfinishedMerge } from "./swap-journal.ts";
 
@@ -40,10 +41,8 @@ export class RepositoryJournal implements SwapJournal {
   readonly #finishedElsewhere = new Set<string>();
   /** Reports before this name are all known. */
   #readUpTo = "";
-  /** A reading must not take this process's own report for news, so they take turns. */
-  #lastRead: Promise<unknown> = Promise.resolve();
-  /** A reading that has not begun yet. All swaps that ask until then share it. */
-  #nextRead: Promise<unknown> | undefined;
+  /** A store that fails must not keep a stream closed. The server still shows what others have done. */
+  readonly #readAgain = sharedRun(() => this.#readNews().catch(() => {}));
   readonly #writing = new Set<Promise<unknown>>();
 
   private constructor(repository: Repository, account: string) {
@@ -75,14 +74,7 @@ export class RepositoryJournal implements SwapJournal {
   }
 
   async hasNews(stream: string): Promise<boolean> {
-    const read = (): Promise<void> => {
-      this.#nextRead = undefined;
-      // A store that fails must not keep a stream closed. The server still shows what others have done.
-      return this.#readNews().catch(() => {});
-    };
-    this.#nextRead ??= this.#lastRead.then(read);
-    this.#lastRead = this.#nextRead;
-    await this.#nextRead;
+    await this.#readAgain();
     return this.#news.delete(stream);
   }
 
@@ -152,7 +144,8 @@ export class RepositoryJournal implements SwapJournal {
   }
 
   async #readNews(): Promise<void> {
-    const listed = await listReports(this.#repository, undefined, this.#readUpTo);
+    const listed = await listReports(this.#repository, undefined, this.#readUpTo, (name) => this.#known.has(name));
+    // This process must not take its own report for news.
     await Promise.allSettled(this.#writing);
     const { reports, restores } = await this.#read(listed);
     for (const note of reports.flatMap(({ merges }) => merges).filter(({ account }) => account === this.#account)) {
@@ -184,7 +177,7 @@ export class RepositoryJournal implements SwapJournal {
   }
 
   async #write(given: readonly MergeNote[]): Promise<void> {
-    const now = (await this.#repository.store.now()).toISOString();
+    const now = given.every(({ since }) => since) ? "" : (await this.#repository.store.now()).toISOString();
     const notes = given.map((note): MergeNote => {
       // A store may tell whole seconds only, and the note must not seem older than the last restore.
       const restored = this.#restores.get(note.stream)?.at ?? "";

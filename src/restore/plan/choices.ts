@@ -23,7 +23,7 @@ export interface Choices {
   readonly liftMaxAge?: boolean | undefined;
   /** Remove the `inactive_threshold` of durable consumers, so that the server keeps them while they are idle. */
   readonly liftInactiveThreshold?: boolean | undefined;
-  /** How many streams are restored at once. Default: eight small ones, or two large ones. A replacement runs alone. */
+  /** How many streams are restored at once. Default: eight small ones, or two large ones. Most replacements run alone. */
   readonly parallel?: number | undefined;
   /** Patterns of the streams that come back before the others, the most important first. */
   readonly first?: readonly string[] | undefined;

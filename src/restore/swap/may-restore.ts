@@ -28,15 +28,15 @@ import { interimConfig } from "../send/publish/interim-config.ts";
  * Throws PERMISSION_DENIED, RESTORE_REFUSED, and what the API throws.
  */
 export async function requireRestorable(session: Session, prepared: PreparedRestore): Promise<StreamInfo> {
-  await requirePermissions(session, prepared);
+  await requirePermissions(session, neededSubjects(session, prepared));
   const existing = await session.api.streamInfo(prepared.plan.stream);
   const reason = await askServer(session, prepared, existing);
   if (reason) throw refusal({ ...prepared, plan: { ...prepared.plan, refusals: [reason] } });
   return existing;
 }
 
-/** The same for the safety backup, which also gets all checks of a plan. */
-export async function requireWayBack(session: Session, source: BackupSource): Promise<void> {
+/** The same for the safety backup, which also gets all checks of a plan. `forth`: has passed {@link requireRestorable}. */
+export async function requireWayBack(session: Session, source: BackupSource, forth?: PreparedRestore): Promise<void> {
   const { api } = session;
   const backup = await source.describe();
   const { config, facts: content } = backup;
@@ -48,7 +48,11 @@ export async function requireWayBack(session: Session, source: BackupSource): Pr
   const described = prepareRestore(source, backup, target, { ifExists: "replace" });
   const back = { ...described, facts, plan, firstMaxBytes: firstMaxBytes(plan, facts, target, true) };
   if (plan.refusals.length > 0) throw refusal(back);
-  await requirePermissions(session, back);
+  const allowed = forth ? neededSubjects(session, forth) : [];
+  await requirePermissions(
+    session,
+    neededSubjects(session, back).filter((subject) => !allowed.includes(subject)),
+  );
   const unpublishable = plan.route === "by-message" ? (await readContent(back, {})).unpublishable : undefined;
   const reason = unpublishable ?? (await askServer(session, back, existing));
   if (!reason) return;
@@ -62,9 +66,9 @@ export async function requireWayBack(session: Session, source: BackupSource): Pr
  */
 const refusedPurge = JSON.stringify({ filter: "_RELIGHT.PERMISSION", seq: 1, keep: 1 });
 
-async function requirePermissions(session: Session, prepared: PreparedRestore): Promise<void> {
+async function requirePermissions(session: Session, subjects: readonly string[]): Promise<void> {
   const { connection, prefix, timeoutMs } = session.api;
-  for (const subject of neededSubjects(session, prepared)) {
+  for (const subject of subjects) {
     try {
       const body = subject.startsWith(`${prefix}.STREAM.PURGE.`) ? refusedPurge : "";
       await connection.request(subject, body, { timeout: timeoutMs });

@@ -39,10 +39,10 @@ export class DiskStore implements Store {
     this.address = directory;
   }
 
-  async list(prefix: string, after = ""): Promise<readonly StoredObject[]> {
+  async list(prefix: string, after = "", isKnown?: (name: string) => boolean): Promise<readonly StoredObject[]> {
     const folder = folderIn(prefix);
     return await this.#found(folder, async () =>
-      (await this.#names(folder, prefix)).filter((name) => name > after).sort(),
+      (await this.#names(folder, prefix)).filter((name) => name > after && !isKnown?.(name)).sort(),
     );
   }
 

@@ -1,5 +1,5 @@
 import { readdir, readFile, realpath } from "node:fs/promises";
-import { basename, dirname, join, resolve } from "node:path";
+import { basename, dirname, join, resolve, sep } from "node:path";
 import { backupJsonName } from "../../../formats/directory/backup-json.ts";
 import { stateDirectory } from "../../../system/state-directory.ts";
 import { type PendingRestore, parseNote } from "./pending-restore.ts";
@@ -21,15 +21,16 @@ export interface StoredNote {
 }
 
 /**
- * Reads all notes in `registry`, and in or next to the paths of `near`. Skips files that cannot be read.
+ * Reads all notes in `folders`, and in or next to the paths of `near`, but not the files of `except`. Skips files that cannot be read.
  *
  * `backups` collects the directories that are the backup of one stream, and so hold no notes. A caller that asks often
  * passes the same set, or each call would list one directory for every stream that was ever replaced.
  */
 export async function findNotes(
-  registry: string | undefined,
+  folders: readonly (string | undefined)[],
   near: readonly string[],
   backups = new Set<string>(),
+  except: ReadonlySet<string> = new Set(),
 ): Promise<readonly StoredNote[]> {
   const around = async (path: string): Promise<string[][]> => {
     const real = await realpath(path).catch(() => resolve(path));
@@ -41,8 +42,11 @@ export async function findNotes(
       notesAround(dirname(parent), backups, basename(parent)),
     ]);
   };
-  const lists = await Promise.all([registry === undefined ? [] : notesIn(registry, backups), ...near.map(around)]);
-  const files = new Set(lists.flat(2));
+  const lists = await Promise.all([
+    ...folders.map((one) => (one === undefined ? [] : notesIn(resolve(one), backups))),
+    ...near.map(around),
+  ]);
+  const files = new Set(lists.flat(2).filter((file) => !except.has(file)));
   const found = new Map<string, { readonly restore: PendingRestore; readonly files: string[] }>();
   for (const file of files) {
     const restore = parseNote(await readFile(file, "utf8").catch(() => ""));
@@ -59,9 +63,8 @@ async function notesAround(directory: string, backups: Set<string>, base?: strin
   const names = await readdir(directory).catch((): string[] => []);
   const front = base === undefined ? "" : `${base}.before-restore-`;
   const safety = names.filter((name) => name.startsWith(front) && name.includes(".before-restore-"));
-  const inside = await Promise.all(
-    safety.filter((name) => !name.endsWith(noteEnd)).map((name) => notesIn(join(directory, name), backups)),
-  );
+  const folders = safety.flatMap((name) => (name.endsWith(noteEnd) ? [] : `${directory}${sep}${name}`));
+  const inside = await Promise.all(folders.filter((one) => !backups.has(one)).map((one) => notesIn(one, backups)));
   return [...safety.filter((name) => name.endsWith(noteEnd)).map((name) => join(directory, name)), ...inside.flat()];
 }
 

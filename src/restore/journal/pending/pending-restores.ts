@@ -11,6 +11,7 @@ import { fileNameOf } from "../../../system/files/file-name-of.ts";
 import { makeDirectory } from "../../../system/files/make-directory.ts";
 import { placeFile } from "../../../system/files/staged-directory.ts";
 import { hostMark, isAlive, ownProcess } from "../../../system/process-mark.ts";
+import { sharedRun } from "../../../system/shared-run.ts";
 import { findNotes, notePath, type StoredNote } from "./note-files.ts";
 import {
   formatNote,
@@ -28,6 +29,8 @@ export interface PendingRestoresOptions extends Pick<Context, "clock"> {
   readonly registry?: string | undefined;
   /** Paths that this run reads or writes. Notes in them or next to them are read too. */
   readonly near?: readonly string[];
+  /** The directory that gets all safety backups of this command, and their notes. */
+  readonly safetyDirectory?: string | undefined;
   /** The command that restores a backup to the same account. `anew`: with all options of this run. */
   readonly command?: (from: RestoredFrom, ifExists: "skip" | "replace" | "merge", anew: boolean) => string;
   /** Called once a note is written, before its stream is touched. */
@@ -71,6 +74,12 @@ export class PendingRestores {
   #found: readonly FoundNote[] = [];
   /** The ids of the notes that were read or written. */
   readonly #known = new Set<string>();
+  /** The files of the notes that this run has open. */
+  readonly #ownFiles = new Set<string>();
+  readonly #readAgain = sharedRun(() => {
+    const { registry, near = [], safetyDirectory } = this.#options;
+    return findNotes([registry, safetyDirectory], near, this.#backups, this.#ownFiles);
+  });
   readonly #backups = new Set<string>();
   #as: Promise<ConnectedAs> | undefined;
 
@@ -148,6 +157,7 @@ export class PendingRestores {
         // counts.
       }
     }
+    for (const file of files) this.#ownFiles.add(file);
     unfinished.add(restore);
     this.#options.onNote?.(restore);
     return {
@@ -157,6 +167,7 @@ export class PendingRestores {
       remove: async () => {
         unfinished.delete(restore);
         await removeAll(files);
+        for (const file of files) this.#ownFiles.delete(file);
       },
     };
   }
@@ -169,15 +180,17 @@ export class PendingRestores {
 
   /** Reads the notes again, and returns whether another process has written one about the stream. */
   async findNew(stream: string): Promise<boolean> {
-    const all = await this.#read();
+    const all = await this.#readAgain();
     const unknown = all.filter(({ restore }) => restore.stream === stream && !this.#known.has(restore.id));
     const found = unknown.length > 0 ? await this.#judge(unknown) : [];
     this.#found = [...this.#found, ...found];
     return found.length > 0;
   }
 
+  /** The first reading also looks around the safety directory, for what a restore of a backup directory has left. */
   #read(): Promise<readonly StoredNote[]> {
-    return findNotes(this.#options.registry, this.#options.near ?? [], this.#backups);
+    const { registry, near = [], safetyDirectory } = this.#options;
+    return findNotes([registry], near.concat(safetyDirectory ?? []), this.#backups);
   }
 
   async #judge(noted: readonly StoredNote[]): Promise<FoundNote[]> {

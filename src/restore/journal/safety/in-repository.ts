@@ -13,6 +13,7 @@ export interface SnapshotSafety extends Omit<SnapshotOptions, "signal"> {
 
 /** Saves streams as a held snapshot. */
 export function inRepository(session: Session, { repository, onEvent, ...options }: SnapshotSafety): SafetyStore {
+  const held = new Set<string>();
   return {
     isIncremental: true,
     async save({ signal }, live, { earlier, because }) {
@@ -37,7 +38,8 @@ export function inRepository(session: Session, { repository, onEvent, ...options
       });
     },
     keep: async ({ place }) => {
-      if ("snapshot" in place) await holdSnapshot(repository, place.snapshot);
+      // Streams that were saved together share a snapshot.
+      if ("snapshot" in place && !held.has(place.snapshot)) held.add(await holdSnapshot(repository, place.snapshot));
     },
     // Retention removes a snapshot that nobody holds.
     discard: async () => {},
