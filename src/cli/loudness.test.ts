@@ -29,6 +29,16 @@ it("--quiet prints nothing on a good day, and all on a bad one", async () => {
   assert.match(await stage.expect(2, "backup", "--quiet", "--follow"), /runs until it is stopped/);
 });
 
+it("--quiet prints the report of a restore that ends with 0 and has a warning", async () => {
+  await stage.create("LATER");
+  await stage.publish("LATER.old", "old", 1);
+  await stage.run("backup", "LATER");
+  const replace = ["restore", "latest", "LATER", "--if-exists", "replace", "--safety-snapshot", "--quiet"];
+  assert.doesNotMatch(await stage.expect(0, ...replace), /Restored/);
+  await stage.publish("LATER.new", "new", 1);
+  assert.match(await stage.expect(0, ...replace), /held snapshot.*1 live message leaves the stream/s);
+});
+
 it("no output speaks of sites while there is only one", async () => {
   for (const words of [
     ["undo"],

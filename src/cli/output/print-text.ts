@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import type { WriteStream } from "node:tty";
-import { styleText } from "node:util";
+import { stripVTControlCharacters, styleText } from "node:util";
 import type { ExitCode, RelightError } from "../../errors.ts";
 import { hintOf } from "../../errors.ts";
 import type { Hint } from "../../hints/hint.ts";
@@ -24,13 +24,17 @@ export function holdText(): void {
 
 export const isHoldingText = (): boolean => held !== undefined;
 
+/** How reports begin a line that asks for attention. Going by the printed words, no new report can be overlooked. */
+const attention = /^ *(?:warning:|Warnings:|WARNING|NOTE |Left out:|Lost:|What remains for you:|hint:)/m;
+
+/** Drops the text of a command that went well, unless it warns of something. */
 export function dropHeldText(): void {
-  held = undefined;
+  if (!held?.some(([, text]) => attention.test(stripVTControlCharacters(text)))) held = undefined;
 }
 
 export function releaseText(): void {
   for (const [stream, text] of held ?? []) stream.write(text);
-  dropHeldText();
+  held = undefined;
 }
 
 function write(stream: NodeJS.WriteStream, text: string, { mayWait = true } = {}): void {

@@ -22,5 +22,5 @@ export const generalFlags = {
     help: "remove the replica in spite of all reasons against it; repeat the server's name",
   },
   verbose: { name: "--verbose", help: "log each request to servers and stores on stderr, with its duration" },
-  quiet: { name: "--quiet", short: "-q", help: "print nothing unless the exit code is not 0" },
+  quiet: { name: "--quiet", short: "-q", help: "print no report unless it has a warning or the command fails" },
 } as const satisfies FlagDeclarations;
