@@ -54,3 +54,17 @@ export function withoutHold(given: ConsumerConfig): ConsumerConfig {
   const { description: _mark, ...rest } = config;
   return { ...rest, inactive_threshold: Number(threshold), ...(description && { description }) };
 }
+
+/**
+ * The configuration with its marks again, if somebody has overwritten the description and kept the hold's settings. An
+ * update of nats.js or the CLI does that. `before`: the configuration that the swap has held. Pure.
+ */
+export function markedAgain(config: ConsumerConfig, before: ConsumerConfig, keptNs: number): ConsumerConfig {
+  if (!hasLostMark(config)) return config;
+  const { max_expires, inactive_threshold } = withoutHold(before);
+  const isStillKept = config.inactive_threshold === keptNs;
+  return held({ ...config, max_expires, ...(isStillKept && { inactive_threshold }) }, keptNs);
+}
+
+/** Whether it refuses pulls as a held one does, although no mark says so. Pure. */
+export const hasLostMark = (config: ConsumerConfig): boolean => config.max_expires === heldExpiresNs && !isHeld(config);

@@ -3,7 +3,16 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { gotNoAnswer, hasErrCode } from "../../jetstream/api-error.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { ConsumerConfig, ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
-import { held, isHeld, isKept, isMarked, takingPulls, withoutHold } from "../../jetstream/held-consumer.ts";
+import {
+  hasLostMark,
+  held,
+  isHeld,
+  isKept,
+  isMarked,
+  markedAgain,
+  takingPulls,
+  withoutHold,
+} from "../../jetstream/held-consumer.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { isAtLeast } from "../../jetstream/server-version.ts";
 import { timings } from "../../jetstream/timings.ts";
@@ -44,6 +53,8 @@ export class Workers {
   readonly #stream: string;
   /** The consumers that had a worker. */
   readonly #used = new Set<string>();
+  /** How each consumer that this run has held gets its marks back. */
+  readonly #marks = new Map<string, (config: ConsumerConfig) => ConsumerConfig>();
   #mayBeHeld = false;
   readonly #faults: Fault[] = [];
   /** The deliveries of each consumer when it was released, or at the first look after that. */
@@ -84,6 +95,7 @@ export class Workers {
     this.#mayBeHeld = true;
     let waiting: ConsumerInfo[] = [];
     await inParallel(inUse, atOnce, async (one) => {
+      this.#marks.set(one.name, (now) => markedAgain(now, one.config, keptNs));
       if (!(await update(api, one, held(one.config, keptNs)).then(() => true, ignoring()))) return;
       const now = await this.#ask(one.name);
       if (now?.num_waiting === 0) return;
@@ -118,7 +130,9 @@ export class Workers {
       ({ missing }) => missing.length === 0,
     );
     this.#released = new Map(consumers.map(({ name, delivered }) => [name, delivered.consumer_seq]));
-    const marked = consumers.filter(({ config }) => isMarked(config));
+    const all = consumers.map((one) => ({ ...one, config: this.#marks.get(one.name)?.(one.config) ?? one.config }));
+    for (const one of all) if (hasLostMark(one.config)) this.#faults.push(stillHeld(one));
+    const marked = all.filter(({ config }) => isMarked(config));
     await inParallel(marked, atOnce, async (one) => {
       if (endsKeeping && !isHeld(one.config)) return await this.#setBack(one, withoutHold(one.config));
       this.#used.add(one.name);
@@ -202,6 +216,12 @@ export class Workers {
     return asked.catch((error: unknown) => (isGone(error) ? { num_waiting: 0, config: {} } : undefined));
   }
 }
+
+/** A killed run has held it, and somebody has overwritten its description since. */
+const stillHeld = ({ stream_name: stream, name }: ConsumerInfo): Fault => ({
+  text: `consumer "${name}" has the max_expires of the hold, 1 ms, and so refuses every pull`,
+  hint: `Give it its own max_expires and inactive_threshold again: ${shellCommand`nats consumer edit ${stream} ${name} --interactive`}`,
+});
 
 function stillKept({ stream_name: stream, name, config }: ConsumerInfo): Fault {
   const lasts = spanText(Number(config.inactive_threshold) / 1e6);
