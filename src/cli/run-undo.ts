@@ -165,10 +165,13 @@ async function beforeLastWrite(
 }
 
 function noRoom(stream: string, limits: readonly string[], to: Date | undefined): RelightError {
+  const afterRollup = limits.includes("max_msgs_per_subject")
+    ? ` If a rollup has removed them, restore the backup with ${Flag.as}.`
+    : "";
   return new RelightError("RESTORE_REFUSED", `the limits of "${stream}" leave no room for what it has lost`, {
     context: { stream },
     hint: limits.every((limit) => limit === "max_age")
       ? hintWith`Remove its max_age: ${suggested`relight undo ${stream} --at ${to?.toISOString()} --lift-max-age`}`
-      : `Raise ${nameList(limits)} with "nats stream edit", and run this again.`,
+      : `Raise ${nameList(limits)} with "nats stream edit", and run this again.${afterRollup}`,
   });
 }

@@ -141,6 +141,38 @@ describe("the surroundings of an undo", () => {
     assert.match(await stage.expect(0, "undo", "K", "--cancel"), /No undo of "K" is unfinished/);
   });
 
+  it("MG-45: a consumer is released although its application has overwritten the description during the hold", async () => {
+    await purged(stage, "EDITED");
+    await createConsumer(stage.nc, "EDITED", { durable_name: "work", max_expires: 60e9, inactive_threshold: 3_600e9 });
+    await stage.publish("EDITED.new", "new", 1);
+    await answer(stage.nc, await fetchMessages(stage.nc, "EDITED", "work", 1));
+    // The hold lasts as long as this pull waits.
+    const pull = JSON.stringify({ batch: 1, expires: 60e9 });
+    const waiting = stage.nc.subscribe("edited.pull");
+    stage.nc.publish("$JS.API.CONSUMER.MSG.NEXT.EDITED.work", pull, { reply: "edited.pull" });
+    const undoing = stage.expect(0, "undo", "EDITED", "--yes");
+    await eventually(async () => assert.equal((await consumerOf("EDITED")).config.max_expires, 1e6), 10);
+    const config = { ...(await consumerOf("EDITED")).config, description: "billing" };
+    await jsRequest(stage.nc, "CONSUMER.CREATE.EDITED.work", { stream_name: "EDITED", config, action: "update" });
+    waiting.unsubscribe();
+    await undoing;
+    assert.deepEqual(await settingsOf("EDITED"), ["billing", 3_600e9, 60e9]);
+  });
+
+  it("MG-47: the jobs of a queue that only a source reads are appended, because a swap would put them behind it", async () => {
+    await stage.create("FEED", { retention: "workqueue" });
+    const old = await stage.publish("FEED.old", "old", 5);
+    await stage.expect(0, "backup", "FEED");
+    await purgeStream(stage.nc, "FEED");
+    await createStream(stage.nc, { name: "DRAIN", sources: [{ name: "FEED" }] });
+    const fresh = await stage.publish("FEED.new", "new", 1);
+    await eventually(async () => assert.deepEqual(await stage.texts("DRAIN"), fresh));
+    await stage.run("backup", "FEED");
+    assert.match(await stage.expect(1, "undo", "FEED", "--yes"), /only "DRAIN" reads the queue.*--append/s);
+    await stage.expect(0, "undo", "FEED", "--append", "--yes");
+    await eventually(async () => assert.deepEqual(await stage.texts("DRAIN"), [...fresh, ...old]));
+  });
+
   it("MG-45: the run after a kill brings back an ephemeral consumer that had no pull waiting", async () => {
     const old = await purged(stage, "IDLE");
     await createConsumer(stage.nc, "IDLE", { name: "work", inactive_threshold: 3_600e9 });

@@ -74,7 +74,11 @@ export function chooseWay(swap: PlannedMerge, append: PlannedAppend | undefined,
   if (choices.append) return withPlan(swap, { ...plan, action: "refuse", warnings: [], refusals });
   const mayAppend = refusals.length === 0;
   const cancel = shellCommand`relight undo ${plan.stream} --cancel`;
-  const mayCancel = unfinished?.saved.length === 0 ? [`to release its consumers and leave it as it is: ${cancel}`] : [];
+  // The restore of a site repeats the warnings when it has ended.
+  const mayCancel =
+    unfinished?.saved.length === 0 && !choices.withOrigins
+      ? [`to release its consumers and leave it as it is: ${cancel}`]
+      : [];
   const offering = (one: Refusal): Refusal => (mayAppend ? { ...one, hint: `${one.hint} ${appendOffer}` } : one);
   return withPlan(swap, {
     ...plan,

@@ -90,6 +90,8 @@ function toldConsumers(
   const byName = new Map(consumers.map((one) => [one.name, one]));
   return outcomes.flatMap((one) => {
     const consumer = byName.get(one.name);
+    // A copy sets its own consumer to where it has got, and the plan says that of the copy.
+    if (consumer?.config.sourcing) return [];
     const startsAgain = consumer && startsAnew(consumer, description.config, version);
     const passed = startsAgain ? sequences.upTo(consumer.state?.delivered.stream ?? 0).count : 0;
     const twice = one.twice + passed + aboveFloor(reported.get(one.name));

@@ -20,7 +20,7 @@ import type { MergeSteps } from "./merge-steps.ts";
 import { mergeWarnings, summaryOf } from "./merge-summary.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 import { type MergeFacts, type MergeOrder, type PlanMergeOptions, readMerge } from "./read-merge.ts";
-import { blockRefusals, withSuccessorHint } from "./swap-checks.ts";
+import { blockRefusals, unreadRefusals, withSuccessorHint } from "./swap-checks.ts";
 
 /**
  * Plans the merge of one stream's backups, oldest first, with the live stream. Throws RESTORE_REFUSED, and what the
@@ -70,7 +70,7 @@ function planSwap(
   const summary = summaryOf({ merge, merged, live, fromCopies, consumed }, target);
   const plan: RestorePlan =
     work === "swap"
-      ? { ...withFindings(prepared, facts, { merge, merged, target }), merge: summary }
+      ? { ...withFindings(prepared, facts, { merge, merged, target, copies: relatives.copies }), merge: summary }
       : {
           ...prepared.plan,
           action: work === "open" ? "merge" : "skip",
@@ -107,7 +107,12 @@ function withOutcome({ found, isPublished }: MergeFacts, outcome: MergeDecision[
 function withFindings(
   { plan, facts: content }: PreparedRestore,
   { situation, backups, live, ownConfig, config, steps, killed, warnings: ofClients }: MergeFacts,
-  { merge, merged, target }: Pick<PlannedMerge, "merge" | "merged"> & { readonly target: RestoreTarget },
+  {
+    merge,
+    merged,
+    target,
+    copies,
+  }: Pick<PlannedMerge, "merge" | "merged" | "copies"> & { readonly target: RestoreTarget },
 ): RestorePlan {
   const { version, streams } = target;
   const warnings = [
@@ -127,6 +132,10 @@ function withFindings(
   const refusals = [
     ...plan.refusals.map((one) => withSuccessorHint(one, ownConfig.name, backups.at(-1))),
     ...(live ? blockRefusals(live.info.config, version) : []),
+    // A swap that has begun has to go on.
+    ...(live && !killed && merge.alignment.relation === "continued"
+      ? unreadRefusals(live, copies, merge.returning)
+      : []),
   ];
   const changes = [...plan.changes, ...(live && situation.followsOrigin ? [followsText(ownConfig)] : [])];
   return { ...plan, changes, warnings, refusals, ...(refusals.length > 0 && { action: "refuse" }) };

@@ -1,3 +1,4 @@
+import type { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
@@ -8,7 +9,11 @@ import type { ServerVersion } from "../../jetstream/server-version.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
+import { shortNameList } from "../../text/text.ts";
+import { copyName, type LiveCopy } from "../plan/live-copies.ts";
 import type { Refusal } from "../plan/restore-plan.ts";
+import { isReader } from "../plan/workers-in-use.ts";
+import type { LiveHistory } from "./live-history.ts";
 
 /** Why the server would not let a swap block the stream. Pure. */
 export function blockRefusals(config: StreamConfig, version: ServerVersion): Refusal[] {
@@ -29,4 +34,21 @@ export function withSuccessorHint(refusal: Refusal, stream: string, last: Backup
       ? shellCommand`relight restore ${last.state.until?.toISOString() ?? last.state.entry.takenAt} ${stream} --as ${as}`
       : `pass ${shellCommand`--as ${as}`} in place of ${Flag.ifExists} merge`;
   return { ...refusal, hint: `Restore its messages beside that stream, without subjects: ${how}` };
+}
+
+/**
+ * Old jobs come back under their old sequences, and a source never goes back. So a queue that only sources read would
+ * drop them, or keep them for good. Pure.
+ */
+export function unreadRefusals(
+  { info, reported }: LiveHistory,
+  copies: readonly LiveCopy[],
+  returning: SequenceRanges,
+): Refusal[] {
+  const sources = copies.filter(({ kind }) => kind === "source");
+  const isUnread = info.config.retention === "workqueue" && sources.length > 0 && !reported.some(isReader);
+  if (!isUnread || returning.count === 0) return [];
+  const names = shortNameList(sources.map((one) => `"${copyName(one)}"`));
+  const text = `only ${names} ${sources.length === 1 ? "reads" : "read"} the queue, and would skip the old jobs after a swap`;
+  return [{ code: "config", text, hint: "Leave it as it is if those jobs were copied before the loss." }];
 }

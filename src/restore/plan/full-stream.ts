@@ -20,7 +20,10 @@ export function fullWarnings(config: StreamConfig, size: Size, areBehindLive = f
     return [`${full}, and refuse new messages until there is room; raise that first`];
   if (config.discard === "new" && config.discard_new_per_subject)
     return ["a subject that the old messages fill to max_msgs_per_subject will refuse new messages"];
-  if (!areBehindLive) return [];
+  if (!areBehindLive) {
+    const dropsJobs = limit !== undefined && config.retention === "workqueue";
+    return dropsJobs ? [`${full}, so each new job will remove an old one; raise that first`] : [];
+  }
   const effect = "each new message will remove a live one before any old one; raise that first";
   if (limit) return [`${full}, so ${effect}`];
   const mayFillSubject = size.messages >= limitOf(config.max_msgs_per_subject);

@@ -149,11 +149,16 @@ const leftOutTexts: Readonly<Record<MergePlan["leftOut"][number]["why"], (span: 
     `Left out: ${countText(span.messages, "one-time schedule")} (${sequencesText(span)}) that may have fired.`,
 };
 
+const limitTexts: Readonly<Record<string, string>> = {
+  ttl: "their time to live",
+  max_msgs_per_subject: "max_msgs_per_subject or a newer rollup",
+};
+
 function leftOutLines({ removedAgain, inNoBackup, consumed, leftOut }: MergePlan): string[] {
   return [
     ...leftOut.map((one) => leftOutTexts[one.why](one)),
     ...removedAgain.map((one) => {
-      const limit = one.limit === "ttl" ? "their time to live" : one.limit;
+      const limit = limitTexts[one.limit] ?? one.limit;
       return `Left out: ${countText(one.messages, "message")} (${sequencesText(one)}) that ${limit} would remove at once.`;
     }),
     ...(consumed > 0
