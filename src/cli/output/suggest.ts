@@ -1,4 +1,6 @@
+import { Flag } from "../../hints/flag.ts";
 import type { Hint } from "../../hints/hint.ts";
+import { hintWith } from "../../hints/hint.ts";
 import type { SuggestedCommand } from "../../hints/shell-command.ts";
 import { commandText } from "../../hints/shell-command.ts";
 import { nowhere, type Whereabouts, withWhereabouts } from "../../hints/suggested-commands.ts";
@@ -25,3 +27,15 @@ export const suggestForSite = (text: string): string => (typed.cluster ? suggest
 /** The cluster command that comes next: with the flags of the one that runs, or else with words that ask for them. */
 export const nextClusterCommand = (command: SuggestedCommand, same: "flags" | "credentials"): string =>
   typed.cluster ? suggest([command]) : `${commandText(command)}, with the same ${same}`;
+
+/**
+ * For a command that `--all-accounts` refuses. Where only that flag has chosen the account among several users, the person
+ * has to name the user: with the first one, the command would change another account.
+ */
+export function suggestInAccount(text: string, command: SuggestedCommand): string {
+  const { site = [] } = typed;
+  if (site.length === 0 || site.includes(Flag.signingKeys) || site.includes(Flag.credentialsCommand))
+    return suggest(hintWith`${text}: ${command}`);
+  const hint = hintWith`${text}, add the ${Flag.context} of its account to: ${command}`;
+  return withWhereabouts(hint, { ...typed, connection: [], site: [] });
+}
