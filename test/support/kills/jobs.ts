@@ -18,6 +18,8 @@ export interface Job {
   readonly needsCluster?: boolean;
   /** It changes one live stream, which has `republish`, and can run beside bystanders. */
   readonly hasBystanders?: boolean;
+  /** It merges, and no stream that the backup knows is left. */
+  readonly losesEveryStream?: boolean;
   /** The requests before the first one with this subject belong to other work. */
   readonly beginsAt?: RegExp;
   /** Starts servers on an empty stage, makes a backup, and lets the accident happen. */
@@ -110,6 +112,7 @@ export const jobs = {
 
   /** A stream was created again, and has used the old sequences for new messages. */
   merge: {
+    losesEveryStream: true,
     sources: ["repository", "directory"],
     hasBystanders: true,
     async prepare(stage, host, source) {
@@ -139,6 +142,7 @@ export const jobs = {
 
   /** A work queue was created again, so appending is the default. */
   queue: {
+    losesEveryStream: true,
     sources: ["repository"],
     hasBystanders: true,
     async prepare(stage, host, source) {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Bystanders, reserveMost } from "../bystanders/bystanders.ts";
-import { type Job, type JobName, jobs, type Source } from "./jobs.ts";
+import { inRepository, type Job, type JobName, jobs, type Source } from "./jobs.ts";
 import { judgeTask, publishLatecomers } from "./judge-task.ts";
 import { type KillMoment, type Published, runWatched, type WatchedRun } from "./run-watched.ts";
 import { type Setting, Stage } from "./stage.ts";
@@ -111,6 +111,7 @@ export class PreparedJob implements AsyncDisposable {
   async play(killsAt: KillsAt): Promise<string | undefined> {
     const { task } = this;
     await using stage = await this.open();
+    await this.#confirmSite(stage);
     await using bystanders = await this.#addBystanders(stage);
     const { killedAt, code, stdout, stderr } = await this.runFirst(stage, killsAt);
     assert.ok(killedAt !== undefined || code === 0, `the first run ended with ${code}:\n${stdout}${stderr}`);
@@ -134,6 +135,14 @@ export class PreparedJob implements AsyncDisposable {
       );
     }
     return killedAt;
+  }
+
+  /** A copy of the stage has other addresses. Without a stream of the backup, only a person can say that it is the site. */
+  async #confirmSite(stage: Stage): Promise<void> {
+    const { job, source, size } = this.#choices;
+    const { losesEveryStream }: Job = jobs[job];
+    if (losesEveryStream && source === "repository" && size === 1)
+      await new StageHost(stage, "first").succeed(`site move n1 ${inRepository}`);
   }
 
   async #addBystanders(stage: Stage): Promise<Bystanders | undefined> {
