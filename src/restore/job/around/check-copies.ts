@@ -86,6 +86,12 @@ async function whyStuck(api: JetStreamApi, copy: StreamInfo, earlier: StreamInfo
       hint,
     };
   }
+  // Seen on 2.10.26, where a mirror goes back when it meets an origin that was created again.
+  if (state.messages > 0 && state.messages > state.last_seq - state.first_seq + 1)
+    return {
+      text: `its mirror "${config.name}" counts more messages than sequences, so the server has damaged it`,
+      hint,
+    };
   if (!versionRules(api.serverVersion).mirrorTestsExpectations) return undefined;
   const transforms = (config.mirror?.subject_transforms ?? []) as readonly { readonly src?: string }[];
   const filters = transforms.length > 0 ? transforms.map(({ src }) => src) : [config.mirror?.filter_subject];

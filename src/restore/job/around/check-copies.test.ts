@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import type { StreamInfo } from "../../../jetstream/api-types.ts";
+import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
+import { parseServerVersion } from "../../../jetstream/server-version.ts";
+import { checkCopies } from "./check-copies.ts";
+
+it("MG-47: a mirror that counts more messages than sequences is named, although it has no lag", async () => {
+  const state = { messages: 161, first_seq: 1, last_seq: 161 };
+  const origin = { config: { name: "K" }, state } as StreamInfo;
+  const faultsWith = async (messages: number): Promise<readonly string[]> => {
+    const [config, link] = [
+      { name: "KM", mirror: { name: "K" } },
+      { name: "K", lag: 0, active: 0 },
+    ];
+    const mirror = { config, mirror: link, state: { ...state, messages } } as unknown as StreamInfo;
+    const api = {
+      serverVersion: parseServerVersion("2.14.6"),
+      findStream: async () => mirror,
+      streamInfo: async () => origin,
+    };
+    const { faults } = await checkCopies({}, api as unknown as JetStreamApi, origin, [mirror], { leftMs: 0 });
+    return faults.map(({ text }) => text);
+  };
+  assert.deepEqual(await faultsWith(161), []);
+  assert.match(String(await faultsWith(201)), /"KM" counts more messages than sequences/);
+});
