@@ -52,7 +52,13 @@ export async function siteKinship(
 ): Promise<Kinship> {
   const runs = await lastRuns(repository, { until });
   const entries = mergeEntries(runs);
-  if (entries.size === 0) return { kind: "no-backups" };
+  if (entries.size === 0) {
+    // A restore has made the site, and its next run may reach another server of the cluster.
+    const clusters = repository.site ? currentServers(repository.site).map(({ cluster }) => cluster) : [];
+    const isAsked = !until && live.servers.some(({ cluster }) => cluster && clusters.includes(cluster));
+    const [account] = isAsked ? await live.accounts(new Set()) : [];
+    return { kind: "no-backups", ...(await byProcesses(context, repository, account)) };
+  }
   const byAccount = Map.groupBy(entries.values(), ({ account }) => account);
   const accounts = await live.accounts(new Set(byAccount.keys()));
   const restores = until ? [] : await readRestores(repository, { after: [...entries.values()] });
@@ -103,7 +109,9 @@ export async function siteKinship(
   const isSame = areSame.length > 0 ? areSame.includes(true) : undefined;
   const isOfLeftServers = repository.site?.left?.some(({ id }) => serverIds.includes(id));
   const byGroups = isOfLeftServers ? { isLeftCluster: isSame } : { isSameCluster: isSame };
-  const cluster = isSame === undefined && !until ? await byProcesses(context, repository, accounts[0]) : byGroups;
+  const hasPeers = accounts[0] && seenServer(accounts[0].session.api.connection)?.peers;
+  const cluster =
+    isSame === undefined && !until && !hasPeers ? await byProcesses(context, repository, accounts[0]) : byGroups;
   return { kind: sumUp(relations, { hasStrangers, lacksSome }), ...cluster, isInPlace, sharedUntil };
 }
 
@@ -115,7 +123,7 @@ async function byProcesses(
 ): Promise<Pick<Kinship, "isSameCluster" | "isLeftCluster">> {
   const api = account?.session.api;
   const own = api && seenServer(api.connection);
-  if (!site || !api || !own?.cluster || own.peers) return {};
+  if (!site || !api || !own?.cluster) return {};
   // Leaf nodes and clusters behind gateways answer too, and may be sites of their own.
   const idsIn = (servers: readonly SeenServer[]): readonly string[] =>
     servers.filter(({ cluster }) => cluster === own.cluster).map(({ id }) => id);

@@ -92,6 +92,16 @@ describe("a restore that is killed while it creates a stream", { concurrency: tr
     await judgeTask(stage, task);
   });
 
+  it("goes on through another server of a new cluster", async () => {
+    await using job = await PreparedJob.prepare({ job: "restore", source: "repository", version: "2.15", size: 3 });
+    await using stage = await job.open();
+    const killed = await job.runFirst(stage, (request) => (isOpening("ORDERS", request) ? "before" : undefined));
+    assert.ok(killed.killedAt, killed.stderr);
+    const again = await new StageHost(stage, "second").start(job.task.command, stage.servers[1]?.url).ended;
+    assert.equal(again.code, 0, again.stderr);
+    assert.match(again.stderr, /to site stage-2.*Continuing the restore/s);
+  });
+
   it("SW-02: only opens a queue that was complete, so that no job is done twice", async () => {
     await using job = await PreparedJob.prepare({ job: "restore", source: "directory", version: "2.15", size: 3 });
     await using stage = await job.open();

@@ -141,8 +141,8 @@ export class PreparedJob implements AsyncDisposable {
   async #confirmSite(stage: Stage): Promise<void> {
     const { job, source, size } = this.#choices;
     const { losesEveryStream }: Job = jobs[job];
-    if (losesEveryStream && source === "repository" && size === 1)
-      await new StageHost(stage, "first").succeed(`site move n1 ${inRepository}`);
+    if (losesEveryStream && source === "repository")
+      await new StageHost(stage, "first").succeed(`site move ${size === 1 ? "n1" : "stage"} ${inRepository}`);
   }
 
   async #addBystanders(stage: Stage): Promise<Bystanders | undefined> {
