@@ -242,6 +242,16 @@ describe("the surroundings of an undo", () => {
     );
   });
 
+  it("the plan of a purged stream of counters says that they have begun again", async () => {
+    await stage.create("SUMS", { allow_msg_counter: true });
+    const add = (): Promise<unknown> => new RawBucket(stage.nc, "SUMS").publish("SUMS.a", "", { "Nats-Incr": "+1" });
+    await add();
+    await stage.expect(0, "backup", "SUMS");
+    await purgeStream(stage.nc, "SUMS");
+    await add();
+    assert.match(await stage.expect(0, "undo", "SUMS", "--dry-run"), /warning: counters that began again/);
+  });
+
   it("MG-47: the plan of a stream with sources names who may get a message twice", async () => {
     await stage.create("PART_OF");
     await purged(stage, "SUM", { sources: [{ name: "PART_OF" }] });

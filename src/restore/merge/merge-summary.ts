@@ -182,8 +182,8 @@ export function mergeWarnings({
   if (deleted.length > 0) {
     warnings.push(`${consumerNames(deleted)}: deleted since the backup, and not brought back`);
   }
-  if (alignment.relation !== "continued" && config.allow_msg_counter === true) {
-    warnings.push("counters that began again keep their new totals, without the old ones");
+  if (config.allow_msg_counter === true && live.sequences.count > 0) {
+    warnings.push("counters that began again after the loss keep their new totals; add the old ones yourself");
   }
   const forgetting = live.consumers.filter((one) => startsAnew(one, config, version));
   if (forgetting.length > 0) {
