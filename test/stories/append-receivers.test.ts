@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { ConsumerInfo, StreamInfo } from "../../src/jetstream/api-types.ts";
+import { interimNames } from "../../src/jetstream/restore-leftovers.ts";
 import { RawBucket } from "../support/bucket-clients.ts";
 import { Fetcher } from "../support/bystanders/fetcher.ts";
 import { eventually } from "../support/eventually.ts";
@@ -139,3 +140,12 @@ for (const version of ["2.14", "2.15"] as const) {
     assert.deepEqual([await stage.texts("O"), (await stage.info("O")).config.retention], [texts, "interest"]);
   });
 }
+
+it("a replacement removes the stream with which a killed one has tested the room", async () => {
+  await using stage = await UndoStage.start({ version: "2.15" });
+  await purged(stage, "S");
+  const id = "0".repeat(22);
+  await createStream(stage.nc, { name: interimNames.origin("S", id), subjects: [interimNames.originSubject(id)] });
+  await stage.expect(0, "restore", "latest", "S", "--if-exists", "replace", "--safety-snapshot");
+  assert.deepEqual((await jsRequest<{ streams: string[] }>(stage.nc, "STREAM.NAMES")).streams, ["S"]);
+});

@@ -24,7 +24,7 @@ import { targetStreams } from "../plan/target-streams.ts";
 import type { ExecutedRestore } from "../send/execute-restore.ts";
 import { RestoredOrigins } from "../send/restored-origins.ts";
 import { PlanChanged, verifiesWhileSending } from "../send/send-backup.ts";
-import { leftPlaceholders, withoutStreams } from "../swap/name-keeper.ts";
+import { leftPlaceholders, temporaryOf, withoutStreams } from "../swap/name-keeper.ts";
 import { createStream } from "./creation.ts";
 import { isNameTaken, planJob } from "./plan-job.ts";
 import { type ReplaceJob, Replacement } from "./replacement.ts";
@@ -45,8 +45,12 @@ export async function planRestores(job: RestoreJob, ground: Ground): Promise<Wor
   // A killed swap may still hold the subjects with a temporary stream.
   const names =
     choices.as === undefined && choices.ifExists !== "side-by-side" ? sources.map(({ stream }) => stream) : [];
-  const left = leftPlaceholders(ground.target, names);
-  const target = withoutStreams(ground.target, [...left.values()]);
+  const placeholders = leftPlaceholders(ground.target, names);
+  // A replacement also takes away those of a killed test of room.
+  const leftBy = (stream: string): readonly string[] =>
+    choices.ifExists === "replace" ? temporaryOf(ground.target, stream) : [placeholders.get(stream) ?? []].flat();
+  const left = new Map(names.map((stream) => [stream, leftBy(stream)]));
+  const target = withoutStreams(ground.target, [...left.values()].flat());
   const planned = await planJob(session.api, sources, target, {
     isOfMany: sources.length > 1,
     ...choices,
@@ -65,7 +69,7 @@ class Restores implements Work {
   readonly #job: RestoreJob;
   readonly #ground: Ground;
   readonly #tasks: readonly (StreamTask & { readonly prepared: PreparedRestore })[];
-  readonly #placeholders: ReadonlyMap<string, string>;
+  readonly #temporaries: ReadonlyMap<string, readonly string[]>;
   readonly #shared: ReplaceJob;
   readonly #verified = new Map<BackupSource, PreparedRestore>();
   /** Copies that were deleted ahead of their origins, or why that has failed. */
@@ -76,7 +80,7 @@ class Restores implements Work {
     job: RestoreJob,
     ground: Ground,
     planned: readonly PreparedRestore[],
-    placeholders: ReadonlyMap<string, string>,
+    temporaries: ReadonlyMap<string, readonly string[]>,
   ) {
     const { session, options, lock, connections } = job;
     const { chunkSize, inFlight } = options;
@@ -84,7 +88,7 @@ class Restores implements Work {
     const keys = new Set<string>();
     this.#job = job;
     this.#ground = ground;
-    this.#placeholders = placeholders;
+    this.#temporaries = temporaries;
     this.#shared = {
       session,
       lock,
@@ -133,7 +137,7 @@ class Restores implements Work {
     // A notice for each of a thousand calls would cost more than the moment between a creation and its record.
     await log.announce(changed.flatMap(({ plan }) => (plan.action === "replace" || !sharesLog ? plan.stream : [])));
     await journal?.begin(ordered);
-    for (const name of changed.flatMap(({ plan }) => this.#placeholders.get(plan.stream) ?? [])) {
+    for (const name of changed.flatMap(({ plan }) => this.#temporaries.get(plan.stream) ?? [])) {
       await session.api.deleteStream(name);
     }
     await this.#takeCopiesAway(changed.filter(({ plan }) => plan.action === "replace"));

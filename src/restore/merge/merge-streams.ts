@@ -2,7 +2,7 @@ import { asRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isMarked } from "../../jetstream/held-consumer.ts";
-import { leftoversOf, originOf } from "../../jetstream/restore-leftovers.ts";
+import { originOf } from "../../jetstream/restore-leftovers.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import { verifyMerge } from "../../source/merge/merge-histories.ts";
 import { uncancelled } from "../../system/context.ts";
@@ -18,7 +18,7 @@ import type { RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { roomForSwap, smallRoomBytes } from "../plan/room-needed.ts";
 import { reservationPriority } from "../plan/share-quota.ts";
 import { requireRestorable } from "../swap/may-restore.ts";
-import { leftPlaceholders, withoutStreams } from "../swap/name-keeper.ts";
+import { leftPlaceholders, temporaryOf, withoutStreams } from "../swap/name-keeper.ts";
 import { proveRoom } from "../swap/prove-room.ts";
 import { planOutdated } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
@@ -336,9 +336,6 @@ export class StreamMerges implements Work {
 }
 
 const hasWork = ({ work, append }: PlannedMerge): boolean => work !== "none" || append !== undefined;
-
-const temporaryOf = ({ streams }: RestoreTarget, stream: string): readonly string[] =>
-  leftoversOf(streams, stream).flatMap(({ kind, name }) => (kind === "origin" ? name : []));
 
 /** `isOrdered`: the account's limits have given the streams an order already. */
 const taskOf = ({ options }: RestoreJob, one: PlannedMerge, isOrdered: boolean): Task => ({

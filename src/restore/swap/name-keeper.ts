@@ -129,3 +129,7 @@ export const withoutStreams = (target: RestoreTarget, names: readonly string[]):
   names.length === 0
     ? target
     : { ...target, streams: target.streams.filter(({ config }) => !names.includes(config.name)) };
+
+/** The names of the temporary streams that killed restores of a stream have left. Pure. */
+export const temporaryOf = ({ streams }: RestoreTarget, stream: string): readonly string[] =>
+  leftoversOf(streams, stream).flatMap(({ kind, name }) => (kind === "origin" ? name : []));
