@@ -242,6 +242,17 @@ describe("the surroundings of an undo", () => {
     );
   });
 
+  it("the plan names a consumer that may start again by its policy", async () => {
+    await purged(stage, "LAST");
+    await createConsumer(stage.nc, "LAST", {
+      durable_name: "work",
+      deliver_policy: "last_per_subject",
+      filter_subject: "LAST.>",
+    });
+    await stage.publish("LAST.new", "new", 2);
+    assert.match(await stage.expect(0, "undo", "LAST", "--dry-run"), /warning: consumer "work": no delivery yet/);
+  });
+
   it("the plan of a purged stream of counters says that they have begun again", async () => {
     await stage.create("SUMS", { allow_msg_counter: true });
     const add = (): Promise<unknown> => new RawBucket(stage.nc, "SUMS").publish("SUMS.a", "", { "Nats-Incr": "+1" });

@@ -189,6 +189,14 @@ export function mergeWarnings({
   if (forgetting.length > 0) {
     warnings.push(`${consumerNames(forgetting)}: kept in memory, and so started again where the deliver policy says`);
   }
+  const unbegun = live.consumers.filter(
+    (one) => !one.state && one.config.deliver_policy === "last_per_subject" && !isOrdered(one),
+  );
+  if (unbegun.length > 0) {
+    warnings.push(
+      `${consumerNames(unbegun)}: no delivery yet, so it may start again with the last message of each subject, and skip earlier ones`,
+    );
+  }
   if (versionRules(version).copiesByDurable) warnings.push(...foreignOriginWarnings(config));
   if (config.no_ack === true)
     warnings.push("the stream acknowledges nothing: what is published during the swap is lost");

@@ -9,7 +9,7 @@ import { retry } from "../../system/until.ts";
 import { fullWarnings } from "../plan/full-stream.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { prepareRestore } from "../plan/prepare-restore.ts";
-import { queueOriginWarnings, republishedWarnings } from "../plan/receiving-streams.ts";
+import { keptForCopiesWarnings, queueOriginWarnings, republishedWarnings } from "../plan/receiving-streams.ts";
 import type { MergePlan, RestoreOptions, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { asTight, sizeOf } from "../plan/share-quota.ts";
 import { withWorkers } from "../plan/workers-in-use.ts";
@@ -124,7 +124,7 @@ function withFindings(
       followsLiveMessages(merge, merged),
     ),
     ...ofClients.controllers,
-    ...(live ? republishedWarnings(live.info, streams) : []),
+    ...(live ? [...republishedWarnings(live.info, streams), ...keptForCopiesWarnings(config, streams)] : []),
     ...(live && !versionRules(version).copiesByDurable ? queueOriginWarnings(ownConfig, streams) : []),
     ...steps.warnings,
     ...plan.warnings,

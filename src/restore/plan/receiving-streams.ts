@@ -1,6 +1,7 @@
 import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { limitOf } from "../../jetstream/limit-of.ts";
 import { republishOf } from "../../jetstream/republish-of.ts";
 import { shortNameList } from "../../text/text.ts";
 import type { Fault } from "./fault.ts";
@@ -82,4 +83,15 @@ export function copiedAgainWarnings(
   const names = [...(hasConsumers ? ["its consumers"] : []), ...receivers.map((one) => `"${one.config.name}"`)];
   const cause = "it copies again what a source has after the last message that the restored stream has of it";
   return names.length > 0 ? [`${cause}, so ${shortNameList(names)} may get those messages twice`] : [];
+}
+
+/** For a swap, after which an interest stream keeps all its messages for a while, until its copies are back. Pure. */
+export function keptForCopiesWarnings(config: StreamConfig, streams: readonly StreamInfo[]): string[] {
+  const limits = (["max_msgs", "max_bytes"] as const).filter((limit) => Number.isFinite(limitOf(config[limit])));
+  const hasCopies = streams.some((one) => originNames(one.config).includes(config.name));
+  if (config.retention !== "interest" || limits.length === 0 || !hasCopies) return [];
+  const effect = config.discard === "new" ? "refuse new messages" : "remove unread messages";
+  return [
+    `for its copies it keeps every message for 3 min after the swap, so ${limits.join(" or ")} may ${effect}; raise that first, or append`,
+  ];
 }

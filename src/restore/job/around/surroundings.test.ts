@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import type { StreamConfig, StreamInfo } from "../../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { unlimitedAccount } from "../../plan/account-limits.ts";
-import { republishTargets } from "../../plan/receiving-streams.ts";
+import { keptForCopiesWarnings, republishTargets } from "../../plan/receiving-streams.ts";
 import type { RestorePlan } from "../../plan/restore-plan.ts";
 import { checkSurroundings, noteSurroundings } from "./surroundings.ts";
 
@@ -18,6 +18,16 @@ describe("the surroundings of a stream", () => {
     assert.deepEqual(targetsOf("to.{{wildcard(1)}}"), ["ONE"]);
     assert.deepEqual(targetsOf("to.$2.$1"), ["TWO"]);
     assert.deepEqual(targetsOf("to.{{Split(1,-)}}"), ["ONE", "TWO"]);
+  });
+
+  it("may fill an interest stream with limits, which keeps its messages for a copy", () => {
+    const copy = { config: { name: "COPY", mirror: { name: "S" } } } as unknown as StreamInfo;
+    const config: StreamConfig = { name: "S", retention: "interest", max_msgs: 100 };
+    assert.match(keptForCopiesWarnings(config, [copy]).join(), /max_msgs may remove unread messages/);
+    assert.deepEqual(
+      [keptForCopiesWarnings(config, []), keptForCopiesWarnings({ ...config, max_msgs: -1 }, [copy])],
+      [[], []],
+    );
   });
 
   it("are unknown, and neither fine nor wrong, if the streams cannot be listed", async () => {
