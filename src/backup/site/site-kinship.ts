@@ -110,12 +110,13 @@ export async function siteKinship(
   const isOfLeftServers = repository.site?.left?.some(({ id }) => serverIds.includes(id));
   const byGroups = isOfLeftServers ? { isLeftCluster: isSame } : { isSameCluster: isSame };
   const hasPeers = accounts[0] && seenServer(accounts[0].session.api.connection)?.peers;
-  const cluster =
-    isSame === undefined && !until && !hasPeers ? await byProcesses(context, repository, accounts[0]) : byGroups;
+  // A stream that was created again has another Raft group in the same cluster.
+  const isAsked = !isSame && !until && !hasPeers;
+  const cluster = { ...byGroups, ...(isAsked && (await byProcesses(context, repository, accounts[0]))) };
   return { kind: sumUp(relations, { hasStrangers, lacksSome }), ...cluster, isInPlace, sharedUntil };
 }
 
-/** With no stream left to compare, the processes that run beside the connected one can still show a known cluster. */
+/** With no Raft group in common, the processes that run beside the connected one can still show a known cluster. */
 async function byProcesses(
   context: Context,
   { site }: Repository,
