@@ -20,7 +20,7 @@ describe("the choice of test files", () => {
   });
 
   it("gives a file with a server to the second tier, unless it is a story of kills or damage", () => {
-    const other = "test/stories/sites.test.ts";
+    const other = "test/stories/twin-sites.test.ts";
     const filesOf = (tier: "first" | "second", words: string[] = []) =>
       chooseTests([story, other, unit], { tier, onlyBinary: false, words })[0]?.[1];
     assert.deepEqual(

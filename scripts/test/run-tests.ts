@@ -33,7 +33,7 @@ const { values: flags, positionals: words } = parseArgs({
     binary: { type: "boolean", default: false },
     unit: { type: "boolean", default: false },
     part: { type: "string", default: "1/1" },
-    "at-once": { type: "string", default: String(Math.min(12, 3 * availableParallelism() + 1)) },
+    "at-once": { type: "string" },
   },
 });
 
@@ -44,11 +44,12 @@ function refuse(message: string): never {
 
 const [number = 0, parts = 0] = /^\d+\/\d+$/.test(flags.part) ? flags.part.split("/").map(Number) : [];
 if (number < 1 || number > parts) refuse("--part takes a part and the number of parts, such as 2/8");
-if (!/^[1-9]\d*$/.test(flags["at-once"])) refuse("--at-once takes a whole number");
+if (!/^[1-9]\d*$/.test(flags["at-once"] ?? "1")) refuse("--at-once takes a whole number");
 if (flags.binary && !flags.full) refuse("--binary belongs to npm run test:full");
 
-/** Files that run at the same time. Those with servers wait for three quarters of their time, the others compute. */
-const withServers = Number(flags["at-once"]);
+/** Files with servers wait for three quarters of their time. The second tier has no others that could fill that time. */
+const perCore = flags.more ? 4.5 : 3;
+const withServers = Number(flags["at-once"] ?? Math.min(12, Math.floor(perCore * availableParallelism()) + 1));
 const atOnce = {
   clusters: Math.ceil(withServers / 2),
   servers: Math.floor(withServers / 2),

@@ -6,8 +6,13 @@ export const startsCluster = (file: string): boolean =>
     readFileSync(file, "utf8"),
   );
 
-/** The order in which test files start. Recoveries and stories take longest, so they come first. */
+/** These wait for minutes, as for a cluster to call a server offline. Begun last, each would hold up the whole run. */
+const longest =
+  /\/(?:watched-nodes|controllers|cluster-verify|cluster-apply|month|follow|restore-shards|amazon-buckets)\.test/;
+
+/** The order in which test files start. Recoveries and stories take long, so they come before the others. */
 export function inStartOrder(files: readonly string[]): readonly string[] {
-  const rankOf = (file: string): number => (file.includes("/apply/scenarios/") ? 0 : file.startsWith("test/") ? 1 : 2);
+  const rankOf = (file: string): number =>
+    longest.test(file) ? 0 : file.includes("/apply/scenarios/") ? 1 : file.startsWith("test/") ? 2 : 3;
   return files.toSorted().sort((a, b) => rankOf(a) - rankOf(b));
 }

@@ -61,11 +61,9 @@ describe("a restore of a stream in memory that is killed halfway", () => {
 
     const replaced = await relight("stream", "restore", backup, "--if-exists", "replace");
     assert.equal(replaced.code, 0, replaced.stderr);
-    assert.ok((replaced.stdout + replaced.stderr).includes(remove), replaced.stdout + replaced.stderr);
     const { state } = await session.api.streamInfo("CACHE");
     assert.deepEqual([state.messages, state.last_seq], [messages, messages]);
-    assert.deepEqual(await origins(session.api), [left], "nothing that this restore did not make is removed");
-    await session.api.deleteStream(left);
+    assert.deepEqual(await origins(session.api), [], "the temporary stream goes with the one that it fed");
     const clean = await relight("stream", "backup", "CACHE", story.path("clean"));
     assert.deepEqual([clean.code, clean.stdout.includes("nats stream rm")], [0, false]);
   });

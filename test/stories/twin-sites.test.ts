@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { LocalCluster } from "../../src/drill/servers/local-cluster.ts";
 import { runRelight } from "../support/relight-process.ts";
 import { addStream } from "../support/site/fill-site.ts";
@@ -119,6 +120,8 @@ describe("sites whose names do not tell them apart", () => {
       await write(east.url, ["old"], "KEYS");
       await write(east.url, real);
       await shared.backUp(service, "--site prod");
+      // A message counts as older than a backup only by more than a busy machine takes to read two clocks.
+      await sleep(2_000);
       behind = west;
       await shared.ends(0, service, "restore latest");
       await write(west.url, ["new", "newer"], "KEYS");

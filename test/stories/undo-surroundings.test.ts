@@ -243,14 +243,14 @@ describe("the surroundings of an undo", () => {
   });
 
   it("the plan names a consumer that may start again by its policy", async () => {
-    await purged(stage, "LAST");
-    await createConsumer(stage.nc, "LAST", {
+    await purged(stage, "NEWEST");
+    await createConsumer(stage.nc, "NEWEST", {
       durable_name: "work",
       deliver_policy: "last_per_subject",
-      filter_subject: "LAST.>",
+      filter_subject: "NEWEST.>",
     });
-    await stage.publish("LAST.new", "new", 2);
-    assert.match(await stage.expect(0, "undo", "LAST", "--dry-run"), /warning: consumer "work": no delivery yet/);
+    await stage.publish("NEWEST.new", "new", 2);
+    assert.match(await stage.expect(0, "undo", "NEWEST", "--dry-run"), /warning: consumer "work": no delivery yet/);
   });
 
   it("the plan of a purged stream of counters says that they have begun again", async () => {
@@ -353,8 +353,8 @@ describe("the surroundings of an undo", () => {
     const keys = Array.from({ length: 200 }, (_, at) => `k${at}`);
     const all = (value: string) => Object.fromEntries(keys.map((key) => [key, value]));
     const cases = [
-      ["short", 1, /200 keys may get too old a value: 200 later writes.*--at (\S+)/],
-      ["long", 5, /200 keys will get a value from just before the deletion.*--at (\S+)/],
+      ["short", 1, /200 keys may get too old a value: 200 later writes.*--at (\S+Z)/],
+      ["long", 5, /200 keys will get a value from just before the deletion.*--at (\S+Z)/],
     ] as const;
     for (const [name, history, warning] of cases) {
       const bucket = await RawBucket.create(stage.nc, name, { max_msgs_per_subject: history });

@@ -24,12 +24,17 @@ export class WatchProcess implements AsyncDisposable {
   readonly #process: RelightProcess;
   readonly #ledger: string;
   #stdout = "";
+  #said = "";
 
   private constructor(process: RelightProcess, ledger: string) {
     this.#process = process;
     this.#ledger = ledger;
     process.child.stdout?.on("data", (text: string) => {
       this.#stdout += text;
+      this.#said += text;
+    });
+    process.child.stderr?.on("data", (text: string) => {
+      this.#said += text;
     });
   }
 
@@ -88,8 +93,9 @@ export class WatchProcess implements AsyncDisposable {
     for (;;) {
       const value = look();
       if (value !== undefined) return value;
-      const { exitCode } = this.#process.child;
-      assert.ok(exitCode === null && Date.now() < until, `never: ${what} (exit code ${exitCode})\n${this.#stdout}`);
+      const { exitCode, signalCode } = this.#process.child;
+      const end = exitCode ?? signalCode;
+      assert.ok(end === null && Date.now() < until, `never: ${what} (ended with ${end})\n${this.#said}`);
       await sleep(100);
     }
   }

@@ -47,7 +47,7 @@ describe("the command that restores a safety backup", () => {
     const local = "--server nats://127.0.0.1:4222";
     assert.equal(
       repeated("restore latest ORDERS -r ./r --until-seq 5 --json"),
-      `${again} --repository ${resolve("r")} --until-seq 5 ${local}`,
+      `${again} --repository ${resolve("r")} --last-seq 5 ${local}`,
     );
     assert.equal(
       repeated("restore latest ORDERS --as A", { ...home, RELIGHT_REPOSITORY: "s3://b/p" }),
