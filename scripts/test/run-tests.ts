@@ -48,8 +48,8 @@ if (!/^[1-9]\d*$/.test(flags["at-once"] ?? "1")) refuse("--at-once takes a whole
 if (flags.binary && !flags.full) refuse("--binary belongs to npm run test:full");
 
 /** Files with servers wait for three quarters of their time. The second tier has no others that could fill that time. */
-const perCore = flags.more ? 4.5 : 3;
-const withServers = Number(flags["at-once"] ?? Math.min(12, Math.floor(perCore * availableParallelism()) + 1));
+const perCore = flags.more ? 4 : 3;
+const withServers = Number(flags["at-once"] ?? Math.min(12, perCore * availableParallelism() + 1));
 const atOnce = {
   clusters: Math.ceil(withServers / 2),
   servers: Math.floor(withServers / 2),

@@ -1,6 +1,6 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
-import { constants, getPriority, setPriority } from "node:os";
+import { getPriority, setPriority } from "node:os";
 import { relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TestEvent } from "./test-process.ts";
@@ -145,6 +145,9 @@ export class TestRunner implements AsyncDisposable {
   }
 }
 
+/** Less than half of a cluster's share. With a smaller one, a test can stall for so long that its agent raises an alarm. */
+const niceness = 4;
+
 export function lowerPriority({ pid }: ChildProcess): void {
-  if (pid !== undefined) setPriority(pid, Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
+  if (pid !== undefined) setPriority(pid, Math.max(getPriority(), niceness));
 }
