@@ -77,6 +77,8 @@ it("MG-47: the undo of a bucket takes later values from a mirror, and names a so
   await createStream(stage.nc, { name: "KV_far", mirror: { name: bucket.stream }, allow_rollup_hdrs: true });
   await createStream(stage.nc, { name: "ALL", sources: [{ name: bucket.stream }] });
   await bucket.putAll({ a: "old", b: "old", c: "old" });
+  // A source that attaches late would never see the value that is overwritten.
+  await eventually(async () => assert.equal((await stage.info("ALL")).state.last_seq, 3));
   await stage.expect(0, "backup", bucket.stream);
   await bucket.put("a", "later");
   await eventually(async () => assert.equal((await stage.info("KV_far")).state.last_seq, 4));
