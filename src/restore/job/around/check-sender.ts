@@ -66,7 +66,9 @@ export async function checkSendersSince(
   since: number,
 ): Promise<Findings> {
   const swapped = { restored: opened.config, blocked: { from: since, until: clockOf(context).now() } };
-  const { streams } = await api.streams().catch(() => ({ streams: [] }));
+  const streams = (await api.streams().catch(ignoring()))?.streams;
+  if (!streams)
+    return { faults: [], notes: ["it is unknown whether other streams republish into it: they cannot be listed"] };
   const senders = republishingInto(opened, streams).map(({ config }) => ({ config, after: undefined }));
   return joinFindings(await Promise.all(senders.map((one) => checkSender(context, api, one, swapped))));
 }
