@@ -145,7 +145,7 @@ export class TestRunner implements AsyncDisposable {
   }
 }
 
-/** Less than half of a cluster's share. With a smaller one, a test can stall for so long that its agent raises an alarm. */
+/** A higher value can stall a test until its agent raises an alarm. */
 const niceness = 4;
 
 export function lowerPriority({ pid }: ChildProcess): void {

@@ -81,7 +81,7 @@ export function copiedAgainWarnings(
   if (!config.sources?.length) return [];
   const receivers = receivingStreams(config, streams).filter((one) => one.config.name !== config.name);
   const names = [...(hasConsumers ? ["its consumers"] : []), ...receivers.map((one) => `"${one.config.name}"`)];
-  const cause = "it copies again what a source has after the last message that the restored stream has of it";
+  const cause = "it may copy messages again that its sources got after the backup";
   return names.length > 0 ? [`${cause}, so ${shortNameList(names)} may get those messages twice`] : [];
 }
 
