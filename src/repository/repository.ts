@@ -11,7 +11,6 @@ import type { KeyHolder, KeyPair, RepositoryKeys, Unlock } from "./packs/keys.ts
 import { PackReader } from "./packs/pack-reader.ts";
 import { PackWriter, type PiecePlace, packPrefix } from "./packs/pack-writer.ts";
 import { ObjectReader, ObjectWriter } from "./packs/sealed-object.ts";
-import type { SealedPiece } from "./packs/sealed-piece.ts";
 import type { Catalogue, PackObject, SnapshotName, WantedSnapshots } from "./snapshots/catalogue.ts";
 import { KeyedHash } from "./snapshots/keyed-hash.ts";
 import { withSegments } from "./snapshots/record-index.ts";
@@ -239,11 +238,6 @@ export class Repository implements Catalogue {
     { isShared = false } = {},
   ): AsyncIterable<readonly [Place, Uint8Array]> {
     return this.#packs.readAll(places, isShared);
-  }
-
-  /** Reads pieces for another thread to open. */
-  readSealed(places: readonly PiecePlace[]): AsyncGenerator<SealedPiece> {
-    return this.#packs.readSealed(places);
   }
 
   async #keyFor(content: keyof RepositoryKeys): Promise<KeyPair> {

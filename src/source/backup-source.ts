@@ -2,7 +2,6 @@ import type { ProvenArchive, ProveOptions } from "../archive/prove-archive.ts";
 import type { ReadOptions } from "../archive/read/message-source.ts";
 import type { ArchivedConsumer } from "../formats/archive/archive-report.ts";
 import type { EntryBatch } from "../formats/archive/archive-sink.ts";
-import type { BuiltBlock } from "../formats/archive/block-builder.ts";
 import type { ArchiveFacts } from "../formats/directory/archive-facts.ts";
 import type { StreamEnd } from "../formats/edit/stream-editor.ts";
 import type { SequenceRanges } from "../formats/sequence-ranges.ts";
@@ -33,35 +32,11 @@ export interface BackupSource {
    */
   read(take: (batch: EntryBatch) => void, options: ReadOptions): AsyncGenerator<void, StreamEnd>;
 
-  /**
-   * Reads the first messages as finished blocks of a v1 archive, where that is faster, and yields after each block.
-   * `take` gets the block's messages with the lengths of their payloads, but without the bytes. It ends before any
-   * damage and before the last message: the caller gets the rest from `read`.
-   */
-  readBlocks?(take: (heads: EntryBatch) => void, options: BlockOptions): AsyncGenerator<void, BlocksRead>;
-
   /** Describes the newest backup of the same stream. Undefined: that is this one, or the source knows no others. */
   newest?(signal?: AbortSignal): Promise<BackupDescription | undefined>;
 
   /** Frees memory and temporary files. The source can still be used afterwards. */
   close(): Promise<void>;
-}
-
-export interface BlockSink {
-  /** The name of the new stream. */
-  readonly stream: string;
-  /** Called for each block. */
-  readonly compress: () => boolean;
-  /** The chunks are valid only during the call. */
-  readonly onBlock: (block: BuiltBlock, chunks: Uint8Array) => void;
-}
-
-export type BlockOptions = BlockSink & Pick<ReadOptions, "signal" | "kernels" | "onRead">;
-
-export interface BlocksRead {
-  /** 0 if there was no block. */
-  readonly lastSequence: number;
-  readonly storedBytes: number;
 }
 
 /** All that a restore is planned from. */

@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { editArchiveBytes } from "../../test/support/edit-archive-bytes.ts";
 import { archiveV2 } from "../../test/support/natsarc-writer.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
-import { packS2, unpackS2 } from "../../test/support/test-archive.ts";
+import { packS2 } from "../../test/support/test-archive.ts";
 import { isRelightError } from "../errors.ts";
 import { DirectorySource } from "./directory-source.ts";
 import { type EncodeOptions, encodeArchive } from "./encode-archive.ts";
@@ -61,21 +61,6 @@ describe("an archive that is encoded while its source is read", () => {
         }
       }));
   }
-
-  it("has the same content with compression as needed", () =>
-    inTemporaryDirectory(async (directory) => {
-      const messages = Array.from({ length: 300 }, (_, index) => ({
-        sequence: index + 1,
-        payload: `${index}`.repeat(50_000),
-      }));
-      const bytes = packS2(archiveV2({ messages }));
-      const { config, created } = conversion;
-      const edited = editArchiveBytes(bytes, { target: { format: "v1", config, created } }).archive;
-      const encoded = await whole(
-        encodeArchive(await sourceOf(directory, bytes), { ...conversion, compress: "as-needed" }),
-      );
-      assert.ok(Buffer.from(unpackS2(encoded)).equals(unpackS2(edited)));
-    }));
 
   it("has every message if gaps end its blocks early", () =>
     inTemporaryDirectory(async (directory) => {

@@ -6,18 +6,13 @@ import { V2Writer } from "../formats/archive/v2-writer.ts";
 import type { ArchiveEdit, EditTarget } from "../formats/edit/archive-edit.ts";
 import { ConsumerEditor } from "../formats/edit/consumer-editor.ts";
 import { describeHead, type EditedStream } from "../formats/edit/stream-editor.ts";
-import type { Clock } from "../system/clock.ts";
-import { type Context, clockOf } from "../system/context.ts";
+import type { Context } from "../system/context.ts";
 import { copyBytes } from "../system/workers/shared-pipe.ts";
-import type { BackupSource, BlockSink } from "./backup-source.ts";
+import type { BackupSource } from "./backup-source.ts";
 import { drain, type ReadEditedOptions, readEdited } from "./read-edited.ts";
 
-export interface EncodeOptions
-  extends Context,
-    Omit<EditTarget, "compress">,
-    Pick<ReadEditedOptions, "cut" | "onRead"> {
-  /** `as-needed`: only while the reader is slower than the encoding. */
-  readonly compress: boolean | "as-needed";
+export interface EncodeOptions extends Context, EditTarget, Pick<ReadEditedOptions, "cut" | "onRead"> {
+  readonly compress: boolean;
   readonly consumerEdit?: Pick<ArchiveEdit, "leaveOutConsumers" | "changeConsumers"> | undefined;
   /** v2: the result of an earlier reading, as the archive begins with it. Without it, the source is read twice. */
   readonly known?: EditedStream | undefined;
@@ -26,7 +21,7 @@ export interface EncodeOptions
   /** A piece stays valid until so many further ones were taken. Default 1. */
   readonly inUse?: number | undefined;
   /** Sees the messages too. */
-  readonly watch?: { readonly begin: ReadEditedOptions["begin"]; readonly needsPayloads: boolean } | undefined;
+  readonly watch?: Pick<ReadEditedOptions, "begin"> | undefined;
   /** Called when everything is read. The end of the archive follows only if this succeeds. */
   readonly beforeEnd?: ((edited: EditedStream) => Promise<void>) | undefined;
 }
@@ -36,9 +31,8 @@ export interface EncodeOptions
  * Throws what the source throws, and then never yields the end of the archive.
  */
 export async function* encodeArchive(source: BackupSource, options: EncodeOptions): AsyncGenerator<Uint8Array> {
-  const pieces = new PieceQueue(options.inUse ?? 1, clockOf(options));
-  const compress = options.compress === "as-needed" ? () => pieces.isReaderSlower : options.compress;
-  const writing = { compress, write: (bytes: Uint8Array) => pieces.write(bytes) };
+  const pieces = new PieceQueue(options.inUse ?? 1);
+  const writing = { compress: options.compress, write: (bytes: Uint8Array) => pieces.write(bytes) };
   const edit = (consumers: readonly ArchivedConsumer[]): readonly ArchivedConsumer[] =>
     new ConsumerEditor(options.consumerEdit ?? {}).result(consumers, undefined).kept;
   const isV2 = options.format === "v2";
@@ -49,14 +43,8 @@ export async function* encodeArchive(source: BackupSource, options: EncodeOption
   const head = known ? describeHead({ ...known.content, lastSequence: lastOf(known) }, edit(known.consumers)) : [];
   let writer: V1Writer | V2Writer;
   let whole: EditedStream | undefined;
-  const blocks: BlockSink = {
-    stream: options.config.name,
-    compress: typeof compress === "function" ? compress : () => compress,
-    onBlock: (block, chunks) => (writer as V1Writer).block(block, chunks),
-  };
   const parts = readEdited(source, {
     ...options,
-    blocks: isV2 || options.watch?.needsPayloads ? undefined : blocks,
     begin: (kernels, consumers) => {
       writer = isV2 ? new V2Writer(kernels, writing) : new V1Writer(kernels, { ...options, ...writing });
       if (writer instanceof V2Writer) writer.begin(head);
@@ -101,15 +89,9 @@ class PieceQueue {
   readonly #handed: (Uint8Array | undefined)[] = [];
   #open: Uint8Array | undefined;
   #filled = 0;
-  readonly #clock: Clock;
-  #lastTaken: number;
-  /** Whether the last pieces had to wait for their reader. True at first, which is safe for a slow link. */
-  isReaderSlower = true;
 
   /** A piece stays valid until `inUse` further ones were taken. */
-  constructor(inUse: number, clock: Clock) {
-    this.#clock = clock;
-    this.#lastTaken = clock.monotonic();
+  constructor(inUse: number) {
     this.#inUse = inUse;
   }
 
@@ -131,7 +113,6 @@ class PieceQueue {
     const [open, filled] = [this.#open, this.#filled];
     if (this.#full.length === 0 && !open) return;
     [this.#open, this.#filled] = [undefined, 0];
-    const began = this.#clock.monotonic();
     for (const piece of this.#full.splice(0)) yield* this.#hand(piece, piece);
     if (open && filled >= smallBytes) yield* this.#hand(open.subarray(0, filled), open);
     else if (open) {
@@ -139,9 +120,6 @@ class PieceQueue {
       release(open);
       yield* this.#hand(copy, undefined);
     }
-    const now = this.#clock.monotonic();
-    this.isReaderSlower = now - began > (began - this.#lastTaken) / 2;
-    this.#lastTaken = now;
   }
 
   *#hand(piece: Uint8Array, memory: Uint8Array | undefined): Generator<Uint8Array> {

@@ -8,7 +8,7 @@ import type { EditSpec } from "../formats/edit/run-edit.ts";
 import { type EditedStream, StreamEditor } from "../formats/edit/stream-editor.ts";
 import { Kernels } from "../formats/kernels/kernels.ts";
 import { SubjectMap } from "../formats/subjects/subject-map.ts";
-import type { BackupSource, BlockSink } from "./backup-source.ts";
+import type { BackupSource } from "./backup-source.ts";
 
 /** The edits that take one pass. */
 export type Cut = Pick<EditSpec, "select" | "subjectRules">;
@@ -19,8 +19,6 @@ export interface ReadEditedOptions
   readonly cut?: Cut | undefined;
   /** Returns what receives the edited messages. The consumers have their new filters, and their old positions. */
   readonly begin: (kernels: Kernels, consumers: readonly ArchivedConsumer[]) => (batch: EntryBatch) => void;
-  /** Takes finished blocks, if the source has such and nothing is cut. Their messages then come without payloads. */
-  readonly blocks?: BlockSink | undefined;
   /** Called at the end, while the kernels are still valid. */
   readonly end?: (edited: EditedStream) => void;
 }
@@ -52,16 +50,8 @@ export async function* readEdited(
   const write = options.begin(kernels, new ConsumerEditor(edit).result(consumers, undefined).kept);
   const editor = new StreamEditor(edit, { ...options, kernels, write });
   const take = (batch: EntryBatch): void => editor.messages(batch);
-  const isWhole = !edit.subjects && Object.values(select ?? {}).every((value) => value === undefined);
-  const blocks = isWhole && options.blocks && source.readBlocks?.(take, { ...options.blocks, kernels, signal, onRead });
-  const { lastSequence: built = 0, storedBytes = 0 } = blocks ? yield* blocks : {};
   const range = select && { firstSequence: select.firstSequence, lastSequence: select.lastSequence };
-  const end = yield* source.read(take, {
-    select: built > 0 ? { firstSequence: built + 1 } : range,
-    kernels,
-    signal,
-    onRead: onRead && ((bytes) => onRead(storedBytes + bytes)),
-  });
+  const end = yield* source.read(take, { select: range, kernels, signal, onRead });
   const edited = editor.end(end, consumers);
   options.end?.(edited);
   return edited;

@@ -16,8 +16,7 @@ import type { Repository } from "../repository/repository.ts";
 import { isDamage, keyOf } from "../repository/snapshots/latest-entries.ts";
 import { slicesOf } from "../repository/snapshots/segment-outline.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
-import type { BackupDescription, BackupSource, BlockOptions, BlocksRead, ConsumerOutcome } from "./backup-source.ts";
-import { buildBlocks } from "./build-blocks.ts";
+import type { BackupDescription, BackupSource, ConsumerOutcome } from "./backup-source.ts";
 import type { StreamState } from "./choose-state.ts";
 import { consumersOfMoment } from "./consumers-of-moment.ts";
 import { momentWarnings, restoreWarnings } from "./moment-warnings.ts";
@@ -118,10 +117,6 @@ export class RepositorySource implements BackupSource {
     const reader = await this.#open();
     yield* reader.read(take, { ...options, onLost: (lost) => this.#lose(lost) });
     return this.#end(reader);
-  }
-
-  async *readBlocks(take: (heads: EntryBatch) => void, options: BlockOptions): AsyncGenerator<void, BlocksRead> {
-    return yield* buildBlocks(this.repository, (await this.#open()).blocks(), take, options);
   }
 
   async newest(): Promise<BackupDescription | undefined> {

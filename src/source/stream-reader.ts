@@ -16,7 +16,6 @@ import { freeMemory } from "../system/free-memory.ts";
 import { applyLimits, type BetweenBackups } from "./apply-limits.ts";
 import { type BetweenRecords, betweenRecords } from "./between-records.ts";
 import type { StreamState } from "./choose-state.ts";
-import { type PlannedBlock, planBlocks } from "./plan-blocks.ts";
 
 export interface ReadStreamOptions extends ReadOptions {
   /** Only these sequences. Segments without them are not read. */
@@ -151,12 +150,6 @@ export class StreamReader {
   /** The size of all messages in the repository. */
   get storedBytes(): number {
     return this.segments.reduce((sum, { length }) => sum + length, 0);
-  }
-
-  /** The blocks that workers can build of the first messages. None if only their times tell which messages count. */
-  blocks(): readonly PlannedBlock[] {
-    const [part] = this.#parts;
-    return part && this.#until === undefined ? planBlocks(part.segments, part.live) : [];
   }
 
   /**

@@ -8,7 +8,6 @@ import { tarPadding } from "../tar/tar-header.ts";
 import { tarEnd, tarFileHeader } from "../tar/tar-writer.ts";
 import type { ArchivedConsumer } from "./archive-report.ts";
 import type { EntryBatch } from "./archive-sink.ts";
-import type { BuiltBlock } from "./block-builder.ts";
 import { SourceProgress } from "./source-progress.ts";
 import { StoreIndex } from "./store-index.ts";
 
@@ -17,11 +16,8 @@ export interface V1WriterOptions {
   readonly config: { readonly name: string; readonly [key: string]: unknown };
   /** RFC 3339. */
   readonly created: string;
-  /**
-   * False stores S2 blocks uncompressed, for links that are faster than compression. A function is called for each
-   * block. Default true.
-   */
-  readonly compress?: boolean | (() => boolean) | undefined;
+  /** False stores S2 blocks uncompressed, for links that are faster than compression. Default true. */
+  readonly compress?: boolean | undefined;
   /** Store the last sequence of an empty stream as nats-server 2.9 does, which cannot read it from a record. */
   readonly emptyAsIn29?: boolean | undefined;
   /**
@@ -39,10 +35,10 @@ export interface V1WriterOptions {
 }
 
 /** Size at which a block ends, as in nats-server. */
-export const blockBytes = 8 * 1024 * 1024;
+const blockBytes = 8 * 1024 * 1024;
 
 /** Gaps up to this size are filled inside a block. A larger gap starts a new block, where it costs nothing. */
-export const maxFill = 1024;
+const maxFill = 1024;
 
 const encoder = new TextEncoder();
 
@@ -69,8 +65,6 @@ export class V1Writer {
   #lastTime = 0n;
   /** Checksum of the last record of the last block. */
   #lastChecksum = 0n;
-  /** The block that was built elsewhere, until its messages have passed. */
-  #built: BuiltBlock | undefined;
   readonly #index: StoreIndex | undefined;
   readonly #sources: SourceProgress | undefined;
 
@@ -90,35 +84,10 @@ export class V1Writer {
     this.#file("meta.sum", encoder.encode(this.#sum(streamKey(config.name), meta)));
   }
 
-  /**
-   * Adds the next block as the chunks of a `BlockBuilder`. {@link messages} must then get its messages, which need no
-   * payloads. Such blocks come before all other messages, and none may have the stream's last sequence.
-   */
-  block(block: BuiltBlock, chunks: Uint8Array): void {
-    this.#push(tarFileHeader({ name: `msgs/${this.#number}.blk`, size: block.bytes }));
-    this.#s2.flushTo(this.#options.write);
-    this.#options.write(chunks);
-    this.#push(new Uint8Array(tarPadding(block.bytes)));
-    this.#built = block;
-  }
-
   /** Adds live messages from a walk through a v2 archive. */
   messages(batch: EntryBatch): void {
     this.#sources?.messages(batch);
-    if (this.#built) this.#count(batch, this.#built);
-    else this.#build(batch);
-  }
-
-  #count({ rows, count }: EntryBatch, { bytes, lastSequence }: BuiltBlock): void {
-    this.#index?.records(rows, 0, count, this.#number);
-    if (rows.sequence[count - 1] !== lastSequence) return;
-    this.#index?.blockEnd(this.#number, bytes);
-    this.#lastTime = rows.timestamp[count - 1] as bigint;
-    this.#number++;
-    this.#built = undefined;
-  }
-
-  #build({ rows, count }: EntryBatch): void {
+    const { rows, count } = batch;
     for (let row = 0; row < count; ) {
       this.#useKey();
       const built = this.#kernels.buildRecords(rows, row, count, {

@@ -5,8 +5,8 @@ import { S2Encoder } from "../s2/s2-encoder.ts";
 import type { EntryBatch } from "./archive-sink.ts";
 
 export interface V2WriterOptions {
-  /** False stores S2 blocks uncompressed. A function is called for each block. Default true. */
-  readonly compress?: boolean | (() => boolean) | undefined;
+  /** False stores S2 blocks uncompressed. Default true. */
+  readonly compress?: boolean | undefined;
   /** Receives the archive in pieces, each valid only during the call. */
   readonly write: (piece: Uint8Array) => void;
   /** Receives the output of `begin` instead of `write`. It is valid until `end`. */

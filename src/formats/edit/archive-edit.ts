@@ -38,8 +38,8 @@ export interface EditTarget {
   readonly config: OpenJson & { readonly name: string };
   /** RFC 3339. It is stored in a v1 archive. */
   readonly created: string;
-  /** False stores S2 blocks uncompressed. A function is called for each block. Default true. */
-  readonly compress?: (boolean | (() => boolean)) | undefined;
+  /** False stores S2 blocks uncompressed. Default true. */
+  readonly compress?: boolean | undefined;
   /** v1: store the last sequence of an empty stream as nats-server 2.9 does. */
   readonly emptyAsIn29?: boolean | undefined;
   /** v1: add an index, for servers from 2.10 on. Default false. */

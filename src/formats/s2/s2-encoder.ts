@@ -5,12 +5,8 @@ import { ChunkType, identifierChunk, maskCrc, maxBlockBytes } from "./s2-frames.
 export interface S2EncoderOptions {
   /** Decompressed size of a block, 1 byte to 4 MiB. Default 1 MiB, like the server's. */
   readonly blockSize?: number;
-  /**
-   * False stores blocks uncompressed, which every reader accepts. A function is called for each block. Default true.
-   */
-  readonly compress?: boolean | (() => boolean);
-  /** The chunks are for the middle of a stream, so they begin with no identifier. Default false. */
-  readonly continues?: boolean;
+  /** False stores blocks uncompressed, which every reader accepts. Default true. */
+  readonly compress?: boolean;
 }
 
 /** From this size on, an uncompressed piece is stored in chunks of its own, without copying. */
@@ -24,13 +20,13 @@ const ownChunkBytes = 64 * 1024;
 export class S2Encoder {
   readonly #kernels: Kernels;
   readonly #blockSize: number;
-  readonly #compress: boolean | (() => boolean);
+  readonly #compress: boolean;
   /** Address of the block's bytes, with room for a header before them. */
   readonly #block: number;
   /** Address of the compressed chunk. */
   readonly #packed: number;
   #have = 0;
-  #begun: boolean;
+  #begun = false;
 
   /**
    * @param kernels whose memory holds the block (about 2.2 block sizes); its own instance by default
@@ -44,7 +40,6 @@ export class S2Encoder {
     this.#kernels = kernels;
     this.#blockSize = blockSize;
     this.#compress = compress;
-    this.#begun = options.continues ?? false;
     this.#block = kernels.allocate(64 + blockSize) + 64;
     this.#packed = compress ? kernels.allocate(packedRoom(blockSize)) : 0;
   }
@@ -110,8 +105,7 @@ export class S2Encoder {
     const size = this.#have;
     const { bytes, view } = kernels;
     let begin = this.#packed;
-    const compress = typeof this.#compress === "function" ? this.#compress() : this.#compress;
-    let end = compress ? packBlock(kernels, this.#block, size, begin) : 0;
+    let end = this.#compress ? packBlock(kernels, this.#block, size, begin) : 0;
     if (end === 0) {
       begin = this.#block - blockHeadBytes;
       end = this.#block + size;

@@ -5,7 +5,6 @@ import type { Store } from "../store/store.ts";
 import type { KeyPair } from "./keys.ts";
 import { objectOf, type PiecePlace } from "./pack-writer.ts";
 import { ObjectReader } from "./sealed-object.ts";
-import type { SealedPiece } from "./sealed-piece.ts";
 
 /** An upper bound for the size of a pack's header. */
 const headBytes = 1024;
@@ -94,14 +93,6 @@ export class PackReader {
         this.#contents.delete(run.pack);
         throw error;
       }
-    }
-  }
-
-  /** Like {@link readAll}, but the pieces stay sealed. Each is valid until the next one is asked for. */
-  async *readSealed(places: readonly PiecePlace[]): AsyncGenerator<SealedPiece> {
-    for await (const { run, head, bytes } of this.#readRuns(runsOf(places), false)) {
-      for (const { offset, length } of run.places)
-        yield head.piece(offset, bytes.subarray(offset - run.start, offset - run.start + length));
     }
   }
 

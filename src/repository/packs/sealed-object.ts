@@ -1,10 +1,12 @@
-import { createCipheriv, randomBytes } from "node:crypto";
+import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import { crc32 } from "node:zlib";
+import { RelightError } from "../../errors.ts";
 import { freeMemory } from "../../system/free-memory.ts";
 import { decompress } from "./compress.ts";
 import { type KeyPair, unwrapDataKey, wrapDataKey } from "./keys.ts";
-import { cipher, damaged, nonceOf, type SealedPiece, tagBytes, unseal } from "./sealed-piece.ts";
 
+const cipher = "aes-256-gcm";
+const tagBytes = 16;
 const magic = Buffer.from("RELIGHT2");
 /** Objects with this magic have no header checksum. */
 const olderMagic = Buffer.from("RELIGHT1");
@@ -107,14 +109,15 @@ export class ObjectReader {
     return new ObjectReader(name, await unwrapDataKey(wrapped, keys), start);
   }
 
-  piece(offset: number, sealed: Uint8Array): SealedPiece {
-    return { name: this.#name, key: this.#key, offset, sealed };
-  }
-
   /** `sealed`: the piece at this offset of the object. `bytes`: its size when decoded, if known. Throws REPOSITORY_DAMAGED. */
   async read(offset: number, sealed: Uint8Array, bytes?: number): Promise<Buffer> {
-    const compressed = unseal(this.piece(offset, sealed));
+    const end = Math.max(0, sealed.length - tagBytes);
     try {
+      const opening = createDecipheriv(cipher, this.#key, nonceOf(offset), { authTagLength: tagBytes });
+      opening.setAAD(Buffer.from(this.#name)).setAuthTag(sealed.subarray(end));
+      const compressed = opening.update(sealed.subarray(0, end));
+      // This only checks the tag: the cipher holds nothing back.
+      opening.final();
       const content = await decompress(compressed, bytes);
       freeMemory(compressed);
       return content;
@@ -129,4 +132,16 @@ function checksumOf(name: string, wrapped: Uint8Array): Buffer {
   const checksum = Buffer.alloc(checksumBytes);
   checksum.writeUInt32LE(crc32(wrapped, crc32(name)));
   return checksum;
+}
+
+/** The nonce is unique for the object's key, because no two pieces have the same offset. */
+function nonceOf(offset: number): Buffer {
+  const nonce = Buffer.alloc(12);
+  nonce.writeBigUInt64BE(BigInt(offset), 4);
+  return nonce;
+}
+
+function damaged(name: string, offset = 0, cause?: unknown): RelightError {
+  const message = `${name} is damaged${offset === 0 ? "" : ` at byte ${offset}`}`;
+  return new RelightError("REPOSITORY_DAMAGED", message, { context: { name, offset }, cause });
 }

@@ -83,10 +83,6 @@ export class ContentSurvey {
     this.#objects = objectListFor(edit?.config ?? backup.config);
   }
 
-  get needsPayloads(): boolean {
-    return this.#objects !== undefined;
-  }
-
   readonly begin: ReadEditedOptions["begin"] = (_kernels, consumers) => {
     const { plan, target } = this.#prepared;
     const { retention, storage } = plan.config;

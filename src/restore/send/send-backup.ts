@@ -99,7 +99,7 @@ export async function sendBackup(
     return encodeArchive(source, {
       ...encodingOf(session, prepared, config, options.restored),
       // A million small messages take 2.4 s less CPU time without compression.
-      compress: isNear ? false : "as-needed",
+      compress: !isNear,
       inUse,
       signal: options.signal,
       onRead: report,

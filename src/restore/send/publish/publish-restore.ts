@@ -87,7 +87,6 @@ async function copy(
     source,
     cut: edit?.spec,
     watch: {
-      needsPayloads: true,
       begin: () => (batch) => {
         for (const { headers } of messagesOf(batch)) left.add(leftOutByMirrors(headers));
       },

@@ -13,13 +13,12 @@ import { watchedStore } from "../../test/support/watched-store.ts";
 import { restoreStream } from "../jetstream/restore.ts";
 import type { Repository } from "../repository/repository.ts";
 import { encodeArchive } from "./encode-archive.ts";
-import { drain } from "./read-edited.ts";
 import { RepositorySource } from "./repository-source.ts";
 import { selectStreams } from "./select-streams.ts";
 import type { LostMessages } from "./stream-reader.ts";
 
 for (const version of testedVersions(["2.10"], "2.9", "2.12", "2.15")) {
-  describe(`blocks that workers build, on ${version}`, () => {
+  describe(`a stream of many blocks, on ${version}`, () => {
     let story: RepositoryStory;
     let original: StreamContents;
     before(async () => {
@@ -52,14 +51,7 @@ for (const version of testedVersions(["2.10"], "2.9", "2.12", "2.15")) {
     }
     const remove = (): Promise<unknown> => story.server.nc.request("$JS.API.STREAM.DELETE.S", "", { timeout: 60_000 });
 
-    it("have most of a large stream, also after a reading that was left early", async () => {
-      const source = await sourceIn(story.repository);
-      const sink = { stream: "S", compress: () => false, onBlock: () => {} };
-      for await (const _block of source.readBlocks(() => {}, sink)) break;
-      assert.ok((await drain(source.readBlocks(() => {}, sink))).lastSequence > 11_000);
-    });
-
-    it("restore the same stream, which outlives a crash", async () => {
+    it("is restored exactly, and outlives a crash", async () => {
       const { server, nc } = story.server;
       await remove();
       await story.restore({});
@@ -70,7 +62,7 @@ for (const version of testedVersions(["2.10"], "2.9", "2.12", "2.15")) {
       assertSameStream(original, await readStream(nc, "S"));
     });
 
-    it("do the same with compression", async () => {
+    it("is the same with compression", async () => {
       const source = await sourceIn(story.repository);
       const { config, created = "" } = await source.describe();
       const pieces = encodeArchive(source, { format: "v1", config, created, compress: true });
@@ -81,7 +73,7 @@ for (const version of testedVersions(["2.10"], "2.9", "2.12", "2.15")) {
       assertSameStream(original, await readStream(story.server.nc, "S"));
     });
 
-    it("end at damage, which fails a restore and costs a salvage one segment", async () => {
+    it("is not restored with a damaged segment, and a salvage loses only that", async () => {
       const { session, nc } = story.server;
       const { segments } = await story.repository.readRecord((await sourceIn(story.repository)).state.entry.record);
       const { pack, offset, first, last } = segments.find((segment) => segment.first > 8_000) ?? assert.fail();
