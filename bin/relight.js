@@ -14,9 +14,6 @@ else if (!isHandedOver && existsSync(ownNode)) await handOver();
 else refuse(`Node 22.15 or newer is needed; this is ${process.version}`);
 
 async function run() {
-  // The cache is code, so it lies where only those can write who can change the program. Without it, a start is slower.
-  const { enableCompileCache } = await import("node:module");
-  enableCompileCache(fileURLToPath(new URL("../node_modules/.cache/relight-code", import.meta.url)));
   const { main } = await import("../dist/program/main.js").catch((error) => {
     if (error.code !== "ERR_MODULE_NOT_FOUND" || !/dist[/\\]program[/\\]main\.js/.test(error.message)) throw error;
     refuse("not built yet; run: npm run build");

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
+import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
@@ -16,14 +16,15 @@ const probe = `
 const note = (line) => require("node:fs").appendFileSync(process.env.NOTES, line + "\\n");
 const [sea, threads] = [require("node:sea"), require("node:worker_threads")];
 const { getAsset } = sea;
-let last;
 sea.getAsset = (path, ...rest) => {
-  const asset = getAsset((last = path), ...rest);
-  note("read " + (asset.length ?? asset.byteLength));
-  return asset;
+  note("read " + path);
+  return getAsset(path, ...rest);
 };
 threads.Worker = class extends threads.Worker {
-  file = last;
+  constructor(code, options) {
+    super(code, options);
+    this.file = require("node:crypto").hash("md5", code);
+  }
   emit(event, ...rest) {
     if (event === "message" || event === "error") note(event + " " + this.file);
     return super.emit(event, ...rest);
@@ -79,18 +80,23 @@ describe("the one file, with an empty environment", () => {
       ["init", "-r", "workers", "--no-encryption"],
       ["backup", "-r", "workers", "-s", server.url],
     );
-    assert.deepEqual(
-      [...new Set(notes.filter((line) => !line.startsWith("read ")))].sort(),
-      ["check", "compress", "edit", "pack", "place"].map((name) => `message dist/program/${name}-worker.js`),
-    );
+    const events = [...new Set(notes.filter((line) => !line.startsWith("read ")))].map((line) => line.split(" ")[0]);
+    // The workers that check, compress, edit, pack and place.
+    assert.deepEqual(events, Array(5).fill("message"));
   });
 
-  it("reads little of itself for a repository in a directory", async () => {
+  it("loads no client of a cloud for a repository in a directory", async () => {
     await relight("init", "-r", "local", "--no-encryption");
-    const sizes = (await probed(["snapshots", "-r", "local"])).map((line) => Number(line.slice("read ".length)));
-    const bytes = sizes.reduce((sum, size) => sum + size, 0);
-    // The smallest client of a cloud would take it over the limit.
-    assert.ok(bytes > 300_000 && bytes < 1_300_000, `${bytes} bytes`);
+    assert.deepEqual(await probed(["snapshots", "-r", "local"]), ["read dist/program/relight.js", "read package.json"]);
+  });
+
+  it("keeps its compiled code in the user's cache", async () => {
+    const cached = bareCommand(link, home, { HOME: home });
+    for (let run = 0; run < 2; run++) await cached("version");
+    const file = join(home, ".cache", "relight", "code", "version");
+    const { mtimeMs } = await stat(file);
+    await cached("version");
+    assert.equal((await stat(file)).mtimeMs, mtimeMs, "the cache was not accepted");
   });
 
   it("serves the page", async () => {

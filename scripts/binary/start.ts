@@ -1,35 +1,34 @@
-// The script that the one file starts. It makes Node load the modules of the command line from the file's assets, each
-// only when it is imported. Node's own `useVfs` does that too, but starts a third slower and takes 15 MB more.
-import { createRequire, isBuiltin, registerHooks } from "node:module";
-import { getAsset } from "node:sea";
-import { pathToFileURL } from "node:url";
+// The script that the one file starts. The program and the clients of the clouds are among the file's assets.
+import { isBuiltin } from "node:module";
+import { runInThisContext } from "node:vm";
+import { type Bundle, launch } from "../../src/cli/launch.ts";
+import { listOwnFiles, readOwnFile } from "../../src/system/own-files.ts";
+import { clientFile, clientsDirectory } from "./client-files.ts";
 
-/** Without /proc, as in a chroot, Node knows only the name that was typed. This makes it absolute. */
-const program = pathToFileURL(process.execPath);
-/** Below the program itself, where no real file can be. */
-const top = `${program.href}/`;
+const clients = new Map<string, { exports: unknown }>();
 
-registerHooks({
-  resolve(specifier, context, next) {
-    if (isBuiltin(specifier)) return next(specifier, context);
-    if (specifier.startsWith("./")) {
-      return { url: new URL(specifier, `${top}dist/program/`).href, format: "module", shortCircuit: true };
-    }
-    // Some packages try for optional ones. Those must not come from whatever lies around on the host.
-    throw Object.assign(new Error(`Cannot find module '${specifier}'`), { code: "MODULE_NOT_FOUND" });
-  },
-  load(url, context, next) {
-    if (url.startsWith("node:")) return next(url, context);
-    const name = url.slice(url.lastIndexOf("/") + 1);
-    return { format: "module", source: getAsset(`dist/program/${name}`, "utf8"), shortCircuit: true };
-  },
-});
+function requireOwn(name: string): unknown {
+  if (isBuiltin(name)) return process.getBuiltinModule(name);
+  // Some packages try for optional ones. Those must not come from whatever lies around on the host.
+  if (!listOwnFiles(clientsDirectory).includes(clientFile(name)))
+    throw Object.assign(new Error(`Cannot find module '${name}'`), { code: "MODULE_NOT_FOUND" });
+  const known = clients.get(name);
+  if (known) return known.exports;
+  const [module, filename] = [{ exports: {} }, `${clientsDirectory}/${clientFile(name)}`];
+  clients.set(name, module);
+  (runInThisContext(readOwnFile(filename).toString("latin1"), { filename }) as Bundle)(
+    module,
+    requireOwn,
+    import.meta.url,
+  );
+  return module.exports;
+}
 
-// In this script, `import` and `require` give only Node's own modules.
-const { main } = createRequire(program)("./main.js") as typeof import("../../src/cli/main.ts");
-
+const args = process.argv.slice(2);
 // A command that never comes to its end must not look like a success.
 process.exitCode = 1;
-void main(process.argv.slice(2)).then((code) => {
-  process.exitCode = code;
-});
+void launch(args, requireOwn)
+  .main(args)
+  .then((code) => {
+    process.exitCode = code;
+  });

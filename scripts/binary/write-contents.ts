@@ -1,9 +1,11 @@
-import { cp } from "node:fs/promises";
+import { globSync } from "node:fs";
+import { cp, rm } from "node:fs/promises";
+import { createRequire } from "node:module";
 import { join } from "node:path";
 import { build } from "esbuild";
-import { bundleCommand, bundlePage, bundleWorkers, type Inputs } from "../package/bundle-program.ts";
+import { bundlePage, bundleProgram, bundleScript, cloudClients, type Inputs } from "../package/bundle-program.ts";
 import { root } from "../project-root.ts";
-import { namedExports } from "./named-exports.ts";
+import { clientFile, clientsDirectory } from "./client-files.ts";
 
 /** The script that the one file starts. */
 export const entryName = "relight.cjs";
@@ -11,19 +13,27 @@ export const entryName = "relight.cjs";
 /** Writes what goes into the one file, under the paths of the npm package. Returns what the bundles were made of. */
 export async function writeContents(directory: string): Promise<Inputs> {
   const dist = join(directory, "dist");
-  // LICENSES.txt has the whole texts.
-  const shared = { target: "node26", legalComments: "none" } as const;
   const inputs = await Promise.all([
-    // The clients of the clouds are inside too, in modules that are read only when a store needs them.
-    bundleCommand(dist, { ...shared, plugins: [namedExports] }),
-    // Threads get their code as a script: see WorkerPool.
-    bundleWorkers(dist, { ...shared, format: "iife", banner: {}, define: { "import.meta.url": '""' } }),
+    bundleProgram(dist),
     bundlePage(dist),
+    // LICENSES.txt has the whole texts.
+    ...cloudClients.map((name) =>
+      bundleScript(createRequire(import.meta.url).resolve(name), join(directory, clientsDirectory, clientFile(name)), {
+        legalComments: "none",
+      }),
+    ),
   ]);
+  for (const file of globSync("program/*-worker.cjs", { cwd: dist })) await rm(join(dist, file));
   await build({
+    absWorkingDir: root,
     entryPoints: [join(root, "scripts", "binary", "start.ts")],
     outfile: join(directory, entryName),
+    bundle: true,
+    platform: "node",
     format: "cjs",
+    // Below the program itself, where no real file can be.
+    banner: { js: 'const ownUrl = require("node:url").pathToFileURL(process.execPath) + "/dist/program/main.js";' },
+    define: { "import.meta.url": "ownUrl" },
     logLevel: "warning",
   });
   for (const name of ["package.json", "schemas"])

@@ -1,22 +1,31 @@
 // npm run build: compiles the TypeScript to dist/. scripts/run.mjs first compiles the kernels if they are stale.
 //
-// Each exported module becomes one file, with types. The command line is bundled into dist/program. The bundle starts
-// in half the time and uses 15 MB less memory than several hundred files. There are no source maps, because the sources
-// are not shipped.
+// Each exported module becomes one file, with types. The command line becomes one bundle in dist/program, whose compiled
+// code can be cached. There are no source maps, because the sources are not shipped.
 
 import { spawnSync } from "node:child_process";
 import { chmodSync, existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { build } from "esbuild";
 import { root } from "../project-root.ts";
-import { bundleCommand, bundlePage, bundleWorkers } from "./bundle-program.ts";
+import { bundlePage, bundleProgram } from "./bundle-program.ts";
 
 const dist = join(root, "dist");
 // Built beside dist/ and then moved into its place, so that a running program keeps complete files.
 const fresh = join(root, `dist.new-${process.pid}`);
 const old = join(root, `dist.old-${process.pid}`);
 
-/** The clients of the clouds are large. Each is loaded only for its addresses, from where it is installed. */
-const external = ["@aws-sdk/*", "@azure/*", "@google-cloud/*"];
+/** What bin/relight.js imports. */
+const bundleStart = (): Promise<unknown> =>
+  build({
+    entryPoints: [join(root, "scripts", "package", "start.ts")],
+    outfile: join(fresh, "program", "main.js"),
+    bundle: true,
+    platform: "node",
+    target: "node22.15",
+    format: "esm",
+    logLevel: "warning",
+  });
 
 try {
   const tsc = join(root, "node_modules", "typescript", "bin", "tsc");
@@ -25,7 +34,7 @@ try {
     stdio: "inherit",
   });
   if (status === 0) {
-    await Promise.all([bundleCommand(fresh, { external }), bundleWorkers(fresh, { external }), bundlePage(fresh)]);
+    await Promise.all([bundleProgram(fresh), bundleStart(), bundlePage(fresh)]);
     if (existsSync(dist)) renameSync(dist, old);
     renameSync(fresh, dist);
     chmodSync(join(root, "bin", "relight.js"), 0o755);

@@ -1,7 +1,7 @@
 // What the npm package and the one file have in common: the bundles of the command line, its workers and the page.
 
-import { copyFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
 import { type BuildOptions, build, type Metafile } from "esbuild";
 import { root } from "../project-root.ts";
 import { bundledLicenses } from "./bundled-licenses.ts";
@@ -22,38 +22,69 @@ export type Inputs = readonly string[];
 const inputsOf = ({ outputs }: Metafile): Inputs =>
   Object.values(outputs).flatMap(({ inputs }) => Object.keys(inputs).filter((path) => !path.includes(":")));
 
-async function bundle(dist: string, paths: readonly string[], options: BuildOptions): Promise<Inputs> {
-  const { metafile } = await build({
-    absWorkingDir: root,
-    entryPoints: paths.map((path) => join(root, "src", path)),
-    outdir: join(dist, "program"),
-    entryNames: "[name]",
-    bundle: true,
-    platform: "node",
-    target: "node22.15",
-    format: "esm",
-    legalComments: "linked",
-    logLevel: "warning",
-    // The NATS client consists of CommonJS modules.
-    banner: {
-      js: 'import { createRequire as __createRequire } from "node:module"; const require = __createRequire(import.meta.url);',
-    },
+/** The clients of the clouds are large. Each is loaded only for its addresses, and is no part of the program's bundle. */
+export const cloudClients = ["@aws-sdk/client-s3", "@azure/identity", "@azure/storage-blob", "@google-cloud/storage"];
+
+/** Names stay as they are, and lines stay short, so that a stack trace can be read. */
+const forNode = {
+  absWorkingDir: root,
+  bundle: true,
+  platform: "node",
+  target: "node22.15",
+  format: "cjs",
+  minifyWhitespace: true,
+  lineLimit: 160,
+  // A script with cached code cannot import.
+  supported: { "dynamic-import": false },
+  logLevel: "warning",
+  metafile: true,
+} as const satisfies BuildOptions;
+
+/** Bundles one module into the text of a `Bundle` (src/cli/launch.ts). `more` is code that the module can call. */
+export async function bundleScript(entry: string, outfile: string, options: BuildOptions, more = ""): Promise<Inputs> {
+  const { metafile, outputFiles } = await build({
+    ...forNode,
     ...options,
+    entryPoints: [entry],
+    outfile,
+    write: false,
+    banner: { js: '(function (module, require, bundleUrl) { "use strict"; var exports = module.exports;' },
+    footer: { js: `${more}})` },
+    define: { ...options.define, "import.meta.url": "bundleUrl" },
     metafile: true,
   });
+  mkdirSync(dirname(outfile), { recursive: true });
+  writeFileSync(outfile, inAscii(outputFiles.map(({ text }) => text).join("")));
   return inputsOf(metafile);
 }
 
-/** Bundles the command line into `dist`/program. What it loads with `import()` stays in files of its own. */
-export const bundleCommand = (dist: string, options: BuildOptions): Promise<Inputs> =>
-  bundle(dist, ["cli/main.ts"], {
-    splitting: true,
-    define: { RELIGHT_COMMIT: JSON.stringify(sourceCommit()) ?? "undefined" },
-    ...options,
-  });
+/** esbuild leaves other characters in comments and regular expressions. One of them doubles the text's memory. */
+const inAscii = (code: string): string =>
+  code.replace(/[\u0080-\uffff]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
 
-/** Bundles the workers beside the command line. Each is one file, because loading thirty takes twice as long. */
-export const bundleWorkers = (dist: string, options: BuildOptions): Promise<Inputs> => bundle(dist, workers, options);
+/** Bundles the command line with its workers into `dist`/program/relight.js. The sources' tests use the workers' files. */
+export async function bundleProgram(dist: string): Promise<Inputs> {
+  const outdir = join(dist, "program");
+  const { metafile } = await build({
+    ...forNode,
+    entryPoints: workers.map((path) => join(root, "src", path)),
+    outdir,
+    entryNames: "[name]",
+    outExtension: { ".js": ".cjs" },
+    define: { "import.meta.url": '""' },
+  });
+  const cases = workers.map((path) => {
+    const name = basename(path, ".ts");
+    return `  if (name === "${name}") return ${JSON.stringify(readFileSync(join(outdir, `${name}.cjs`), "utf8"))};\n`;
+  });
+  const inputs = await bundleScript(
+    join(root, "src", "cli", "main.ts"),
+    join(outdir, "relight.js"),
+    { external: cloudClients, define: { RELIGHT_COMMIT: JSON.stringify(sourceCommit()) ?? "undefined" } },
+    `function bundledWorker(name) {\n${cases.join("")}}\n`,
+  );
+  return [...inputs, ...inputsOf(metafile)];
+}
 
 /** Bundles the page that the browser shows into `dist`/ui. */
 export async function bundlePage(dist: string): Promise<Inputs> {

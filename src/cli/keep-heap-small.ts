@@ -1,14 +1,14 @@
-import { setFlagsFromString } from "node:v8";
+import { setV8Flag } from "../system/v8-flags.ts";
 
 /**
  * V8 doubles its space for new objects during a burst of work, up to 128 MB, and keeps it. This stops that for the
  * whole process, so only commands may call it.
  */
 export function keepHeapSmall(): void {
-  setFlagsFromString("--semi-space-growth-factor=1");
+  setV8Flag("smallYoungSpace");
 }
 
-/** V8 lets garbage grow to four times what is in use. That is too much beside the plans of thousands of streams. */
+/** V8 lets garbage grow to four times what is in use. That is too much beside the plans of thousands of streams or keys. */
 export function collectSooner(): void {
-  setFlagsFromString("--heap-growing-percent=40");
+  setV8Flag("earlyCollection");
 }

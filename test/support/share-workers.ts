@@ -13,7 +13,7 @@ export function shareWorkers({ built }: { readonly built: boolean }): void {
   threads.Worker = class extends threads.Worker {
     constructor(file: string | URL, options?: WorkerOptions) {
       const isOurs = file instanceof URL && file.href.startsWith(sources.href) && file.href.endsWith("-worker.ts");
-      const script = built && isOurs ? new URL(`${basename(file.pathname, ".ts")}.js`, program) : file;
+      const script = built && isOurs ? new URL(`${basename(file.pathname, ".ts")}.cjs`, program) : file;
       super(script, { env: threads.SHARE_ENV, ...options });
     }
   };

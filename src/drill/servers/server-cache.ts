@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { access, chmod, constants, copyFile, lstat, mkdir, rename, rm } from "node:fs/promises";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
+import { cacheDirectory } from "../../system/cache-directory.ts";
 import { binaryName, serverVersionOf } from "./run-program.ts";
 
 /**
@@ -9,13 +10,9 @@ import { binaryName, serverVersionOf } from "./run-program.ts";
  * directory it is below the system's temporary one.
  */
 export async function serverCache(env: NodeJS.ProcessEnv): Promise<string> {
-  if (env.RELIGHT_CACHE) return join(env.RELIGHT_CACHE, "nats-server");
-  const home = env.HOME || env.USERPROFILE;
-  const caches = env.XDG_CACHE_HOME || (home ? join(home, ".cache") : undefined);
-  if (caches !== undefined) {
-    const cache = join(caches, "relight", "nats-server");
-    if (await canWrite(cache)) return cache;
-  }
+  const caches = cacheDirectory(env);
+  const cache = caches && join(caches, "nats-server");
+  if (cache && (env.RELIGHT_CACHE || (await canWrite(cache)))) return cache;
   return join(await ownTemporaryDirectory(), "nats-server");
 }
 

@@ -1,5 +1,5 @@
-import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import { setV8Flag } from "../v8-flags.ts";
 
 type Collect = (options: { readonly type: "minor" | "major" }) => void;
 
@@ -39,8 +39,8 @@ export class GarbageNudge {
 /** Node exposes the collector only in contexts that are created after the flag was set. */
 function loadCollector(): Collect {
   try {
-    setFlagsFromString("--expose-gc");
-    setFlagsFromString("--no-concurrent-array-buffer-sweeping");
+    setV8Flag("exposedCollector");
+    setV8Flag("foregroundSweeping");
     const found: unknown = runInNewContext("typeof gc === 'function' ? gc : undefined");
     if (typeof found === "function") return found as Collect;
   } catch {

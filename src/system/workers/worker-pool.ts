@@ -1,11 +1,14 @@
 import { basename } from "node:path";
-import { isSea } from "node:sea";
 import { Worker, type WorkerOptions } from "node:worker_threads";
-import { readOwnFile } from "../own-files.ts";
 import { type TaskError, taskError } from "./worker-task.ts";
+
+/** The bundled program has the code of its workers inside: the one file has no paths, and an upgrade replaces files. */
+declare const bundledWorker: ((name: string) => string) | undefined;
 
 /** How many idle workers are kept. Starting one takes a tenth of a second, which matters for many small streams. */
 const keptIdle = 4;
+/** V8 reserves 512 MiB for the machine code of each thread, and aborts if `ulimit -d` forbids that. A worker has under 1 MiB. */
+const codeRangeSizeMb = 16;
 
 /**
  * Workers for one kind of task. Each waits for an order, carries it out and reports the result. Idle workers do not
@@ -17,11 +20,12 @@ export class WorkerPool<Order, Answer> {
   #keptIdle = keptIdle;
 
   /** `file`: name without extension, in the directory of `base`, which is the caller's `import.meta.url`. */
-  constructor(base: string, file: string, options: WorkerOptions = {}) {
-    // In the one file, there is no path to start a thread from, so it gets its code as text.
-    this.#start = isSea()
-      ? () => new Worker(readOwnFile(`dist/program/${basename(file)}.js`).toString(), { ...options, eval: true })
-      : () => new Worker(new URL(`${file}${base.endsWith(".ts") ? ".ts" : ".js"}`, base), options);
+  constructor(base: string, file: string, { resourceLimits }: Pick<WorkerOptions, "resourceLimits"> = {}) {
+    const options = { resourceLimits: { codeRangeSizeMb, ...resourceLimits } };
+    this.#start =
+      typeof bundledWorker === "function"
+        ? () => new Worker(bundledWorker(basename(file)), { ...options, eval: true })
+        : () => new Worker(new URL(`${file}${base.endsWith(".ts") ? ".ts" : ".js"}`, base), options);
   }
 
   /** Starts workers in advance, while the caller does something else. */
