@@ -4,8 +4,10 @@ import { readDifferences } from "../repository/reports/differences.ts";
 import { listReports, type ReportName } from "../repository/reports/reports.ts";
 import type { Repository } from "../repository/repository.ts";
 import { inEffect, readRestores, restoresSince } from "../repository/restores/restore-records.ts";
+import type { SnapshotName } from "../repository/snapshots/catalogue.ts";
 import { findSnapshot } from "../repository/snapshots/find-snapshot.ts";
 import { readLastBackups } from "../repository/snapshots/last-backups.ts";
+import { lastRepeat } from "../repository/snapshots/last-repeat.ts";
 import { exactEntries, keyOf } from "../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../repository/snapshots/shard.ts";
 import { ShardCover } from "../repository/snapshots/shard-cover.ts";
@@ -61,7 +63,7 @@ async function warnOfMerges(repository: Repository, states: States, reports: rea
 async function statesOfSnapshot(repository: Repository, moment: Moment): Promise<States> {
   const { entries, areLast } = await readEntries(repository, moment);
   if (moment.snapshot !== "latest") return [...entries].map(([key, entry]) => [key, { entry }]);
-  const states = [...(await latestStates(repository, entries, { areLast }))];
+  const states = [...(await latestStates(repository, entries, { areLast, until: moment.latestAt }))];
   return states.map(([key, { entry, warnings }]) => [
     key,
     { entry, isLatest: true, ...(warnings.length > 0 && { warnings }) },
@@ -90,6 +92,9 @@ async function lastBackupsAt(repository: Repository, at: Date): Promise<Map<stri
   return new Map([...entries, ...[...saved].filter(([, { takenAt }]) => takenAt >= from)]);
 }
 
+/** After so many snapshots without news of the streams that are sought, a search costs less than reading on. */
+const manyRepeats = 4;
+
 async function backupsAt(
   repository: Repository,
   at: Date,
@@ -109,8 +114,10 @@ async function backupsAt(
   };
   const cover = new ShardCover();
   let open: readonly StreamEntry[] = [];
-  for (const name of await repository.snapshots()) {
-    if (name.time <= at) continue;
+  const names = (await repository.snapshots()).filter(({ time }) => time > at);
+  let repeats = 0;
+  for (let index = 0; index < names.length; index++) {
+    const name = names[index] as SnapshotName;
     // The first snapshot of a shard after the moment may have streams that no earlier one has.
     if (!cover.add(name.shard) && !open.some((entry) => isInShard(entry, name.shard))) continue;
     for (const entry of (await repository.readSnapshot(name)).streams) {
@@ -119,8 +126,13 @@ async function backupsAt(
       if (kept.length > 0) withEarlier.add(keyOf(entry));
       for (const one of [...kept, entry]) place(one);
     }
+    const before = open.length;
     open = [...earlier].flatMap(([key, entry]) => (entry.vanishedAt !== null || later.has(key) ? [] : entry));
     if (open.length === 0 && cover.isComplete) break;
+    repeats = cover.isComplete && open.length === before ? repeats + 1 : 0;
+    if (repeats < manyRepeats) continue;
+    index = await lastRepeat(repository, names, index, open);
+    repeats = 0;
   }
   // The snapshot that says that a stream vanished may be from a time after the moment.
   const asOfThen = (entry: StreamEntry): StreamEntry =>

@@ -1,6 +1,7 @@
 import { marginMs, type SeenChange } from "../repository/log/change.ts";
-import { type Continued, continuationsOf, damageWarnings, logStart } from "../repository/log/latest-followed.ts";
+import { type Continued, continuationsOf, damageWarnings } from "../repository/log/latest-followed.ts";
 import { followedEntry, type LogPart } from "../repository/log/log-reader.ts";
+import { isInSpans, lastListed } from "../repository/log/log-spans.ts";
 import type { Repository } from "../repository/repository.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { inParallel } from "../system/in-parallel.ts";
@@ -32,13 +33,19 @@ export async function followedAt(
     ...[...states.values()].filter(({ seenUntil }) => seenUntil === undefined),
     ...[...proposed.values()].filter(isOlder),
   ];
-  const first = logStart(bases.map(({ entry }) => entry));
   // The names of the log's objects have the store's time.
   const then = at.getTime() + storeAheadMs;
-  const end = Math.min(then + aheadMs, Math.max(then, lastNext(bases)) + 6 * marginMs);
+  const endOf = ({ next }: StreamState): number =>
+    Math.min(then + aheadMs, next ? Math.max(then, Date.parse(next.takenAt)) + 6 * marginMs : Number.POSITIVE_INFINITY);
   const begins = await repository.log.begins();
-  if (begins === undefined || begins > end) return states;
-  const log = await repository.log.read(({ from, until }) => until >= first && from <= end);
+  if (begins === undefined || bases.every((base) => begins > endOf(base))) return states;
+  const listings = await Promise.all([lastListed(repository, at), lastListed(repository)]);
+  const spans = bases.map((base) => ({
+    entry: base.entry,
+    last: endOf(base),
+    listedAt: Math.max(...listings.map((listedAt) => listedAt(base.entry))),
+  }));
+  const log = await repository.log.read(isInSpans(spans));
   const snapshots = new Set((await repository.snapshots()).map(({ id }) => id));
   const found = new Map(states);
   await inParallel([...states], atOnce, async ([key, state]) => {
@@ -56,9 +63,6 @@ export async function followedAt(
   });
   return found;
 }
-
-const lastNext = (states: readonly StreamState[]): number =>
-  states.reduce((last, { next }) => Math.max(last, next ? Date.parse(next.takenAt) : Number.POSITIVE_INFINITY), 0);
 
 interface FollowedMoment {
   readonly repository: Repository;

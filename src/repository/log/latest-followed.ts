@@ -15,8 +15,8 @@ import type { StreamEntry } from "../snapshots/snapshot.ts";
 import { backupsBeforeLosses } from "../snapshots/stream-record.ts";
 import { type Continuation, continuation } from "./chains.ts";
 import { type ChainEnd, type Change, marginMs, type SeenChange, type SeenState } from "./change.ts";
-import type { LogName } from "./log-names.ts";
 import { followedEntry, type LogPart } from "./log-reader.ts";
+import { isInSpans, lastListed, logStart } from "./log-spans.ts";
 
 /** The newest state of a stream that can be restored. */
 export interface LatestState {
@@ -30,22 +30,6 @@ export interface LatestState {
 }
 
 const atOnce = 16;
-
-/** The earliest time of an object that can add to one of these backups, in ms. */
-export const logStart = (entries: Iterable<StreamEntry>): number =>
-  [...entries].reduce((first, { takenAt }) => Math.min(first, Date.parse(takenAt)), Number.POSITIVE_INFINITY) -
-  marginMs;
-
-/** Whether an object may add to the last backups. */
-function addsTo(entries: readonly StreamEntry[]): (object: LogName) => boolean {
-  const start = logStart(entries.filter(({ vanishedAt }) => vanishedAt === null));
-  const spans = entries.flatMap((one) =>
-    one.vanishedAt === null ? [] : { first: logStart([one]), last: Date.parse(one.vanishedAt) + marginMs },
-  );
-  // An object is merged only when snapshots are newer than all its changes.
-  return ({ isMerged, from }) =>
-    !isMerged && (from >= start || spans.some(({ first, last }) => first <= from && from <= last));
-}
 
 /** What a chain adds to the backup `base`. */
 export interface Continued extends Continuation {
@@ -106,19 +90,24 @@ export const damageWarnings = ({ damaged }: LogPart): readonly string[] =>
   damaged.length === 0 ? [] : [`followed messages may be missing, as these cannot be read: ${shortNameList(damaged)}`];
 
 /**
- * Moves each backup on to the last state that a follower has stored after it. `areLast`: no snapshot is newer. Throws
- * the store's errors.
+ * Moves each backup on to the last state that a follower has stored after it. `areLast`: no snapshot is newer. Otherwise
+ * `until` may say up to when none was. Throws the store's errors.
  */
 export async function latestStates(
   repository: Repository,
   entries: ReadonlyMap<string, StreamEntry>,
-  { areLast = true, shard }: { readonly areLast?: boolean; readonly shard?: Shard | undefined } = {},
+  {
+    areLast = true,
+    until,
+    shard,
+  }: { readonly areLast?: boolean; readonly until?: Date | undefined; readonly shard?: Shard | undefined } = {},
 ): Promise<ReadonlyMap<string, LatestState>> {
-  const start = logStart(entries.values());
-  const isWanted = areLast ? addsTo([...entries.values()]) : ({ until }: LogName) => until >= start;
+  const mayBeMerged = !areLast && (await repository.log.begins()) !== undefined;
+  const listedAt = mayBeMerged ? await lastListed(repository, until) : () => (areLast ? Number.POSITIVE_INFINITY : 0);
+  const isWanted = isInSpans([...entries.values()].map((entry) => ({ entry, listedAt: listedAt(entry) })));
   const log = await repository.log.read(
-    (one) => isWanted(one) && overlaps(one.shard, shard),
-    areLast ? start : undefined,
+    (one) => overlaps(one.shard, shard) && isWanted(one),
+    areLast ? logStart(entries.values()) : undefined,
   );
   return await statesIn(repository, log, entries);
 }
