@@ -33,6 +33,30 @@ export function* messagesOf({ kernels, rows, count }: EntryBatch): Generator<Mes
   }
 }
 
+/** A message whose bytes are valid only during a call. */
+export interface PassingMessage extends Omit<Message, "subject"> {
+  readonly subject: Uint8Array;
+}
+
+/** Passes on the messages of a batch without copying them. */
+export function takeRows(
+  { kernels: { bytes }, rows, count }: EntryBatch,
+  take: (message: PassingMessage) => void,
+): void {
+  for (let row = 0; row < count; row++) {
+    const at = rows.offset[row] as number;
+    const headersAt = at + (rows.nameLength[row] as number);
+    const payloadAt = headersAt + (rows.headerLength[row] as number);
+    take({
+      sequence: rows.sequence[row] as number,
+      time: rows.timestamp[row] as bigint,
+      subject: bytes.subarray(at, headersAt),
+      headers: bytes.subarray(headersAt, payloadAt),
+      payload: bytes.subarray(payloadAt, payloadAt + (rows.payloadLength[row] as number)),
+    });
+  }
+}
+
 /** Bytes of messages in a batch. */
 const stagingBytes = 512 * 1024;
 

@@ -176,8 +176,9 @@ export async function readKeys(
   { read }: MessageSource,
   config: BucketConfig,
   options: ReadOptions = {},
+  among?: readonly KeyList[],
 ): Promise<KeyList> {
-  const list = new KeyList(config);
+  const list = new KeyList(config, among);
   for await (const _ of read((batch) => list.add(batch), options)) options.signal?.throwIfAborted();
   return list;
 }

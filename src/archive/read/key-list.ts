@@ -1,5 +1,6 @@
 import type { EntryBatch } from "../../formats/archive/archive-sink.ts";
 import { headerFields, headerValues } from "../../formats/header-block.ts";
+import { grown } from "../../formats/subjects/columns.ts";
 import { firstNumbers } from "../../formats/subjects/first-numbers.ts";
 import { SubjectTable } from "../../formats/subjects/subject-table.ts";
 import type { BucketConfig } from "./message-source.ts";
@@ -23,6 +24,7 @@ export class KeyList {
   readonly #prefix: Uint8Array;
   /** Accept the subjects of any bucket: a mirror has those of its origin, or transformed ones. */
   readonly #anyBucket: boolean;
+  readonly #among: readonly KeyList[] | undefined;
   readonly #keys = new SubjectTable();
   #revision = new Float64Array(1024);
   #time = new BigInt64Array(1024);
@@ -30,7 +32,9 @@ export class KeyList {
   #bytes = new Uint32Array(1024);
   #history = new Uint32Array(1024);
 
-  constructor({ name, mirror }: BucketConfig) {
+  /** With `among`, it collects only keys that one of those lists has. */
+  constructor({ name, mirror }: BucketConfig, among?: readonly KeyList[]) {
+    this.#among = among;
     this.#anyBucket = mirror !== undefined;
     this.#prefix = new TextEncoder().encode(mirror ? "$KV." : `$KV.${name.slice(3)}.`);
   }
@@ -43,6 +47,7 @@ export class KeyList {
       const end = at + (nameLength[row] as number);
       const start = this.#keyStart(bytes, at, end);
       if (start === undefined) continue;
+      if (this.#among?.every((list) => list.#keys.find(bytes.subarray(start, end)) < 0)) continue;
       const number = this.#keys.number(bytes, start, end - start);
       if (number === this.#revision.length) this.#grow();
       this.#revision[number] = sequence[row] as number;
@@ -55,17 +60,32 @@ export class KeyList {
 
   /** The first `limit` keys, sorted by name. */
   *keys(limit = Number.POSITIVE_INFINITY): Generator<BucketKey> {
-    const byName = (a: number, b: number): number => this.#keys.compare(a, b);
-    for (const number of firstNumbers(this.#keys.size, limit, byName)) {
-      yield {
-        key: this.#keys.text(number),
-        revision: this.#revision[number] as number,
-        time: this.#time[number] as bigint,
-        operation: operations[this.#operation[number] as number] as BucketKey["operation"],
-        bytes: this.#bytes[number] as number,
-        history: this.#history[number] as number,
-      };
-    }
+    for (const number of firstNumbers(this.#keys.size, limit, this.#byName)) yield this.#key(number);
+  }
+
+  /** The keys with a value that `other` does not have, sorted by name, and whether `other` has any value for each. */
+  *valuesNotIn(other: KeyList | undefined): Generator<readonly [key: BucketKey, isInOther: boolean]> {
+    const timeInOther = (number: number): bigint | undefined => {
+      const there = other ? other.#keys.find(this.#keys.bytes(number)) : -1;
+      return other && other.#operation[there] === 0 ? other.#time[there] : undefined;
+    };
+    const numbers: number[] = [];
+    for (let number = 0; number < this.#keys.size; number++)
+      if (this.#operation[number] === 0 && timeInOther(number) !== this.#time[number]) numbers.push(number);
+    for (const number of numbers.sort(this.#byName)) yield [this.#key(number), timeInOther(number) !== undefined];
+  }
+
+  readonly #byName = (a: number, b: number): number => this.#keys.compare(a, b);
+
+  #key(number: number): BucketKey {
+    return {
+      key: this.#keys.text(number),
+      revision: this.#revision[number] as number,
+      time: this.#time[number] as bigint,
+      operation: operations[this.#operation[number] as number] as BucketKey["operation"],
+      bytes: this.#bytes[number] as number,
+      history: this.#history[number] as number,
+    };
   }
 
   /** Where the key starts in a subject; undefined if the subject is not part of the bucket. */
@@ -82,13 +102,6 @@ export class KeyList {
 
   #grow(): void {
     const size = this.#revision.length * 2;
-    const grown = <Column extends Float64Array | BigInt64Array | Uint32Array | Uint8Array>(
-      old: Column,
-      larger: Column,
-    ): Column => {
-      larger.set(old as never);
-      return larger;
-    };
     this.#revision = grown(this.#revision, new Float64Array(size));
     this.#time = grown(this.#time, new BigInt64Array(size));
     this.#operation = grown(this.#operation, new Uint8Array(size));

@@ -1,10 +1,12 @@
 import { bucketKind } from "../../archive/read/bucket-content.ts";
 import { headerFields, isKeyMarker } from "../../formats/header-block.ts";
+import type { PassingMessage } from "../../formats/message-batches.ts";
 import { subjectText } from "../../formats/subjects/subject-text.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import type { CaptureSink } from "../../jetstream/capture/capture-sink.ts";
 import { captureHeaders } from "../../jetstream/capture/capture-stream.ts";
+import { passingTo } from "../../jetstream/capture/passing-to.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import type { Session } from "../../jetstream/session.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { Context } from "../../system/context.ts";
 import { type CurrentStream, deletionsAfter, type Markers, markersOf } from "./stream-change.ts";
@@ -21,6 +23,8 @@ export interface KeyCount {
   readonly moments?: readonly string[] | undefined;
 }
 
+type Reader = Pick<Session, "api" | "dedicate">;
+
 /** A larger bucket is read only once its count may be off by this share, so that a backup costs what has changed. */
 const [smallMessages, mostError] = [2_000, 0.05];
 
@@ -34,7 +38,7 @@ export const hasKeys = ({ config }: Pick<StreamInfo, "config">): boolean =>
  */
 export async function countKeys(
   context: Context,
-  api: JetStreamApi,
+  session: Reader,
   known: StreamRecord | undefined,
   { info, live, segments, isExact }: Pick<CurrentStream, "info" | "segments"> & Partial<CurrentStream> & Exactness,
 ): Promise<KeyCount> {
@@ -42,7 +46,7 @@ export async function countKeys(
   const [since, subjects, before] = [known?.through ?? 0, state.num_subjects ?? 0, known ? markersOf(known) : 0];
   const fresh = segments && live && deletionsAfter(segments, live, since);
   if (bucketKind(config) === "objects") {
-    const keys = await countObjects(api, config.name);
+    const keys = await countObjects(session.api, config.name);
     // An object has a subject for its chunks, and one for its description. A deleted one keeps the second.
     const all = Math.max(0, subjects - 2 * keys);
     return { keys, markers: { all, fresh: fresh ?? 0 }, deletions: fresh ?? Math.max(0, all - before), error: 0 };
@@ -55,7 +59,7 @@ export async function countKeys(
     const estimate = { keys: subjects - all, markers: { all, fresh }, deletions: fresh, error };
     if (error === 0 || (state.messages > smallMessages && error < mostError * estimate.keys)) return estimate;
   }
-  const found = [...(await readMarkers(context, api, info)).values()];
+  const found = [...(await readMarkers(context, session, info)).values()];
   const recent = found.filter(({ sequence }) => sequence > since);
   const times = recent.flatMap(({ isOfClient, timeMs }) => (isOfClient ? timeMs : [])).sort((a, b) => a - b);
   const firsts = [...new Set([times[0], times[Math.floor(times.length / 10)]])];
@@ -86,18 +90,31 @@ interface Marker {
   readonly isOfClient: boolean;
 }
 
+const sizeOnlyBytes = "NATS/1.0\r\nNats-Msg-Size: 12345678\r\n\r\n".length;
+const mayMark = (headers: Uint8Array): boolean => headers.length > sizeOnlyBytes;
+
 /** The subjects whose last message marks a deletion. It reads the headers of the whole bucket. */
-async function readMarkers({ signal }: Context, api: JetStreamApi, info: StreamInfo): Promise<Map<string, Marker>> {
+async function readMarkers(
+  { signal }: Context,
+  { api, dedicate }: Reader,
+  info: StreamInfo,
+): Promise<Map<string, Marker>> {
   const markers = new Map<string, Marker>();
-  const take: CaptureSink["take"] = (sequence, time, subject, headers) => {
-    const fields = headerFields(headers);
+  const look = ({ sequence, time, subject, headers }: PassingMessage): void => {
+    // Most messages have only the header with their size, and parsing that for a million keys takes seconds.
+    const fields = mayMark(headers) ? headerFields(headers) : [];
     const isOfClient = fields.some(({ name }) => name === "KV-Operation");
     if (isKeyMarker(fields))
       markers.set(subjectText(subject), { sequence, isOfClient, timeMs: Number(time / 1_000_000n) });
-    else markers.delete(subjectText(subject));
+    else if (markers.size > 0) markers.delete(subjectText(subject));
   };
-  const sink = { take, room: async () => {} };
   const { messages, last_seq: through } = info.state;
-  if (messages > 0) await captureHeaders(api, info, { sink, signal, through, inboxPrefix: api.inboxPrefix });
+  if (messages > 0)
+    await captureHeaders(api, info, {
+      ...passingTo(look, info, dedicate),
+      signal,
+      through,
+      inboxPrefix: api.inboxPrefix,
+    });
   return markers;
 }

@@ -41,7 +41,7 @@ export async function findLossOfMessages(
 ): Promise<Loss | undefined> {
   const loss = findLoss(known, stream, context);
   if (!loss || !known.stream.startsWith("KV_")) return loss;
-  const count = await countKeys(context, context.session.api, known, { ...stream, isExact: true }).catch(
+  const count = await countKeys(context, context.session, known, { ...stream, isExact: true }).catch(
     (error: unknown) => {
       throwIfCancelled(context);
       return ignoring()(error);

@@ -42,7 +42,7 @@ export async function judgeKeys(
   const { info, through } = current;
   if (!hasKeys(info)) return {};
   // The backup itself is whole, so a failed count must not fail it. The next one counts from the same level.
-  const count = await countKeys(context, context.session.api, last?.record, current).catch((error: unknown) => {
+  const count = await countKeys(context, context.session, last?.record, current).catch((error: unknown) => {
     throwIfCancelled(context);
     return ignoring()(error);
   });

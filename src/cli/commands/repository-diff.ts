@@ -89,7 +89,11 @@ async function listDifference(
   const { config } = (after ?? before)?.record ?? {};
   if (config && bucketKind(config) && !flags.messages) {
     const { compareBuckets } = await import("../../maintenance/inspect/compare-buckets.ts");
-    const entries = await compareBuckets(before && sourceOf(before), after && sourceOf(after), context.signal);
+    const entries = await compareBuckets(
+      before && { all: sourceOf(before), own: sourceOf(before, removed) },
+      after && { all: sourceOf(after), own: sourceOf(after, added) },
+      context.signal,
+    );
     await context.onEvent({ kind: "entries", stream, entries });
     return;
   }

@@ -92,6 +92,7 @@ export function registerRepositoryRestore(parent: Command): void {
   addSiteRestoreOptions(addConnectionOptions(addRestoreShardOptions(command))).action(
     (snapshot: string, streams: readonly string[], flags: Flags) => {
       keepHeapSmall();
+      if (flags.ifExists === "merge") collectSooner();
       const { dryRun = false, whatFits = false } = flags;
       const named = { snapshot, typed: command.args[0] ?? snapshot, streams };
       const settings = { validate: () => checkFlags(command, flags), printsMoments: true };

@@ -8,7 +8,7 @@ import { optionWords } from "../../hints/suggested-commands.ts";
 import type { ChosenSites } from "../../restore/choose/choose-sites.ts";
 import type { PendingRestoresOptions } from "../../restore/journal/pending/pending-restores.ts";
 import { flagsOfRestores } from "../../restore/plan/choices.ts";
-import { keepHeapSmall } from "../keep-heap-small.ts";
+import { collectSooner, keepHeapSmall } from "../keep-heap-small.ts";
 import type { StreamsToRestore } from "../open-account.ts";
 import { addChoiceOptions, choiceWords } from "../options/choice-options.ts";
 import { addConnectionOptions } from "../options/connection-options.ts";
@@ -103,6 +103,7 @@ function checkFlags(stream: string | undefined, { at, key, cancel }: Flags): voi
 
 async function undo(context: CommandContext<UndoEvent>, stream: string | undefined, flags: Flags): Promise<UndoResult> {
   keepHeapSmall();
+  collectSooner();
   const { command, signal, use, onEvent } = context;
   // A list of accidents changes nothing.
   const sites = await restoreSites(context, { ...flags, dryRun: flags.dryRun || stream === undefined });

@@ -1,3 +1,4 @@
+import { freeColumns, grown } from "./columns.ts";
 import { subjectText } from "./subject-text.ts";
 
 /**
@@ -19,6 +20,15 @@ export class SubjectTable {
 
   /** Returns the number of the subject at `bytes[at, at + length)`. A new subject gets the next number. */
   number(bytes: Uint8Array, at: number, length: number): number {
+    return this.#look(bytes, at, length, true);
+  }
+
+  /** Returns -1 for a subject that the table lacks. */
+  find(subject: Uint8Array): number {
+    return this.#look(subject, 0, subject.length, false);
+  }
+
+  #look(bytes: Uint8Array, at: number, length: number, adds: boolean): number {
     // FNV-1a.
     let hash = 0x811c9dc5;
     for (let index = at; index < at + length; index++) hash = Math.imul(hash ^ (bytes[index] as number), 0x01000193);
@@ -26,13 +36,18 @@ export class SubjectTable {
     const mask = this.#slots.length - 1;
     for (let slot = (hash ^ (hash >>> 15)) & mask; ; slot = (slot + 1) & mask) {
       const known = (this.#slots[slot] as number) - 1;
-      if (known < 0) return this.#add(slot, hash, bytes, at, length);
+      if (known < 0) return adds ? this.#add(slot, hash, bytes, at, length) : -1;
       if (this.#hashes[known] === hash && this.#equals(known, bytes, at, length)) return known;
     }
   }
 
+  /** Valid until the next subject is added. */
+  bytes(number: number): Uint8Array {
+    return this.#arena.subarray(this.#starts[number], this.#starts[number + 1]);
+  }
+
   text(number: number): string {
-    return subjectText(this.#arena.subarray(this.#starts[number], this.#starts[number + 1]));
+    return subjectText(this.bytes(number));
   }
 
   /** Compares subjects `a` and `b` by their bytes; negative if `a` comes first. */
@@ -51,6 +66,11 @@ export class SubjectTable {
   clear(): void {
     this.#slots.fill(0);
     this.#size = 0;
+  }
+
+  /** Gives the memory back. The table cannot be used afterwards. */
+  free(): void {
+    freeColumns(this.#slots, this.#hashes, this.#starts, this.#arena);
   }
 
   #equals(known: number, bytes: Uint8Array, at: number, length: number): boolean {
@@ -79,7 +99,9 @@ export class SubjectTable {
   }
 
   #rehash(): void {
-    this.#slots = new Int32Array(this.#slots.length * 2);
+    const slots = 2 * this.#slots.length;
+    freeColumns(this.#slots);
+    this.#slots = new Int32Array(slots);
     const mask = this.#slots.length - 1;
     for (let number = 0; number < this.#size; number++) {
       const hash = this.#hashes[number] as number;
@@ -88,9 +110,4 @@ export class SubjectTable {
       this.#slots[slot] = number + 1;
     }
   }
-}
-
-function grown<Columns extends Float64Array | Uint32Array | Uint8Array>(old: Columns, larger: Columns): Columns {
-  larger.set(old);
-  return larger;
 }

@@ -1,10 +1,10 @@
 import { type BucketObject, bucketKind, readKeys, readObjects } from "../../archive/read/bucket-content.ts";
-import type { BucketKey } from "../../archive/read/key-list.ts";
+import { type BucketKey, KeyList } from "../../archive/read/key-list.ts";
 import type { MessageSource } from "../../archive/read/message-source.ts";
 
 type Entry = BucketKey | BucketObject;
-/** Each call reads the entries again, because there may be millions. */
-type Entries = () => Iterable<Entry>;
+/** A bucket at one moment. A KV bucket may have millions of keys, so they stay in their list. */
+type Entries = KeyList | readonly BucketObject[];
 
 /** A key or an object that differs between two moments. */
 export interface EntryDifference {
@@ -13,43 +13,46 @@ export interface EntryDifference {
   readonly entry: Entry;
 }
 
+/** A bucket at one of the moments. */
+export interface ComparedBucket {
+  readonly all: MessageSource;
+  /** The messages that the other moment lacks. */
+  readonly own: MessageSource;
+}
+
 /** Finds the keys or objects that differ, and lists removed ones first. Throws if reading the messages fails. */
 export async function compareBuckets(
-  before: MessageSource | undefined,
-  after: MessageSource | undefined,
+  before: ComparedBucket | undefined,
+  after: ComparedBucket | undefined,
   signal?: AbortSignal,
 ): Promise<Iterable<EntryDifference>> {
-  const [old, now] = [await entriesOf(before, signal), await entriesOf(after, signal)];
-  return differences(old, now);
+  // Only a key with a message that one moment lacks can differ, so no other one takes memory.
+  const changed = before && after && [await keysOf(before.own, signal), await keysOf(after.own, signal)].flat();
+  return differences(await entriesOf(before?.all, signal, changed), await entriesOf(after?.all, signal, changed));
 }
+
+const keysOf = async (source: MessageSource, signal: AbortSignal | undefined): Promise<KeyList[]> =>
+  source.config && bucketKind(source.config) === "key-value" ? [await readKeys(source, source.config, { signal })] : [];
 
 function* differences(old: Entries, now: Entries): Generator<EntryDifference> {
-  const [was, is] = [new Map(versionsOf(old())), new Map(versionsOf(now()))];
-  for (const entry of old()) if (!is.has(nameOf(entry))) yield { change: "removed", entry };
-  for (const entry of now()) {
-    const version = was.get(nameOf(entry));
-    if (version === entry.time) continue;
-    yield { change: version === undefined ? "added" : "changed", entry };
-  }
+  for (const [entry, isStillThere] of valuesNotIn(old, now)) if (!isStillThere) yield { change: "removed", entry };
+  for (const [entry, wasThere] of valuesNotIn(now, old)) yield { change: wasThere ? "changed" : "added", entry };
 }
 
-/** The times of the newest values, by name. */
-function* versionsOf(entries: Iterable<Entry>): Generator<readonly [string, bigint]> {
-  for (const entry of entries) yield [nameOf(entry), entry.time];
+function valuesNotIn(own: Entries, other: Entries): Iterable<readonly [Entry, isInOther: boolean]> {
+  if (own instanceof KeyList) return own.valuesNotIn(other instanceof KeyList ? other : undefined);
+  const times = new Map(other instanceof KeyList ? [] : other.map(({ name, time }) => [name, time]));
+  return own.filter(({ name, time }) => times.get(name) !== time).map((one) => [one, times.has(one.name)]);
 }
 
-const nameOf = (entry: Entry): string => ("key" in entry ? entry.key : entry.name);
-
-async function entriesOf(source: MessageSource | undefined, signal: AbortSignal | undefined): Promise<Entries> {
+async function entriesOf(
+  source: MessageSource | undefined,
+  signal: AbortSignal | undefined,
+  among?: readonly KeyList[],
+): Promise<Entries> {
   const config = source?.config;
   const kind = config && bucketKind(config);
-  if (!kind) return () => [];
-  if (kind === "objects") {
-    const objects = (await readObjects(source, config, { signal })).filter(({ deleted }) => !deleted);
-    return () => objects;
-  }
-  const keys = await readKeys(source, config, { signal });
-  return function* present() {
-    for (const key of keys.keys()) if (key.operation === "PUT") yield key;
-  };
+  if (!kind) return [];
+  if (kind === "key-value") return await readKeys(source, config, { signal }, among);
+  return (await readObjects(source, config, { signal })).filter(({ deleted }) => !deleted);
 }

@@ -31,7 +31,10 @@ describe("a comparison of two moments", () => {
       const found: Record<string, unknown> = {};
       for await (const difference of diffStreams(story.repository, [a, b], [])) {
         const { stream, change, added, removed, config, consumers, before, after } = difference;
-        const entries = await compareBuckets(before && sourceOf(before), after && sourceOf(after));
+        const entries = await compareBuckets(
+          before && { all: sourceOf(before), own: sourceOf(before, removed) },
+          after && { all: sourceOf(after), own: sourceOf(after, added) },
+        );
         const keys = [...entries].map(({ change, entry }) => `${change} ${"key" in entry ? entry.key : entry.name}`);
         found[stream.slice(3)] = [change, [...added], [...removed], [...config, ...consumers], keys];
       }

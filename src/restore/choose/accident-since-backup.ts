@@ -41,7 +41,7 @@ export async function accidentSinceBackup(
   const restored = search.restores.findLast((one) => keyOf(one) === keyOf(last));
   // A follower has the deletions too, so they are counted from the backup that it builds on.
   const base = isBucketName(last.stream) ? await snapshotOf(search, last) : undefined;
-  const count = base && (await countLiveKeys(search.session.api, base.record, info));
+  const count = base && (await countLiveKeys(search.session, base.record, info));
   const markers = () => (last.stream.startsWith("KV_") ? count?.markers : undefined);
   const later = { ...(await lookAtLive(search, last, known, info)), markers };
   // After an append, the stream still lacks the old sequences.

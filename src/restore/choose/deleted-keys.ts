@@ -2,7 +2,7 @@ import { countKeys, hasKeys, type KeyCount } from "../../backup/loss/count-keys.
 import { lastLevelOf, type MassDeletion, nextLevel } from "../../backup/loss/key-level.ts";
 import { ignoring } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import type { Session } from "../../jetstream/session.ts";
 import { placeOf } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
@@ -15,13 +15,13 @@ import { currentDate } from "../../system/context.ts";
 
 /** The keys of a live bucket. Undefined for other streams, and if nothing has changed. Throws what reading throws. */
 export async function countLiveKeys(
-  api: JetStreamApi,
+  session: Session,
   known: StreamRecord,
   info: StreamInfo,
 ): Promise<KeyCount | undefined> {
   const isUnchanged = info.state.last_seq === known.through && info.state.messages === known.live.count;
   if (!hasKeys(info) || isUnchanged) return undefined;
-  return await countKeys({}, api, known, { info }).catch(ignoring("STREAM_NOT_FOUND", "SNAPSHOT_UNSUPPORTED"));
+  return await countKeys({}, session, known, { info }).catch(ignoring("STREAM_NOT_FOUND", "SNAPSHOT_UNSUPPORTED"));
 }
 
 /**

@@ -52,7 +52,15 @@ export async function planBucket(
   const isOwn = ({ source }: BucketBackup, at: number): boolean =>
     source instanceof RepositorySource || isAmong(described[at]?.created ?? "", [created]);
   const isForeign = options.fromSite !== undefined || !backups.every(isOwn);
-  const keys = await prepareKeys(session.api, stream, { ...wanted, streams, isForeign, liftMaxAge, signal, onRead });
+  const keys = await prepareKeys(session.api, stream, {
+    ...wanted,
+    streams,
+    isForeign,
+    liftMaxAge,
+    signal,
+    onRead,
+    dedicate: session.dedicate,
+  });
   const { config, state } = keys.info;
   const action = keys.refusals.length > 0 ? "refuse" : keys.writes.length > 0 ? "merge" : "skip";
   const lifts = liftMaxAge && action === "merge" && Boolean(config.max_age);

@@ -2,7 +2,8 @@ import { bucketKind, objectDescription } from "../../archive/read/bucket-content
 import type { ArchiveFacts } from "../../formats/directory/archive-facts.ts";
 import { isKeyMarker } from "../../formats/header-block.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
-import { subjectText } from "../../formats/subjects/subject-text.ts";
+import { grown } from "../../formats/subjects/columns.ts";
+import { SubjectTable } from "../../formats/subjects/subject-table.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { lastStoredBy } from "../../jetstream/capture/last-stored-by.ts";
@@ -19,8 +20,8 @@ export interface LiveContent {
   readonly sameThrough: number;
   /** Those of its messages that this backup or the stream's newest one has. */
   readonly backedUp: SequenceRanges;
-  /** For a bucket: the sequence of the current value of each key or object. */
-  readonly keys?: ReadonlyMap<string, number> | undefined;
+  /** For a bucket: each key or object with the sequence of its current value. */
+  readonly keys?: Iterable<readonly [name: string, sequence: number]> | undefined;
 }
 
 /** The sequences of a backup. Where it does not list them, the gaps count too: a live stream has those as well. */
@@ -69,15 +70,26 @@ async function listStream(
     if (deleted) return { sequences: all.difference(SequenceRanges.from(deleted.map((one) => [one, one]))) };
   }
   const sequences = new SequenceRanges();
-  const keys = new Map<string, number>();
+  const subjects = new SubjectTable();
+  // By subject. 0: its last message marks a deletion.
+  let values = new Float64Array(256);
   await readOutlines(api, info, { from, through, signal }, ({ sequence, subject, fields }) => {
     sequences.append(sequence);
-    const [, key] = (kind && keyPatterns[kind].exec(subjectText(subject))) || [];
-    if (key === undefined) return;
-    if (isKeyMarker(fields)) keys.delete(key);
-    else keys.set(key, sequence);
+    if (!kind) return;
+    const number = subjects.number(subject, 0, subject.length);
+    if (number === values.length) values = grown(values, new Float64Array(2 * number));
+    values[number] = isKeyMarker(fields) ? 0 : sequence;
   });
-  return { sequences, keys: kind === "objects" ? await objectsOf(api, info, keys) : kind && keys };
+  if (!kind) return { sequences };
+  const keys = {
+    *[Symbol.iterator](): Generator<readonly [string, number]> {
+      for (const [number, sequence] of values.entries()) {
+        const [, key] = (sequence > 0 && keyPatterns[kind].exec(subjects.text(number))) || [];
+        if (key !== undefined) yield [key, sequence];
+      }
+    },
+  };
+  return { sequences, keys: kind === "objects" ? await objectsOf(api, info, keys) : keys };
 }
 
 const keyPatterns = { "key-value": /^\$KV\.[^.]+\.(.+)$/s, objects: /^\$O\.[^.]+\.M\.(.+)$/s } as const;
@@ -86,7 +98,7 @@ const keyPatterns = { "key-value": /^\$KV\.[^.]+\.(.+)$/s, objects: /^\$O\.[^.]+
 async function objectsOf(
   api: JetStreamApi,
   info: StreamInfo,
-  descriptions: ReadonlyMap<string, number>,
+  descriptions: Iterable<readonly [string, number]>,
 ): Promise<Map<string, number>> {
   const objects = new Map<string, number>();
   await inParallel([...descriptions], 16, async ([key, seq]) => {

@@ -15,10 +15,16 @@ export function planLeaving(
   const leaving = sequences.difference(restored.upTo(sameThrough));
   const counts = { messages: leaving.count, notBackedUp: leaving.difference(backedUp).count };
   if (!keys) return counts;
-  const lost = [...keys].filter(([, sequence]) => leaving.has(sequence));
-  const notBackedUp = lost.filter(([, sequence]) => !backedUp.has(sequence)).length;
-  const names = lost.map(([key]) => key).sort();
-  return { ...counts, keys: { live: keys.size, leaving: lost.length, notBackedUp, names: names.slice(0, namedKeys) } };
+  const found = { live: 0, leaving: 0, notBackedUp: 0 };
+  let names: string[] = [];
+  for (const [key, sequence] of keys) {
+    found.live++;
+    if (!leaving.has(sequence)) continue;
+    found.leaving++;
+    if (!backedUp.has(sequence)) found.notBackedUp++;
+    if (names.push(key) > 2 * namedKeys) names = names.sort().slice(0, namedKeys);
+  }
+  return { ...counts, keys: { ...found, names: names.sort().slice(0, namedKeys) } };
 }
 
 /** Nothing if no message leaves. `stream`: its name. Pure. */

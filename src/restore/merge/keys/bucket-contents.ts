@@ -1,6 +1,7 @@
 import type { BucketKind } from "../../../archive/read/bucket-content.ts";
-import type { Message } from "../../../formats/message-batches.ts";
+import type { PassingMessage } from "../../../formats/message-batches.ts";
 import { SequenceRanges } from "../../../formats/sequence-ranges.ts";
+import { subjectText } from "../../../formats/subjects/subject-text.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
 import { fieldOf } from "../../send/publish/acted-upon-headers.ts";
 import { type BucketEntry, entryOf, nuidOf } from "./bucket-entry.ts";
@@ -20,7 +21,15 @@ export interface BucketOrigin {
   readonly isOfMoment?: true | undefined;
 }
 
-/** The entries of a live bucket or of a backup. Memory grows with the number of keys, not with their values. */
+/** Chooses the keys whose entries one reading keeps. */
+export interface KeptKeys {
+  /** Gets each message in order, and must answer alike for all of one key. `isLater`: it is after the moment. */
+  keeps(message: PassingMessage, isLater: boolean): boolean;
+  /** How many keys it has not kept. */
+  readonly leftOut?: number;
+}
+
+/** The entries of a live bucket or of a backup. Memory grows with the keys that are kept, not with their values. */
 export class BucketContents {
   readonly origin: BucketOrigin;
   readonly newest = new Map<string, BucketEntry>();
@@ -35,12 +44,16 @@ export class BucketContents {
   readonly sequences = new SequenceRanges();
   /** The sequence of the first message after the moment. */
   firstLater = Number.POSITIVE_INFINITY;
+  /** The time of the last entry, kept or not, in nanoseconds since 1970. */
+  lastWrite = 0n;
+  readonly #kept: KeptKeys | undefined;
   readonly #firstChunks = new Map<string, number>();
   readonly #kind: BucketKind;
   readonly #moment: bigint | undefined;
 
-  /** `moment`: nanoseconds since 1970. */
-  constructor(kind: BucketKind, origin: BucketOrigin, moment?: bigint) {
+  /** `moment`: nanoseconds since 1970. Without `kept`, all entries are kept. */
+  constructor(kind: BucketKind, origin: BucketOrigin, moment?: bigint, kept?: KeptKeys) {
+    this.#kept = kept;
     this.origin = origin;
     this.atMoment = moment === undefined ? this.newest : new Map();
     this.#kind = kind;
@@ -48,15 +61,22 @@ export class BucketContents {
   }
 
   /** Takes the messages in ascending order, and keeps none of their bytes. A chunk needs no payload. */
-  add(message: Message): void {
-    const isLater = this.#moment !== undefined && message.time > this.#moment;
-    this.sequences.append(message.sequence);
-    if (isLater) this.firstLater = Math.min(this.firstLater, message.sequence);
+  add(passing: PassingMessage): void {
+    const { sequence, time } = passing;
+    const isLater = this.#moment !== undefined && time > this.#moment;
+    this.sequences.append(sequence);
+    if (isLater) this.firstLater = Math.min(this.firstLater, sequence);
+    if (this.#kept?.keeps(passing, isLater) === false) {
+      if (time > this.lastWrite) this.lastWrite = time;
+      return;
+    }
+    const message = { ...passing, subject: subjectText(passing.subject) };
     const nuid = nuidOf(message.subject);
     if (nuid !== undefined) this.chunks.set(nuid, (this.chunks.get(nuid) ?? 0) + 1);
     if (nuid !== undefined && !this.#firstChunks.has(nuid)) this.#firstChunks.set(nuid, message.sequence);
     const entry = entryOf(this.#kind, message);
     if (!entry) return;
+    if (time > this.lastWrite) this.lastWrite = time;
     const before = this.newest.get(entry.name);
     if (entry.fingerprint === undefined && before?.fingerprint !== undefined)
       this.beforeDeletion.set(entry.name, before);
@@ -64,6 +84,11 @@ export class BucketContents {
     if (!isLater) this.atMoment.set(entry.name, entry);
     const replaced = entry.object && fieldOf(message.headers, replacesHeader);
     if (replaced) this.replaced.add(replaced);
+  }
+
+  /** How many subjects it has seen. */
+  get subjects(): number {
+    return this.newest.size + this.chunks.size + (this.#kept?.leftOut ?? 0);
   }
 
   /** The sequence where the value of an entry begins. */

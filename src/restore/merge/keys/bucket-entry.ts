@@ -31,6 +31,16 @@ export const chunkPrefix = (stream: string): string => `$O.${stream.slice("OBJ_"
 /** These accept any bucket, because a mirror has the subjects of its origin. */
 const entrySubject = { "key-value": /^\$KV\.[^.]+\.(.+)$/s, objects: /^\$O\.[^.]+\.M\.(.+)$/s };
 
+const keyPrefix = Buffer.from("$KV.");
+const dot = 0x2e;
+
+/** Where the key begins in a subject's bytes. Undefined if the subject is of no KV bucket. Pure. */
+export function keyStart(subject: Uint8Array): number | undefined {
+  for (let at = 0; at < keyPrefix.length; at++) if (subject[at] !== keyPrefix[at]) return undefined;
+  const border = subject.indexOf(dot, keyPrefix.length);
+  return border > keyPrefix.length && border < subject.length - 1 ? border + 1 : undefined;
+}
+
 /** The nuid of the object that a subject has the chunks of. */
 export const nuidOf = (subject: string): string | undefined => /^\$O\.[^.]+\.C\.(.+)$/s.exec(subject)?.[1];
 
@@ -41,17 +51,17 @@ export function entryOf(kind: BucketKind, message: Message): BucketEntry | undef
   if (tail === undefined) return undefined;
   const own = userHeaders(headers);
   const ttl = headers.length > 0 ? messageTtl(headers) : undefined;
-  const entry = { tail, sequence, time, ttl, messageBytes: own.length + payload.length };
+  const messageBytes = own.length + payload.length;
   if (kind === "key-value") {
     const isMarker = isKeyMarker(headerFields(headers));
     const fingerprint = isMarker ? undefined : fingerprintOf(`${own}\r\n`, payload);
-    return { ...entry, name: tail, fingerprint, bytes: payload.length };
+    return { name: tail, tail, sequence, time, ttl, messageBytes, fingerprint, bytes: payload.length };
   }
   const object = objectDescription(message);
   const isNamed = typeof object?.name === "string";
   const name = isNamed ? object.name : Buffer.from(tail, "base64url").toString();
   const fingerprint = isNamed && !object.deleted ? objectFingerprint(object) : undefined;
-  return { ...entry, name, fingerprint, bytes: object?.size ?? 0, object };
+  return { name, tail, sequence, time, ttl, messageBytes, fingerprint, bytes: object?.size ?? 0, object };
 }
 
 const fingerprintOf = (head: string, payload: Uint8Array): string =>

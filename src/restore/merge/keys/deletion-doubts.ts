@@ -33,7 +33,7 @@ export function deletionDoubts(
   );
   const earliest = lastWords.reduce((least, { value }) => Math.min(least, msOf(value)), Number.POSITIVE_INFINITY);
   // The moment must not lie before a write of any other key that the backup has.
-  const known = places.flatMap(({ newest }) => [...newest.values()].filter(({ sequence }) => sequence < first));
+  const known = places.flatMap(({ sequences, lastWrite }) => (sequences.last < first ? { time: lastWrite } : []));
   const backedUp = [...known, ...stale.map(({ value }) => value)].reduce(
     (newest, one) => Math.max(newest, msOf(one)),
     0,
@@ -56,4 +56,4 @@ export function deletionDoubts(
   return warnings;
 }
 
-const msOf = ({ time }: BucketEntry): number => Number(time / 1_000_000n);
+const msOf = ({ time }: Pick<BucketEntry, "time">): number => Number(time / 1_000_000n);

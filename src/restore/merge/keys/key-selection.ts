@@ -21,8 +21,12 @@ export class KeySelection {
     this.#unmatched = new Set(patterns);
   }
 
+  get isAll(): boolean {
+    return this.#tests.size === 0;
+  }
+
   has(name: string): boolean {
-    let isSelected = this.#tests.size === 0;
+    let isSelected = this.isAll;
     for (const [pattern, test] of this.#tests) {
       if (!test(name)) continue;
       this.#unmatched.delete(pattern);

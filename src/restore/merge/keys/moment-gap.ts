@@ -42,6 +42,6 @@ export function momentGap(backups: readonly BucketContents[], live: BucketConten
 }
 
 /** The sequence up to which a backup has the last write of each key. */
-function wholeThrough({ origin: { subjects = 0, lastSequence }, newest, chunks }: BucketContents): number {
-  return newest.size + chunks.size < subjects ? 0 : lastSequence;
+function wholeThrough({ origin, subjects }: BucketContents): number {
+  return subjects < (origin.subjects ?? 0) ? 0 : origin.lastSequence;
 }

@@ -8,7 +8,7 @@ import type { KeyWrite } from "./plan-keys.ts";
 /** The time of the last write that the backups have, in nanoseconds since 1970. Pure. */
 export function lastWriteOf(backups: readonly BucketContents[]): bigint {
   let last = 0n;
-  for (const { newest } of backups) for (const { time } of newest.values()) if (time > last) last = time;
+  for (const { lastWrite } of backups) if (lastWrite > last) last = lastWrite;
   return last;
 }
 

@@ -30,6 +30,8 @@ export interface KeysSituation {
   /** The backups may be of another installation, whose later values are no successors of the live ones. */
   readonly isForeign?: boolean | undefined;
   readonly selection: KeySelection;
+  /** The keys that the contents leave out, because they need no write. */
+  readonly settled?: Pick<KeysPlan, "unchanged" | "newer"> | undefined;
   /** The server's clock, in nanoseconds since 1970. */
   readonly now: bigint;
   readonly maxPayload: number;
@@ -70,8 +72,9 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
     if (later && later.time > old.entry.time) olds.set(key, { entry: later, from: live });
   }
   const all: KeyWrite[] = [];
-  const kept = { unchanged: 0, newer: 0 };
-  for (const key of new Set([...olds.keys(), ...live.newest.keys()])) {
+  const kept = { unchanged: 0, newer: 0, ...situation.settled };
+  const liveOnly = [...live.newest.keys()].filter((key) => !olds.has(key));
+  for (const key of [...olds.keys(), ...liveOnly]) {
     if (!selection.has(key)) continue;
     const [now, old] = [live.newest.get(key), ifPresent(olds.get(key), situation)];
     const action = actionFor(old, now, situation, isOutdated(now, olds.get(key)?.entry, situation));

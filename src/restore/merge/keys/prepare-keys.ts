@@ -2,15 +2,18 @@ import { type BucketKind, bucketKind } from "../../../archive/read/bucket-conten
 import type { ReadOptions } from "../../../archive/read/message-source.ts";
 import { RelightError } from "../../../errors.ts";
 import { parseRfc3339 } from "../../../formats/rfc3339.ts";
+import { subjectText } from "../../../formats/subjects/subject-text.ts";
 import { Flag } from "../../../hints/flag.ts";
 import type { StreamConfig, StreamInfo } from "../../../jetstream/api-types.ts";
+import { checkSameStream } from "../../../jetstream/capture/capture-stream.ts";
 import { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { maxPayloadOf } from "../../../jetstream/link-limit.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
 import { currentDate } from "../../../system/context.ts";
 import type { Refusal } from "../../plan/restore-plan.ts";
-import type { BucketContents } from "./bucket-contents.ts";
-import { chunkPrefix, entryPrefix } from "./bucket-entry.ts";
+import type { BucketContents, KeptKeys } from "./bucket-contents.ts";
+import { chunkPrefix, entryPrefix, keyStart } from "./bucket-entry.ts";
+import { KeyComparison } from "./key-comparison.ts";
 import { KeySelection } from "./key-selection.ts";
 import {
   copiesWithLaterWrites,
@@ -20,9 +23,10 @@ import {
   overwrittenCopyWarnings,
 } from "./newer-in-copies.ts";
 import { type KeysSituation, nanosecondsOf, type PlannedKeys, planKeys } from "./plan-keys.ts";
-import { type BucketBackup, readBackupContents, readLiveContents } from "./read-contents.ts";
+import { requirePlanMemory } from "./plan-memory.ts";
+import { type BucketBackup, type LiveOptions, readBackupContents, readLiveContents } from "./read-contents.ts";
 
-export interface KeysOptions extends Pick<ReadOptions, "select" | "signal" | "onRead"> {
+export interface KeysOptions extends Pick<ReadOptions, "select" | "signal" | "onRead">, Pick<LiveOptions, "dedicate"> {
   /** Oldest first. For a moment: the last backup before it, and the first one after it. */
   readonly backups: readonly BucketBackup[];
   /** The moment to go back to. Default: only what the bucket has no entry for comes back. */
@@ -51,27 +55,47 @@ export interface PreparedKeys extends PlannedKeys {
  * bucket, and what reading the backups and the stream throws.
  */
 export async function prepareKeys(api: JetStreamApi, stream: string, options: KeysOptions): Promise<PreparedKeys> {
-  const { to, signal, select, onRead } = options;
+  const { to, signal, select, onRead, dedicate } = options;
   const kind = kindOf((await api.streamInfo(stream)).config);
   const selection = new KeySelection(kind, options.keys);
   const reading = { kind, moment: to && nanosecondsOf(to), signal };
-  const sources = new Map<BucketContents, BackupSource>();
-  for (const backup of options.backups) {
-    sources.set(await readBackupContents(backup, { ...reading, select, onRead }), backup.source);
-  }
-  const backups = [...sources.keys()];
-  const after = lastWriteOf(backups);
-  const copies = backups.length > 0 ? copiesWithLaterWrites(stream, options.streams ?? [], after) : [];
+  // The chunks and descriptions of objects depend on each other, so all of them are kept.
+  using comparison = kind === "key-value" ? new KeyComparison({ ...options, to, selection }) : undefined;
+  const readBackups = async (kept: () => KeptKeys | undefined): Promise<Map<BucketContents, BackupSource>> => {
+    const read = async (backup: BucketBackup): Promise<[BucketContents, BackupSource]> => [
+      await readBackupContents(backup, { ...reading, select, onRead, kept: kept() }),
+      backup.source,
+    ];
+    return new Map(await Array.fromAsync(options.backups, read));
+  };
+  let sources = await readBackups(() => comparison?.comparing("backup"));
+  const after = lastWriteOf([...sources.keys()]);
+  const copies = sources.size > 0 ? copiesWithLaterWrites(stream, options.streams ?? [], after) : [];
   // A mirror has the markers of a mass deletion too, and `to` and `select` ask for the backup's values.
   const wantsLatest = !to && !select && !options.deletions?.length && !options.isForeign;
-  const mirrors = new Map<BucketContents, StreamInfo>();
-  for (const { config } of wantsLatest ? copies.filter(isExactMirror) : []) {
-    const mirror = await api.streamInfo(config.name);
-    mirrors.set(await readLiveContents(api, mirror, { ...reading, after }), mirror);
-  }
+  const readLive = async (name: string, more: Pick<LiveOptions, "kept" | "after">) => {
+    const info = await api.streamInfo(name);
+    return [await readLiveContents(api, info, { ...reading, ...more, dedicate }), info] as const;
+  };
+  const readMirrors = async (kept: () => KeptKeys | undefined): Promise<Map<BucketContents, StreamInfo>> => {
+    const exact = wantsLatest ? copies.filter(isExactMirror) : [];
+    return new Map(await Array.fromAsync(exact, ({ config }) => readLive(config.name, { after, kept: kept() })));
+  };
+  let mirrors = await readMirrors(() => comparison?.comparing("backup"));
   // The bucket comes last, so that its revisions are as new as they can be.
-  const info = await api.streamInfo(stream);
-  const live = await readLiveContents(api, info, reading);
+  let [live, info] = await readLive(stream, { kept: comparison?.comparing("live") });
+  const { settled, differing } = comparison?.conclude() ?? {};
+  if (comparison && differing?.all) {
+    requirePlanMemory(stream, differing);
+    sources = await readBackups(() => comparison.differing());
+    mirrors = await readMirrors(() => comparison.differing());
+    if (differing.live > 0) {
+      const first = info;
+      [live, info] = await readLive(stream, { kept: comparison.differing() });
+      checkSameStream(first, info);
+    }
+  }
+  const backups = [...sources.keys()];
   const planned = planKeys({
     kind,
     live,
@@ -81,6 +105,7 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
     deletions: options.deletions,
     isForeign: options.isForeign,
     selection,
+    settled,
     now: serverNow(info),
     maxPayload: maxPayloadOf(api),
     info: options.liftMaxAge ? { ...info, config: { ...info.config, max_age: 0 } } : info,
@@ -112,8 +137,14 @@ export async function subjectsOfKeys(
   const selection = new KeySelection(kind, keys);
   const stream = config.mirror?.name ?? config.name;
   const subjects = new Set<string>();
+  const keeps: KeptKeys["keeps"] = ({ subject }) => {
+    const start = keyStart(subject);
+    return start !== undefined && selection.has(subjectText(subject.subarray(start)));
+  };
+  const kept = kind === "key-value" ? { keeps } : undefined;
   for (const source of backups) {
-    for (const { name, tail, object } of (await readBackupContents({ source }, { kind, signal })).newest.values()) {
+    const { newest } = await readBackupContents({ source }, { kind, signal, kept });
+    for (const { name, tail, object } of newest.values()) {
       if (!selection.has(name)) continue;
       subjects.add(entryPrefix(kind, stream) + tail);
       if (object?.chunks) subjects.add(chunkPrefix(stream) + object.nuid);

@@ -1,18 +1,20 @@
 import type { BucketKind } from "../../../archive/read/bucket-content.ts";
 import type { ReadOptions } from "../../../archive/read/message-source.ts";
-import { type Message, messagesOf } from "../../../formats/message-batches.ts";
+import { type Message, messagesOf, type PassingMessage, takeRows } from "../../../formats/message-batches.ts";
 import { parseRfc3339 } from "../../../formats/rfc3339.ts";
-import { subjectText } from "../../../formats/subjects/subject-text.ts";
+import { subjectBytes, subjectText } from "../../../formats/subjects/subject-text.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import type { CaptureSink } from "../../../jetstream/capture/capture-sink.ts";
 import { type CaptureOptions, captureHeaders, captureStream } from "../../../jetstream/capture/capture-stream.ts";
 import { chooseMethods, isImported } from "../../../jetstream/capture/choose-method.ts";
+import { passingTo } from "../../../jetstream/capture/passing-to.ts";
 import { getMessage } from "../../../jetstream/capture/read-by-message-get.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
+import { borrowKernels, drain } from "../../../source/read-edited.ts";
 import { GarbageNudge } from "../../../system/files/garbage-nudge.ts";
 import { readAhead } from "../../../system/in-parallel.ts";
-import { BucketContents, type BucketOrigin } from "./bucket-contents.ts";
+import { BucketContents, type BucketOrigin, type KeptKeys } from "./bucket-contents.ts";
 import { nuidOf } from "./bucket-entry.ts";
 
 /** Passes copies of messages to `use`, in ascending order, and reads on when `use` is done with them. */
@@ -73,19 +75,40 @@ export interface ContentsOptions extends Pick<ReadOptions, "select" | "signal" |
   readonly kind: BucketKind;
   /** Nanoseconds since 1970. */
   readonly moment?: bigint | undefined;
+  /** Default: all keys. */
+  readonly kept?: KeptKeys | undefined;
 }
 
-/** Reads a bucket from its leader. `after`: only the writes after this time, in nanoseconds since 1970. Throws what `captureStream` throws. */
-export function readLiveContents(
+export interface LiveOptions extends ContentsOptions, Pick<CaptureOptions, "dedicate"> {
+  /** Only the writes after this time, in nanoseconds since 1970. */
+  readonly after?: bigint;
+}
+
+/** Reads a bucket from its leader. Throws what `captureStream` throws. */
+export async function readLiveContents(
   api: JetStreamApi,
   info: StreamInfo,
-  { kind, moment, signal, after }: ContentsOptions & { readonly after?: bigint },
+  { kind, moment, kept, signal, dedicate, after = -1n }: LiveOptions,
 ): Promise<BucketContents> {
   const { config, created, state, ts: takenAt } = info;
-  const contents = new BucketContents(kind, { config, created, lastSequence: state.last_seq, takenAt }, moment);
+  const contents = new BucketContents(kind, { config, created, lastSequence: state.last_seq, takenAt }, moment, kept);
+  const add = (message: PassingMessage): void => {
+    if (message.time > after) contents.add(message);
+  };
+  const reading = { signal, further: mostFurther };
   const methods = chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true });
-  const feed = kind === "objects" && methods.includes("consumer") ? descriptionFeed : liveFeed;
-  return fill(contents, feed(api, info, { signal, further: mostFurther }), after);
+  if (kind === "objects" && methods.includes("consumer")) {
+    await descriptionFeed(
+      api,
+      info,
+      reading,
+    )((messages) => {
+      for (const one of messages) add({ ...one, subject: subjectBytes(one.subject) });
+    });
+  } else {
+    await captureStream(api, info, { ...reading, ...passingTo(add, info, dedicate), inboxPrefix: api.inboxPrefix });
+  }
+  return contents;
 }
 
 /** A backup of a bucket. */
@@ -101,7 +124,7 @@ export interface BucketBackup {
 /** Reads the whole backup, so that damage shows before anything is written. Throws what the source throws. */
 export async function readBackupContents(
   { source, takenAt, subjects, isOfMoment }: BucketBackup,
-  { kind, moment, ...reading }: ContentsOptions,
+  { kind, moment, kept, ...reading }: ContentsOptions,
 ): Promise<BucketContents> {
   const { signal } = reading;
   const described = await source.describe(signal);
@@ -109,15 +132,13 @@ export async function readBackupContents(
   const origin = { config: described.config, created: described.created, lastSequence: facts.streamLastSequence };
   // The time of a backup means all of it, although the server's clock may be ahead of the store's.
   const until = takenAt !== undefined && parseRfc3339(takenAt) === moment ? undefined : moment;
-  return await fill(
-    new BucketContents(kind, { ...origin, takenAt, subjects, isOfMoment }, until),
-    backupFeed(source, reading),
+  const contents = new BucketContents(kind, { ...origin, takenAt, subjects, isOfMoment }, until, kept);
+  using borrowed = borrowKernels();
+  await drain(
+    source.read((batch) => takeRows(batch, (message) => contents.add(message)), {
+      ...reading,
+      kernels: borrowed.kernels,
+    }),
   );
-}
-
-async function fill(contents: BucketContents, feed: MessageFeed, after = -1n): Promise<BucketContents> {
-  await feed((messages) => {
-    for (const message of messages) if (message.time > after) contents.add(message);
-  });
   return contents;
 }
