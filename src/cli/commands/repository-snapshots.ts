@@ -21,21 +21,37 @@ import { printEntries, printEntriesJson, warnOfOtherTimes } from "../output/stre
 import { performCommand } from "../perform-command.ts";
 import { addShowSiteOptions, type ShowSiteFlags, showSite, showsSite } from "../show-site.ts";
 
+/** Each snapshot has to be read, and a month of backups has thousands. */
+const shownOnTerminal = 20;
+
+interface SnapshotsFlags extends RepositoryFlags {
+  readonly limit?: number;
+  readonly all?: boolean;
+  readonly json?: boolean;
+}
+
 export function registerSnapshots(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("snapshots")
       .argument("[streams...]", "", streamInRepository)
       .summary("list the backup runs in a repository, or those of a stream"),
-  ).addOption(jsonOption());
+  )
+    .addOption(flagOption("limit", `list only the newest n; default on a terminal: ${shownOnTerminal}`))
+    .addOption(flagOption("all", "list all of them, also on a terminal").conflicts("limit"))
+    .addOption(jsonOption());
   command.addHelpText("after", examples("snapshots -r /backups/nats", "snapshots ORDERS"));
-  passSiteOptions(command).action((streams: readonly string[], flags: RepositoryFlags) =>
+  passSiteOptions(command).action((streams: readonly string[], flags: SnapshotsFlags) =>
     performCommand(command, {
       endsWithReader: true,
       call: async () => {
         const { listSnapshots } = await import("../../maintenance/inspect/list-snapshots.ts");
         const { sites, areMany, showsNames } = await openSites(flags);
-        const list = async (repository: OfSite) => ({ ...(await listSnapshots(repository, streams)), repository });
+        const last = flags.limit ?? (process.stdout.isTTY && !flags.all && !flags.json ? shownOnTerminal : undefined);
+        const list = async (repository: OfSite) => ({
+          ...(await listSnapshots(repository, streams, last)),
+          repository,
+        });
         const lists = await Array.fromAsync(sites, list);
         if (sites[0] && streams.length > 0 && lists.every(({ snapshots }) => snapshots.length === 0)) {
           // This throws, with the name that was probably meant.

@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { ListedSnapshot, SnapshotList } from "../../maintenance/inspect/list-snapshots.ts";
@@ -7,7 +8,7 @@ import type { Store } from "../../repository/store/store.ts";
 import { emptiedHint } from "../../repository/store/store-as-of.ts";
 import { lateShardsJson, restoreRecordJson, unreleasedLossJson } from "../../results/repository-json.ts";
 import { systemClock } from "../../system/clock.ts";
-import { formatBytes, groupDigits, shortCommaList, timeText } from "../../text/text.ts";
+import { countText, formatBytes, groupDigits, shortCommaList, timeText } from "../../text/text.ts";
 import { spanText } from "../../time/duration.ts";
 import { printLateShards } from "./late-shards.ts";
 import { printRestores, printUnreleasedLosses } from "./losses.ts";
@@ -74,8 +75,15 @@ const snapshotJson = ({
 });
 
 /** The store is asked only to explain an empty list. */
-async function printList({ snapshots, damaged, log, restores, losses }: SnapshotList, store: Store): Promise<void> {
+async function printList(
+  { snapshots, older, damaged, log, restores, losses }: SnapshotList,
+  store: Store,
+): Promise<void> {
   printText(renderSnapshots(snapshots, systemClock.now()));
+  if (older > 0)
+    printText(
+      `${countText(older, "older snapshot")} ${older === 1 ? "is" : "are"} not shown. To list all, use ${Flag.all}.\n`,
+    );
   const emptied = snapshots.length + damaged.length === 0 && (await emptiedHint(store, "snapshots/"));
   if (emptied) printMessage(`There is no snapshot. ${suggest(emptied)}\n`);
   const [since, until] = [log?.since, log?.until].map((time) => time && timeText(time));

@@ -25,6 +25,8 @@ export interface ListedSnapshot extends Pick<Snapshot, "id" | "shard" | "finishe
 
 export interface SnapshotList {
   readonly snapshots: readonly ListedSnapshot[];
+  /** How many older ones were not read. */
+  readonly older: number;
   /** The ids of snapshots that cannot be read. */
   readonly damaged: readonly string[];
   readonly restores: readonly RestoreRecord[];
@@ -33,8 +35,15 @@ export interface SnapshotList {
   readonly log: Awaited<ReturnType<typeof logExtent>>;
 }
 
-/** Lists the backup runs of a repository, with what else has happened to its streams. `named`: only these. */
-export async function listSnapshots(repository: Repository, named: readonly string[] = []): Promise<SnapshotList> {
+/**
+ * Lists the backup runs of a repository, with what else has happened to its streams. `named`: only those with these
+ * streams. `last`: only so many of the newest.
+ */
+export async function listSnapshots(
+  repository: Repository,
+  named: readonly string[] = [],
+  last = Number.POSITIVE_INFINITY,
+): Promise<SnapshotList> {
   const latest = [...(await latestEntries(repository)).values()];
   const names = await withAccountKeys(repository, named, latest);
   const isMeant = (one: Pick<StreamEntry, "account" | "stream">): boolean =>
@@ -44,7 +53,9 @@ export async function listSnapshots(repository: Repository, named: readonly stri
   const damaged: string[] = [];
   const setAside = new Set((await repository.setAsideSnapshots()).map(({ id }) => id));
   const { withSetAside } = repository;
-  const reading = readableSnapshots(withSetAside, await withSetAside.snapshots(), ({ id }) => damaged.push(id));
+  const stored = await withSetAside.snapshots();
+  let older = 0;
+  const reading = readableSnapshots(withSetAside, stored.toReversed(), ({ id }) => damaged.unshift(id));
   for await (const { id, shard, finished, addedBytes, ...whole } of reading) {
     const streams = whole.streams.filter((one) => names.length === 0 || (isMeant(one) && one.vanishedAt === null));
     const unexpected = whole.unexpected.filter(isMeant);
@@ -61,12 +72,24 @@ export async function listSnapshots(repository: Repository, named: readonly stri
       differing,
       isSetAside: setAside.has(id),
     });
+    if (snapshots.length < last) continue;
+    older = stored.findIndex((name) => name.id === id);
+    break;
   }
+  snapshots.reverse();
   const restores = await readRestores(repository);
   const losses = unreleasedLosses(latest.filter(isMeant), restores);
   const late = await lateShards(repository);
   const all = [...restores, ...(await restoresElsewhere(repository))].sort((a, b) => a.at.localeCompare(b.at));
-  return { snapshots, damaged, restores: all.filter(isMeant), losses, late, log: await logExtent(repository.store) };
+  return {
+    snapshots,
+    older,
+    damaged,
+    restores: all.filter(isMeant),
+    losses,
+    late,
+    log: await logExtent(repository.store),
+  };
 }
 
 /** The restores of this site's backups onto other servers, whose sites have their records. */
