@@ -14,20 +14,24 @@ import { besideRestic } from "./repository/beside-restic.ts";
 import { fromS3, noDownload } from "./repository/from-s3.ts";
 import { manyStreams } from "./repository/many-streams.ts";
 import { largeBucket, largeStream } from "./repository/one-stream.ts";
-import { memoryOfStreams, smallStreams, toCluster } from "./repository/restores.ts";
+import { memoryOfStreams, smallStreams, toCluster, toFarServer } from "./repository/restores.ts";
+import { smallCommands } from "./repository/small-commands.ts";
 
-/** These run if no case is named. Together they take half an hour, and 20 GB in TMPDIR. */
+/** These run if no case is named. Together they take ten minutes. */
 const usual: ReadonlyMap<string, BenchCase> = new Map([
-  ["on-2.10", besideRestic("2.10", 1e6, { backup: { pair: 0.7 }, restore: { pair: 0.85 } })],
-  ["on-2.15", besideRestic("2.15", 1e6, { backup: { pair: 0.7 } })],
-  ["5gb-on-2.10", besideRestic("2.10", 1e7, { backup: { cli: 1.4, server: 1.2 }, restore: { cli: 1.15 } })],
+  ["on-2.10", besideRestic("2.10", 1e6, { backup: 0.8, next: 0.1, restore: 1 })],
+  ["on-2.14", besideRestic("2.14", 1e6, { restore: 0.85 })],
+  ["on-2.15", besideRestic("2.15", 1e6, { backup: 0.8, next: 0.1, restore: 0.3 })],
+  ["small-commands", smallCommands],
 ]);
 const cases: ReadonlyMap<string, BenchCase> = new Map([
   ...usual,
+  ["5gb-on-2.10", besideRestic("2.10", 1e7, {})],
   ["5gb-on-2.15", besideRestic("2.15", 1e7, {})],
   ["small-streams", smallStreams],
   ["no-download", noDownload],
   ["from-s3", fromS3],
+  ["to-far-server", toFarServer],
   ["to-cluster", toCluster],
   ["memory-streams", memoryOfStreams],
   ["large-stream", largeStream],

@@ -1,4 +1,5 @@
 import { execFile } from "node:child_process";
+import { existsSync } from "node:fs";
 import { symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -24,7 +25,8 @@ export async function buildReleased(commit: string, directory: string): Promise<
   await run("tar", ["-xf", archive], { cwd: directory });
   await symlink(join(root, "node_modules"), join(directory, "node_modules"), "junction");
   // Its own scripts/run.mjs might install packages, and those are this checkout's.
-  for (const script of ["scripts/build-kernels.mjs", "scripts/build.ts"]) {
+  const build = ["scripts/package/build.ts", "scripts/build.ts"].find((path) => existsSync(join(directory, path)));
+  for (const script of ["scripts/build-kernels.mjs", String(build)]) {
     await run(process.execPath, ["--disable-warning=ExperimentalWarning", script], { cwd: directory });
   }
   return join(directory, "bin", "relight.js");

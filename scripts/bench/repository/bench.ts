@@ -28,6 +28,8 @@ export interface BenchOptions {
 export interface RunOptions {
   /** The processes whose processor time counts as the server's. */
   readonly servers?: readonly { readonly pid: number }[];
+  /** Another build's bin/relight.js. */
+  readonly program?: string;
   /** The exit code that the command must have. Default: 0. */
   readonly code?: number;
   /** What the servers still have to do after the command. It counts as the command's time. */
@@ -56,7 +58,7 @@ export interface Ratio {
   readonly what: string;
   readonly beside: string;
   readonly ratio: number;
-  readonly goal: number | undefined;
+  readonly goal?: number | undefined;
 }
 
 type Time = "seconds" | "cpu" | "mainCpu" | "serverCpu";
@@ -88,7 +90,7 @@ export class Bench {
 
   /** Runs `relight`, and prints nothing. Throws if it fails. */
   relight(args: readonly string[], options: RunOptions = {}): Promise<Run> {
-    return this.#measure([process.execPath, this.#options.program, ...args], options);
+    return this.#measure([process.execPath, options.program ?? this.#options.program, ...args], options);
   }
 
   /** Runs the `nats` CLI, and prints nothing. Throws if it fails. */

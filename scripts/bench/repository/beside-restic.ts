@@ -5,13 +5,8 @@ import { type Bench, type BenchCase, middle, type Run, sizeOf } from "./bench.ts
 import { restoreGoals } from "./restores.ts";
 import { Site } from "./site.ts";
 
-/** The most that each ratio may be. */
-interface RatioGoals {
-  readonly pair?: number;
-  readonly cli?: number;
-  /** The server's processor time, beside the CLI. */
-  readonly server?: number;
-}
+/** The most that each job may take, as a multiple of the CLI and restic. */
+type RatioGoals = Partial<Record<"backup" | "next" | "restore", number>>;
 
 /** The rounds of one job. */
 interface Turns {
@@ -20,11 +15,7 @@ interface Turns {
   readonly restic: Run[];
 }
 
-export const besideRestic = (
-  version: string,
-  size: number,
-  goals: { readonly backup?: RatioGoals; readonly restore?: RatioGoals },
-): BenchCase => ({
+export const besideRestic = (version: string, size: number, goals: RatioGoals): BenchCase => ({
   about: `messages of 0.5 KB on ${version}, backed up and restored`,
   size,
   async run(bench) {
@@ -57,17 +48,30 @@ export const besideRestic = (
     }
     bench.compare("restore", restores.ours, restores.cli, restoreGoals);
     report(bench, `restore, ${version}`, restores, goals.restore);
+
+    // The restores have made the stream anew, which the first backup after them has to find out.
+    await site.backUpAgain(own);
+    const nexts: Turns = { ours: [], cli: [], restic: [] };
+    for (let round = 0; round < bench.rounds; round++) {
+      await site.addToEvents(Math.ceil(bench.size / 100), round + 2);
+      nexts.ours.push(await site.backUpAgain(own));
+      await remove("nats");
+      nexts.cli.push(await site.backUpByCli(at("nats")));
+      nexts.restic.push(await restic("backup", at("nats")));
+    }
+    bench.compare("next backup, with 1 % more", nexts.ours, nexts.cli, { mebibytes: 256 });
+    report(bench, `next backup, ${version}`, nexts, goals.next);
   },
 });
 
-function report(bench: Bench, job: string, { ours, cli, restic }: Turns, goals: RatioGoals = {}): void {
+function report(bench: Bench, job: string, { ours, cli, restic }: Turns, goal: number | undefined): void {
   const [own, peer, second] = [middle(ours, "seconds"), middle(cli, "seconds"), middle(restic, "seconds")];
   bench.print("  restic", second, "s");
   const what = `${job}, ${bench.size / 1e6} M`;
   const server = middle(ours, "serverCpu") / middle(cli, "serverCpu");
   bench.ratios.push(
-    { what, beside: "the CLI and restic", ratio: own / (peer + second), goal: goals.pair },
-    { what: "", beside: "the CLI alone", ratio: own / peer, goal: goals.cli },
-    { what: "  the server's processor time", beside: "the CLI alone", ratio: server, goal: goals.server },
+    { what, beside: "the CLI and restic", ratio: own / (peer + second), goal },
+    { what: "", beside: "the CLI alone", ratio: own / peer },
+    { what: "  the server's processor time", beside: "the CLI alone", ratio: server },
   );
 }

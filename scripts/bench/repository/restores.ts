@@ -28,6 +28,19 @@ export const toCluster: BenchCase = {
   },
 };
 
+export const toFarServer: BenchCase = {
+  about: "messages of 0.5 KB, restored to 2.14 over 1 Gbit/s with a round trip of 10 ms",
+  size: 1_000_000,
+  async run(bench) {
+    await using site = await Site.start(bench, "2.14");
+    await site.addEvents(bench.size);
+    await site.backUp(onDisk(bench));
+    await site.useLink({ delayMs: 5, bytesPerSecond: 125e6 });
+    const runs = await Array.fromAsync({ length: bench.rounds }, () => site.restore(onDisk(bench)));
+    bench.compare("restore", runs, [], restoreGoals);
+  },
+};
+
 export const memoryOfStreams: BenchCase = {
   about: "small streams, restored once to 2.15",
   size: 10_000,

@@ -10,6 +10,7 @@ import { fillStream } from "../../../test/support/fill.ts";
 import { fillAccount, smallStream } from "../../../test/support/fill-account.ts";
 import { readStream, type StreamContents } from "../../../test/support/read-stream.ts";
 import { createStream } from "../../../test/support/stream-setup.ts";
+import { TcpProxy, type TcpProxyOptions } from "../../../test/support/tcp-proxy.ts";
 import type { Bench, Goals, Run } from "./bench.ts";
 
 const atOnce = 8;
@@ -24,6 +25,7 @@ export class Site implements AsyncDisposable {
   readonly #api: JetStreamApi;
   readonly #streams: string[] = [];
   readonly #contents = new Map<string, StreamContents>();
+  #proxy: TcpProxy | undefined;
 
   private constructor(bench: Bench, running: LocalServer | LocalCluster, connection: NatsConnection) {
     this.url = running.url;
@@ -46,9 +48,19 @@ export class Site implements AsyncDisposable {
       subjects: ["EVENTS.>"],
       num_replicas: this.#servers.length,
     });
-    const subjects = Array.from({ length: 20 }, (_, index) => `EVENTS.${index}`);
-    await fillStream(this.#connection, "EVENTS", { messages, size: 500, kind: "json", subjects });
+    await this.addToEvents(messages, 1);
     this.#streams.push("EVENTS");
+  }
+
+  async addToEvents(messages: number, seed: number): Promise<void> {
+    const subjects = Array.from({ length: 20 }, (_, index) => `EVENTS.${index}`);
+    await fillStream(this.#connection, "EVENTS", { messages, size: 500, kind: "json", subjects, seed });
+  }
+
+  /** From now on, the commands reach the first server over a slower link. */
+  async useLink(link: Pick<TcpProxyOptions, "delayMs" | "bytesPerSecond">): Promise<void> {
+    await this.#proxy?.stop();
+    this.#proxy = await TcpProxy.start({ ...link, targetPort: this.#servers[0]?.port ?? 0 });
   }
 
   async addSmallStreams(count: number): Promise<void> {
@@ -59,7 +71,11 @@ export class Site implements AsyncDisposable {
   /** Creates an encrypted repository, and measures the first backup into it. `repository`: the flags that name it. */
   async backUp(repository: readonly string[]): Promise<Run> {
     await this.#bench.relight(["init", ...repository]);
-    return await this.#relight(["backup", ...repository]);
+    return await this.backUpAgain(repository);
+  }
+
+  backUpAgain(repository: readonly string[]): Promise<Run> {
+    return this.#relight(["backup", ...repository]);
   }
 
   backUpByCli(directory: string): Promise<Run> {
@@ -100,6 +116,7 @@ export class Site implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await this.#proxy?.stop();
     await this.#connection.close();
     await this.#running.stop();
   }
@@ -128,10 +145,16 @@ export class Site implements AsyncDisposable {
   }
 
   #relight(args: readonly string[], afterwards?: () => Promise<void>): Promise<Run> {
-    return this.#bench.relight([...args, "--server", this.url], { servers: this.#servers, afterwards });
+    return this.#bench.relight([...args, "--server", this.#proxy?.url ?? this.url], {
+      servers: this.#servers,
+      afterwards,
+    });
   }
 
   #nats(args: readonly string[], afterwards?: () => Promise<void>): Promise<Run> {
-    return this.#bench.nats(["--server", this.url, ...args], { servers: this.#servers, afterwards });
+    return this.#bench.nats(["--server", this.#proxy?.url ?? this.url, ...args], {
+      servers: this.#servers,
+      afterwards,
+    });
   }
 }

@@ -1,0 +1,44 @@
+// What a command costs before it has any real work, beside the release 1.0.0.
+import { mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { buildReleased } from "../../../test/support/build-released.ts";
+import { type BenchCase, middle, type Run, type RunOptions } from "./bench.ts";
+import { Site } from "./site.ts";
+
+const release = "0e67dc98";
+/** These runs fill the code cache, and are not counted. */
+const warmUps = 2;
+
+export const smallCommands: BenchCase = {
+  about: `messages: status and a restore, beside ${release}`,
+  size: 20,
+  async run(bench) {
+    const checkout = join(bench.scratch, "release");
+    await mkdir(checkout);
+    const builds: readonly RunOptions[] = [{ program: await buildReleased(release, checkout) }, {}];
+    await using site = await Site.start(bench, "2.15");
+    await site.addEvents(bench.size);
+    const repository = ["--repository", join(bench.scratch, "repository")];
+    const server = ["--server", site.url];
+    for (const words of [["init"], ["backup", ...server]]) await bench.relight([...words, ...repository], builds[0]);
+
+    for (const words of [["status"], ["restore", "latest", ...server]]) {
+      const runs = builds.map((): Run[] => []);
+      for (let round = 0; round < warmUps + 3 * bench.rounds; round++) {
+        for (const [index, build] of builds.entries()) {
+          if (words[0] === "restore") await site.deleteStreams();
+          const run = await bench.relight([...words, ...repository], build);
+          if (round >= warmUps) runs[index]?.push(run);
+        }
+      }
+      const [before = [], now = []] = runs;
+      bench.compare(`${words[0]}, ${release}`, before, []);
+      bench.compare(`${words[0]}, now`, now, []);
+      const ratio = (of: "cpu" | "seconds"): number => middle(now, of) / middle(before, of);
+      bench.ratios.push(
+        { what: `${words[0]}, processor time`, beside: release, ratio: ratio("cpu"), goal: 0.65 },
+        { what: "  wall time", beside: release, ratio: ratio("seconds") },
+      );
+    }
+  },
+};
