@@ -133,7 +133,12 @@ export class Bench {
     const serverCpu = (): number => servers.reduce((sum, { pid }) => sum + (usageOf(pid)?.cpu ?? 0), 0);
     // The user's contexts and notes must neither change a run nor be changed by it.
     const kept = Object.entries(process.env).filter(([name]) => !/^(NATS_|RESTIC_|NODE_COMPILE_CACHE)/.test(name));
-    const home = { XDG_CONFIG_HOME: this.scratch, XDG_STATE_HOME: this.scratch, TMPDIR: this.#temporary };
+    const home = {
+      XDG_CONFIG_HOME: this.scratch,
+      XDG_STATE_HOME: this.scratch,
+      RELIGHT_CACHE: this.scratch,
+      TMPDIR: this.#temporary,
+    };
     const env = { ...Object.fromEntries(kept), ...home, RELIGHT_PASSWORD: password, RESTIC_PASSWORD: password };
     const before = serverCpu();
     let pid = 0;

@@ -19,6 +19,7 @@ export const besideRestic = (version: string, size: number, goals: RatioGoals): 
   about: `messages of 0.5 KB on ${version}, backed up and restored`,
   size,
   async run(bench) {
+    await warmUp(bench, version);
     await using site = await Site.start(bench, version);
     await site.addEvents(bench.size);
     const at = (name: string): string => join(bench.scratch, name);
@@ -63,6 +64,17 @@ export const besideRestic = (version: string, size: number, goals: RatioGoals): 
     report(bench, `next backup, ${version}`, nexts, goals.next);
   },
 });
+
+/** Fills the cache of compiled code, as any host's first runs do. */
+async function warmUp(bench: Bench, version: string): Promise<void> {
+  await using site = await Site.start(bench, version);
+  const repository = ["--repository", join(bench.scratch, "first-runs")];
+  await site.addEvents(10_000);
+  await site.backUp(repository);
+  await site.addToEvents(10_000, 2);
+  await site.backUpAgain(repository);
+  for (let run = 0; run < 2; run++) await site.restore(repository);
+}
 
 function report(bench: Bench, job: string, { ours, cli, restic }: Turns, goal: number | undefined): void {
   const [own, peer, second] = [middle(ours, "seconds"), middle(cli, "seconds"), middle(restic, "seconds")];

@@ -83,7 +83,7 @@ function planOf(given: Scene, isCompared: boolean): { readonly planned: object; 
   return { planned: { plan, warnings, refusals, values }, settled: (settled?.unchanged ?? 0) + (settled?.newer ?? 0) };
 }
 
-it("a plan from the keys that differ is the plan from all keys", () => {
+it("KY-10: a plan from the keys that differ is the plan from all keys", () => {
   let settled = 0;
   const property = fc.property(scene, (given) => {
     const compared = planOf(given, true);
