@@ -8,7 +8,7 @@ import { lastBackup } from "../../test/support/grown-repository.ts";
 import { startRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 
-it("an agent backs up and drills after an upgrade has removed its files", async () => {
+it("an agent backs up, drills and serves its page after an upgrade has removed its files", async () => {
   await using story = await RepositoryStory.start("2.15", { encrypted: false });
   const { server } = story;
   const installed = server.path("installed");
@@ -29,6 +29,8 @@ it("an agent backs up and drills after an upgrade has removed its files", async 
   try {
     await eventually(() => assert.match(said, /"type":"working"/));
     rmSync(installed, { recursive: true });
+    const page = await fetch(/http:\/\/127\.0\.0\.1:\d+/.exec(said)?.[0] ?? assert.fail(said));
+    assert.match(await page.text(), /<html/);
     // So much needs the workers that compress.
     await server.fill("LARGE", 20);
     await eventually(async () => assert.equal((await lastBackup(story.repository, "LARGE")).entry.messages, 20 * 64));

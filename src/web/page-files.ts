@@ -1,5 +1,5 @@
 import { extname } from "node:path";
-import { readOwnFile } from "../system/own-files.ts";
+import { listOwnFiles, readOwnFile } from "../system/own-files.ts";
 import type { Answer } from "./server/http/respond.ts";
 
 const types: Readonly<Record<string, string>> = {
@@ -10,14 +10,22 @@ const types: Readonly<Record<string, string>> = {
   ".png": "image/png",
 };
 
-/** One of the page's files, which the build writes. */
-export function pageFile(path: string): Answer {
-  const [, name = ""] = /^\/(\w[\w.-]*)$/.exec(path === "/" ? "/index.html" : path) ?? [];
+/** Read at the start, because an upgrade replaces them by a page for another API. */
+const files = new Map(builtFiles().map((name) => [`/${name}`, readOwnFile(`dist/ui/${name}`)]));
+
+function builtFiles(): readonly string[] {
   try {
-    const content = readOwnFile(`dist/ui/${name}`);
-    return { type: types[extname(name)] ?? "application/octet-stream", content };
+    return listOwnFiles("dist/ui");
   } catch {
-    const content = name === "index.html" ? "The page was not built: npm run build\n" : "There is no such file.\n";
-    return { status: 404, type: "text/plain; charset=utf-8", content };
+    return [];
   }
+}
+
+/** One of the page's files, which the build writes. */
+export function pageFile(asked: string): Answer {
+  const path = asked === "/" ? "/index.html" : asked;
+  const content = files.get(path);
+  if (content) return { type: types[extname(path)] ?? "application/octet-stream", content };
+  const text = path === "/index.html" ? "The page was not built: npm run build\n" : "There is no such file.\n";
+  return { status: 404, type: "text/plain; charset=utf-8", content: text };
 }
