@@ -88,7 +88,7 @@ function streamsText({ streams }: SitePlan): string {
     `${countText(sum(sent, "messages"), "message")}, ${formatBytes(sum(sent, "bytes"))}, as of ${first}`,
     ...(first === last ? [] : [`the newest backup is of ${last}`]),
     ...(copies > 0 ? [`${groupDigits(copies)} of them after the streams that they copy`] : []),
-    ...(count("merge") > 0 ? ["publishers get errors while their stream is merged"] : []),
+    ...(count("merge") > 0 ? [`without ${Flag.append}, publishers get errors while their stream is merged`] : []),
   ];
   return head + lines.map((line) => `          ${line}\n`).join("");
 }
