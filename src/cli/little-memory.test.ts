@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
 import { describe, it } from "node:test";
 import { RawBucket } from "../../test/support/bucket-clients.ts";
 import { pasteIntoShell } from "../../test/support/relight-process.ts";
@@ -21,31 +22,33 @@ describe("a command with little memory", { skip: process.platform !== "linux" },
     assert.equal((await story.server.session.api.streamInfo("COPY")).state.messages, 40 * 64);
   });
 
-  it("refuses a bucket whose lost keys do not fit, restores the other streams, and gives advice that works", async () => {
+  it("refuses buckets whose lost keys do not fit together, restores the other streams, and gives advice that works", async () => {
     await using story = await RepositoryStory.start("2.10", { encrypted: false });
     const { nc, session, directory } = story.server;
     await createStream(nc, { name: "ORDERS", subjects: ["ORDERS.>"] });
     await story.publish("ORDERS", 5);
-    const { prefix, stream } = await RawBucket.create(nc, "B");
-    const keys = 50_000;
-    for (let key = 1; key <= keys; key++) {
-      if (key % 1_000 > 0) nc.publish(`${prefix}${key}`, "value");
-      else await nc.request(`${prefix}${key}`, "value", { timeout: 120_000 });
+    const buckets = await Array.fromAsync(["a", "b", "c", "d"], (name) => RawBucket.create(nc, name));
+    for (const { prefix } of buckets) {
+      for (let key = 1; key <= 30_000; key++) {
+        const subject = `${prefix}tenant.session.${randomUUID()}`;
+        if (key % 1_000 > 0) nc.publish(subject, "value");
+        else await nc.request(subject, "value", { timeout: 120_000 });
+      }
     }
     await story.backUp();
-    await purgeStream(nc, stream);
+    for (const { stream } of buckets) await purgeStream(nc, stream);
     await session.api.deleteStream("ORDERS");
 
     const merge = "relight restore latest --if-exists merge";
-    const tight = { ...variablesOf(story), NODE_OPTIONS: "--max-old-space-size=36 --max-semi-space-size=1" };
+    const tight = { ...variablesOf(story), NODE_OPTIONS: "--max-old-space-size=80 --max-semi-space-size=1" };
     const refused = await pasteIntoShell(directory, `${merge} --yes`, tight);
     const said = `${refused.stdout}${refused.stderr}`;
-    assert.equal(refused.code, 1, said);
-    assert.match(said, /50,000 keys of "KV_B" differ/);
+    assert.equal(refused.code, 3, said);
+    assert.match(said, /lacks the memory for a plan of the 30,000 keys/);
     assert.equal((await session.api.streamInfo("ORDERS")).state.messages, 5);
     const [advice] = /NODE_OPTIONS=\S+\d/.exec(said) ?? assert.fail(said);
     const planned = await pasteIntoShell(directory, `export ${advice}; ${merge} --dry-run`, tight);
     assert.equal(planned.code, 0, planned.stderr);
-    assert.match(planned.stdout, /49,975 more/);
+    assert.match(planned.stdout, /29,975 more/);
   });
 });

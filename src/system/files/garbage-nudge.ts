@@ -36,6 +36,12 @@ export class GarbageNudge {
   }
 }
 
+/** Frees all garbage now, so that the heap's size says what is in use. */
+export function collectGarbage(): void {
+  collect ??= loadCollector();
+  collect({ type: "major" });
+}
+
 /** Node exposes the collector only in contexts that are created after the flag was set. */
 function loadCollector(): Collect {
   try {

@@ -1,33 +1,68 @@
 import { getHeapStatistics } from "node:v8";
 import { RelightError } from "../../../errors.ts";
 import { Flag } from "../../../hints/flag.ts";
-import { countText, formatBytes } from "../../../text/text.ts";
-import type { ComparedKeys } from "./key-comparison.ts";
+import { collectGarbage } from "../../../system/files/garbage-nudge.ts";
+import { countText } from "../../../text/text.ts";
+import type { KeptKeys } from "./bucket-contents.ts";
 
-/** Measured with short names: what a plan and its writes keep for each key, and for each live entry beside that. */
-const [keyBytes, liveEntryBytes] = [700, 300];
-/** The rest of the heap is for the program and the garbage collector. */
-const shareOfPlan = 0.8;
+const mebibyte = 2 ** 20;
+/** The rest of the heap is for the safety backup, the writes and the garbage collector. */
+const shareOfPlans = 0.6;
+/** So few entries take about 3 MiB. */
+const checkedEvery = 10_000;
+/** Measured: what a plan adds to the entries for each key, and what a key with a long name can take in all. */
+const [plannedKeyBytes, wholeKeyBytes] = [250, 1_500];
 
 /**
- * Throws RESTORE_REFUSED if the plan for these keys cannot fit into V8's heap. The process would otherwise die, and no
- * other stream of the run would come back.
+ * Refuses a bucket whose plan does not fit into V8's heap. The process would otherwise die, and no other stream of the run
+ * would come back. It looks at the heap itself, because the plans of other buckets are there too.
  */
-export function requirePlanMemory(stream: string, { all, live }: ComparedKeys["differing"]): void {
-  const needed = all * keyBytes + live * liveEntryBytes;
-  if (needed <= shareOfPlan * oldSpaceOf(getHeapStatistics().heap_size_limit)) return;
-  const mebibytes = 512 * Math.ceil((2 * needed) / 2 ** 29);
-  throw new RelightError(
-    "RESTORE_REFUSED",
-    `${countText(all, "key")} of "${stream}" differ from the backup; planning their writes takes about ${formatBytes(needed)}, which this process lacks`,
-    {
-      context: { stream },
-      hint:
-        `Run it where ${formatBytes(mebibytes * 2 ** 20)} of memory are free, with NODE_OPTIONS=--max-old-space-size=${mebibytes}. ` +
-        `Or write a part at a time with ${Flag.key}. A restore with ${Flag.ifExists} replace needs little memory, but drops what was written since the backup.`,
-    },
-  );
-}
+export class PlanMemory {
+  /** How many keys differ, once that is known. */
+  keys: number | undefined;
+  readonly #stream: string;
+  #entries = 0;
 
-/** The limit includes the space for new objects, which is up to 192 MiB and which nothing stays in. */
-const oldSpaceOf = (limit: number): number => Math.max(limit / 2, limit - 192 * 2 ** 20);
+  constructor(stream: string) {
+    this.#stream = stream;
+  }
+
+  /** Keeps what `kept` keeps, or everything, and throws RESTORE_REFUSED when the heap gets full. */
+  watching(kept: KeptKeys | undefined): KeptKeys {
+    return {
+      keeps: (message, isLater) => {
+        if (kept?.keeps(message, isLater) === false) return false;
+        if (++this.#entries % checkedEvery === 0) this.requireRoom(0);
+        return true;
+      },
+      get leftOut() {
+        return kept?.leftOut ?? 0;
+      },
+    };
+  }
+
+  /** Throws RESTORE_REFUSED unless a plan for so many keys fits. */
+  requireRoom(plannedKeys: number): void {
+    const { heap_size_limit: limit } = getHeapStatistics();
+    // The limit includes up to 192 MiB for new objects, which nothing stays in.
+    const oldSpace = Math.max(limit / 2, limit - 192 * mebibyte);
+    const used = (): number => getHeapStatistics().used_heap_size;
+    const fits = (): boolean => used() + plannedKeys * plannedKeyBytes <= shareOfPlans * oldSpace;
+    if (this.#entries < checkedEvery / 10 || fits()) return;
+    collectGarbage();
+    if (fits()) return;
+    const wanted = Math.max(2 * oldSpace, (used() + (this.keys ?? this.#entries) * wholeKeyBytes) / shareOfPlans);
+    const mebibytes = 512 * Math.ceil(wanted / (512 * mebibyte));
+    const what = this.keys === undefined ? "the objects" : `the ${countText(this.keys, "key")} that differ`;
+    throw new RelightError(
+      "RESTORE_REFUSED",
+      `"${this.#stream}": this process lacks the memory for a plan of ${what}`,
+      {
+        context: { stream: this.#stream },
+        hint:
+          `Run the command again where it may use ${mebibytes} MiB, with NODE_OPTIONS=--max-old-space-size=${mebibytes}. ` +
+          `A restore with ${Flag.ifExists} replace needs little memory, but drops what was written since the backup.`,
+      },
+    );
+  }
+}

@@ -23,7 +23,7 @@ import {
   overwrittenCopyWarnings,
 } from "./newer-in-copies.ts";
 import { type KeysSituation, nanosecondsOf, type PlannedKeys, planKeys } from "./plan-keys.ts";
-import { requirePlanMemory } from "./plan-memory.ts";
+import { PlanMemory } from "./plan-memory.ts";
 import { type BucketBackup, type LiveOptions, readBackupContents, readLiveContents } from "./read-contents.ts";
 
 export interface KeysOptions extends Pick<ReadOptions, "select" | "signal" | "onRead">, Pick<LiveOptions, "dedicate"> {
@@ -52,7 +52,7 @@ export interface PreparedKeys extends PlannedKeys {
 
 /**
  * Reads the backups and the live bucket, and plans the writes. It changes nothing. Throws USAGE if the stream is no
- * bucket, and what reading the backups and the stream throws.
+ * bucket, RESTORE_REFUSED if memory is short, and what reading the backups and the stream throws.
  */
 export async function prepareKeys(api: JetStreamApi, stream: string, options: KeysOptions): Promise<PreparedKeys> {
   const { to, signal, select, onRead, dedicate } = options;
@@ -61,9 +61,10 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
   const reading = { kind, moment: to && nanosecondsOf(to), signal };
   // The chunks and descriptions of objects depend on each other, so all of them are kept.
   using comparison = kind === "key-value" ? new KeyComparison({ ...options, to, selection }) : undefined;
+  const memory = new PlanMemory(stream);
   const readBackups = async (kept: () => KeptKeys | undefined): Promise<Map<BucketContents, BackupSource>> => {
     const read = async (backup: BucketBackup): Promise<[BucketContents, BackupSource]> => [
-      await readBackupContents(backup, { ...reading, select, onRead, kept: kept() }),
+      await readBackupContents(backup, { ...reading, select, onRead, kept: memory.watching(kept()) }),
       backup.source,
     ];
     return new Map(await Array.fromAsync(options.backups, read));
@@ -73,9 +74,12 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
   const copies = sources.size > 0 ? copiesWithLaterWrites(stream, options.streams ?? [], after) : [];
   // A mirror has the markers of a mass deletion too, and `to` and `select` ask for the backup's values.
   const wantsLatest = !to && !select && !options.deletions?.length && !options.isForeign;
-  const readLive = async (name: string, more: Pick<LiveOptions, "kept" | "after">) => {
+  const readLive = async (name: string, { kept, after = -1n }: Pick<LiveOptions, "kept" | "after">) => {
     const info = await api.streamInfo(name);
-    return [await readLiveContents(api, info, { ...reading, ...more, dedicate }), info] as const;
+    return [
+      await readLiveContents(api, info, { ...reading, after, dedicate, kept: memory.watching(kept) }),
+      info,
+    ] as const;
   };
   const readMirrors = async (kept: () => KeptKeys | undefined): Promise<Map<BucketContents, StreamInfo>> => {
     const exact = wantsLatest ? copies.filter(isExactMirror) : [];
@@ -86,7 +90,7 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
   let [live, info] = await readLive(stream, { kept: comparison?.comparing("live") });
   const { settled, differing } = comparison?.conclude() ?? {};
   if (comparison && differing?.all) {
-    requirePlanMemory(stream, differing);
+    memory.keys = differing.all;
     sources = await readBackups(() => comparison.differing());
     mirrors = await readMirrors(() => comparison.differing());
     if (differing.live > 0) {
@@ -96,6 +100,7 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
     }
   }
   const backups = [...sources.keys()];
+  memory.requireRoom(Math.max(...[...backups, live].map(({ newest }) => newest.size)));
   const planned = planKeys({
     kind,
     live,
