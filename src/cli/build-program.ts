@@ -55,8 +55,46 @@ import { helpFormat, wrapProse } from "./output/help-format.ts";
 import { printText } from "./output/print-text.ts";
 import { builtVersion } from "./version.ts";
 
-/** Builds the whole command tree. */
-export function buildProgram(): Command {
+type Register = (parent: Command) => void;
+
+/** The commands at the top, by the headings of the help. */
+const topCommands: Readonly<Record<string, Readonly<Record<string, Register>>>> = {
+  "Incremental backups in a repository:": {
+    setup: registerSetup,
+    init: registerInit,
+    backup: registerRepositoryBackup,
+    snapshots: registerSnapshots,
+    show: registerShow,
+    restore: registerRepositoryRestore,
+    undo: registerUndo,
+    verify: registerRepositoryVerify,
+    forget: registerForget,
+    prune: registerPrune,
+    check: registerRepositoryCheck,
+    stats: registerRepositoryStats,
+  },
+  "Look into a repository:": {
+    ls: registerRepositoryList,
+    find: registerRepositoryFind,
+    cat: registerRepositoryCat,
+    diff: registerRepositoryDiff,
+    export: registerRepositoryExport,
+  },
+  "Manage a repository:": {
+    site: registerSite,
+    key: registerKey,
+    copy: registerCopy,
+    import: registerImport,
+    "export-dir": registerExportDirectory,
+    hold: registerHold,
+    release: registerRelease,
+    thaw: registerThaw,
+  },
+  "Always on:": { agent: registerAgent, status: registerStatus, web: registerWeb },
+};
+
+/** Builds the command tree. With `wanted` it may have only that command, because all of them take a tenth of a short run. */
+export function buildProgram(wanted?: string): Command {
   const program = new Command("relight")
     .description(
       "Disaster recovery for NATS JetStream: backups that are proven to restore, and clusters that come back.",
@@ -79,42 +117,23 @@ export function buildProgram(): Command {
         "Commands take the repository, its key and the connection from the file of relight setup, or that in RELIGHT_CONFIG.\n",
     );
   addConnectionOptions(addFlags(program, ["verbose", "quiet"]), { hideHelp: true });
-  const registerAll = (heading: string, registrations: readonly ((parent: Command) => void)[]): void => {
+  const [, register = registerAll] =
+    Object.values(topCommands)
+      .flatMap((commands) => Object.entries(commands))
+      .find(([name]) => name === wanted) ?? [];
+  register(program);
+  acceptDefaults(program);
+  for (const command of everyCommand(program).slice(1)) acceptOtherSpellings(command);
+  // The program takes its flags wherever they stand, and a restore has another use for --config.
+  acceptOtherSpellings(program, [Flag.streamConfig]);
+  return program;
+}
+
+function registerAll(program: Command): void {
+  for (const [heading, commands] of Object.entries(topCommands)) {
     program.commandsGroup(heading);
-    for (const register of registrations) register(program);
-  };
-  registerAll("Incremental backups in a repository:", [
-    registerSetup,
-    registerInit,
-    registerRepositoryBackup,
-    registerSnapshots,
-    registerShow,
-    registerRepositoryRestore,
-    registerUndo,
-    registerRepositoryVerify,
-    registerForget,
-    registerPrune,
-    registerRepositoryCheck,
-    registerRepositoryStats,
-  ]);
-  registerAll("Look into a repository:", [
-    registerRepositoryList,
-    registerRepositoryFind,
-    registerRepositoryCat,
-    registerRepositoryDiff,
-    registerRepositoryExport,
-  ]);
-  registerAll("Manage a repository:", [
-    registerSite,
-    registerKey,
-    registerCopy,
-    registerImport,
-    registerExportDirectory,
-    registerHold,
-    registerRelease,
-    registerThaw,
-  ]);
-  registerAll("Always on:", [registerAgent, registerStatus, registerWeb]);
+    for (const register of Object.values(commands)) register(program);
+  }
 
   program.commandsGroup("Single backups, as directories:");
   const stream = program
@@ -165,11 +184,6 @@ export function buildProgram(): Command {
     .description("print the version and the commit")
     .addHelpText("after", examples("version"))
     .action(() => printText(`${builtVersion}\n`));
-  acceptDefaults(program);
-  for (const command of everyCommand(program).slice(1)) acceptOtherSpellings(command);
-  // The program takes its flags wherever they stand, and a restore has another use for --config.
-  acceptOtherSpellings(program, [Flag.streamConfig]);
-  return program;
 }
 
 /** Every command of the tree, the program first. */

@@ -30,7 +30,7 @@ export async function main(args: readonly string[]): Promise<ExitCode> {
   surviveClosedOutput();
   lastCommand.exitCode = ExitCode.ok;
   process.on("exit", reportUnfinished);
-  const program = buildProgram();
+  const program = buildProgram(args.includes("--help") || args.includes("-h") ? undefined : args[0]);
   const helped = askedHelp(program, args);
   if (helped) {
     const { commandHelp } = await import("./output/command-help.ts");
