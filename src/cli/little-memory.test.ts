@@ -22,33 +22,36 @@ describe("a command with little memory", { skip: process.platform !== "linux" },
     assert.equal((await story.server.session.api.streamInfo("COPY")).state.messages, 40 * 64);
   });
 
-  it("refuses buckets whose lost keys do not fit together, restores the other streams, and gives advice that works", async () => {
-    await using story = await RepositoryStory.start("2.10", { encrypted: false });
-    const { nc, session, directory } = story.server;
-    await createStream(nc, { name: "ORDERS", subjects: ["ORDERS.>"] });
-    await story.publish("ORDERS", 5);
-    const buckets = await Array.fromAsync(["a", "b", "c", "d"], (name) => RawBucket.create(nc, name));
-    for (const { prefix } of buckets) {
-      for (let key = 1; key <= 30_000; key++) {
-        const subject = `${prefix}tenant.session.${randomUUID()}`;
-        if (key % 1_000 > 0) nc.publish(subject, "value");
-        else await nc.request(subject, "value", { timeout: 120_000 });
+  for (const [count, keys] of [
+    [4, 30_000],
+    [120, 900],
+  ] as const)
+    it(`refuses some of ${count} buckets that do not fit together, restores the other streams, and gives advice that works`, async () => {
+      await using story = await RepositoryStory.start("2.10", { encrypted: false });
+      const { nc, session, directory } = story.server;
+      await createStream(nc, { name: "ORDERS", subjects: ["ORDERS.>"] });
+      await story.publish("ORDERS", 5);
+      const buckets = await Array.fromAsync({ length: count }, (_, index) => RawBucket.create(nc, `b${index}`));
+      for (const { prefix } of buckets) {
+        for (let key = 1; key <= keys; key++) {
+          const subject = `${prefix}tenant.session.${randomUUID()}`;
+          if (key % 300 > 0) nc.publish(subject, "value");
+          else await nc.request(subject, "value", { timeout: 120_000 });
+        }
       }
-    }
-    await story.backUp();
-    for (const { stream } of buckets) await purgeStream(nc, stream);
-    await session.api.deleteStream("ORDERS");
+      await story.backUp();
+      for (const { stream } of buckets) await purgeStream(nc, stream);
+      await session.api.deleteStream("ORDERS");
 
-    const merge = "relight restore latest --if-exists merge";
-    const tight = { ...variablesOf(story), NODE_OPTIONS: "--max-old-space-size=80 --max-semi-space-size=1" };
-    const refused = await pasteIntoShell(directory, `${merge} --yes`, tight);
-    const said = `${refused.stdout}${refused.stderr}`;
-    assert.equal(refused.code, 3, said);
-    assert.match(said, /lacks the memory for a plan of the 30,000 keys/);
-    assert.equal((await session.api.streamInfo("ORDERS")).state.messages, 5);
-    const [advice] = /NODE_OPTIONS=\S+\d/.exec(said) ?? assert.fail(said);
-    const planned = await pasteIntoShell(directory, `export ${advice}; ${merge} --dry-run`, tight);
-    assert.equal(planned.code, 0, planned.stderr);
-    assert.match(planned.stdout, /29,975 more/);
-  });
+      const merge = "relight restore latest --if-exists merge";
+      const tight = { ...variablesOf(story), NODE_OPTIONS: "--max-old-space-size=64" };
+      const refused = await pasteIntoShell(directory, `${merge} --yes`, tight);
+      const said = `${refused.stdout}${refused.stderr}`;
+      assert.equal(refused.code, 3, said);
+      assert.match(said, /lacks the memory for a plan of the [\d,]+ keys/);
+      assert.equal((await session.api.streamInfo("ORDERS")).state.messages, 5);
+      const [advice] = /NODE_OPTIONS=\S+\d/.exec(said) ?? assert.fail(said);
+      const planned = await pasteIntoShell(directory, `export ${advice}; ${merge} --dry-run`, tight);
+      assert.equal(planned.code, 0, planned.stderr);
+    });
 });

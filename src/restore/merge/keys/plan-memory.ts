@@ -43,12 +43,10 @@ export class PlanMemory {
 
   /** Throws RESTORE_REFUSED unless a plan for so many keys fits. */
   requireRoom(plannedKeys: number): void {
-    const { heap_size_limit: limit } = getHeapStatistics();
-    // The limit includes up to 192 MiB for new objects, which nothing stays in.
-    const oldSpace = Math.max(limit / 2, limit - 192 * mebibyte);
+    const oldSpace = oldSpaceBytes();
     const used = (): number => getHeapStatistics().used_heap_size;
     const fits = (): boolean => used() + plannedKeys * plannedKeyBytes <= shareOfPlans * oldSpace;
-    if (this.#entries < checkedEvery / 10 || fits()) return;
+    if (this.#entries === 0 || fits()) return;
     collectGarbage();
     if (fits()) return;
     const wanted = Math.max(2 * oldSpace, (used() + (this.keys ?? this.#entries) * wholeKeyBytes) / shareOfPlans);
@@ -65,4 +63,11 @@ export class PlanMemory {
       },
     );
   }
+}
+
+/** The part of the heap that lasting objects can have. V8 tells only a limit that includes the space for new ones. */
+function oldSpaceBytes(): number {
+  const flags = [process.env.NODE_OPTIONS, ...process.execArgv].join(" ");
+  const given = [...flags.matchAll(/--max[-_]old[-_]space[-_]size=([1-9]\d*)/g)].at(-1)?.[1];
+  return given ? Number(given) * mebibyte : 0.9 * getHeapStatistics().heap_size_limit;
 }
