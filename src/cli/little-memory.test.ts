@@ -23,7 +23,7 @@ describe("a command with little memory", { skip: process.platform !== "linux" },
   });
 
   for (const [count, keys] of [
-    [4, 30_000],
+    [16, 8_100],
     [120, 900],
   ] as const)
     it(`refuses some of ${count} buckets that do not fit together, restores the other streams, and gives advice that works`, async () => {
@@ -44,7 +44,7 @@ describe("a command with little memory", { skip: process.platform !== "linux" },
       await session.api.deleteStream("ORDERS");
 
       const merge = "relight restore latest --if-exists merge";
-      const tight = { ...variablesOf(story), NODE_OPTIONS: "--max-old-space-size=64" };
+      const tight = { ...variablesOf(story), NODE_OPTIONS: "--max-old-space-size=96" };
       const refused = await pasteIntoShell(directory, `${merge} --yes`, tight);
       const said = `${refused.stdout}${refused.stderr}`;
       assert.equal(refused.code, 3, said);

@@ -16,8 +16,37 @@ export interface Message {
   readonly payload: Uint8Array;
 }
 
+/** What a batch says of its messages. */
+export interface CopiedBatch {
+  readonly kernels: Pick<Kernels, "bytes">;
+  readonly rows: Record<"offset" | "nameLength" | "headerLength" | "payloadLength" | "sequence", ArrayLike<number>> & {
+    readonly timestamp: ArrayLike<bigint>;
+  };
+  readonly count: number;
+}
+
+/** A batch that stays valid, without an object for each message. */
+export function copyOfBatch({ kernels, rows, count }: EntryBatch): CopiedBatch {
+  const [nameLength, headerLength, payloadLength] = [rows.nameLength, rows.headerLength, rows.payloadLength].map(
+    (column) => column.slice(0, count),
+  ) as [Uint32Array, Uint32Array, Uint32Array];
+  const lengths = nameLength.map(
+    (length, row) => length + (headerLength[row] as number) + (payloadLength[row] as number),
+  );
+  const bytes = new Uint8Array(lengths.reduce((sum, length) => sum + length, 0));
+  let end = 0;
+  const offset = lengths.map((length, row) => {
+    const at = rows.offset[row] as number;
+    bytes.set(kernels.bytes.subarray(at, at + length), end);
+    end += length;
+    return end - length;
+  });
+  const [sequence, timestamp] = [rows.sequence.slice(0, count), rows.timestamp.slice(0, count)];
+  return { kernels: { bytes }, rows: { offset, nameLength, headerLength, payloadLength, sequence, timestamp }, count };
+}
+
 /** Copies the messages of a batch out of the kernels' memory. */
-export function* messagesOf({ kernels, rows, count }: EntryBatch): Generator<Message> {
+export function* messagesOf({ kernels, rows, count }: CopiedBatch): Generator<Message> {
   for (let row = 0; row < count; row++) {
     const { bytes } = kernels;
     const at = rows.offset[row] as number;

@@ -72,7 +72,7 @@ const jobs: readonly Job[] = [
 ];
 
 /** With more room, V8 lets garbage pile up, which would look like growth. */
-const smallHeap = "--max-old-space-size=64 --max-semi-space-size=2";
+const smallHeap = "--max-old-space-size=96 --max-semi-space-size=2";
 
 /** The process says its own peak. `resourceUsage` would give that of its parent, if that is higher. */
 const probe = `const fs = require("node:fs");

@@ -1,15 +1,16 @@
 import { getHeapStatistics } from "node:v8";
 import { RelightError } from "../../../errors.ts";
-import { Flag } from "../../../hints/flag.ts";
 import { collectGarbage } from "../../../system/files/garbage-nudge.ts";
 import { countText } from "../../../text/text.ts";
 import type { KeptKeys } from "./bucket-contents.ts";
 
 const mebibyte = 2 ** 20;
-/** The rest of the heap is for the safety backup, the writes and the garbage collector. */
-const shareOfPlans = 0.6;
-/** So few entries take about 3 MiB. */
-const checkedEvery = 10_000;
+/** Plans leave so much of the heap to the safety backup, the writes and the garbage collector. */
+const reserveOf = (oldSpace: number): number => Math.max(0.4 * oldSpace, 48 * mebibyte);
+/** The heap is looked at after about so many bytes of entries. */
+const checkedEveryBytes = 2 * mebibyte;
+/** Roughly what an entry takes beside its name, and how much of a payload may stay as an object's description. */
+const [entryBytes, descriptionBytes] = [300, 8 * 1024];
 /** Measured: what a plan adds to the entries for each key, and what a key with a long name can take in all. */
 const [plannedKeyBytes, wholeKeyBytes] = [250, 1_500];
 
@@ -22,6 +23,7 @@ export class PlanMemory {
   keys: number | undefined;
   readonly #stream: string;
   #entries = 0;
+  #uncheckedBytes = 0;
 
   constructor(stream: string) {
     this.#stream = stream;
@@ -32,7 +34,10 @@ export class PlanMemory {
     return {
       keeps: (message, isLater) => {
         if (kept?.keeps(message, isLater) === false) return false;
-        if (++this.#entries % checkedEvery === 0) this.requireRoom(0);
+        this.#entries++;
+        this.#uncheckedBytes +=
+          entryBytes + message.subject.length + Math.min(message.payload.length, descriptionBytes);
+        if (this.#uncheckedBytes >= checkedEveryBytes) this.requireRoom(0);
         return true;
       },
       get leftOut() {
@@ -43,25 +48,27 @@ export class PlanMemory {
 
   /** Throws RESTORE_REFUSED unless a plan for so many keys fits. */
   requireRoom(plannedKeys: number): void {
+    this.#uncheckedBytes = 0;
     const oldSpace = oldSpaceBytes();
     const used = (): number => getHeapStatistics().used_heap_size;
-    const fits = (): boolean => used() + plannedKeys * plannedKeyBytes <= shareOfPlans * oldSpace;
+    const fits = (): boolean => used() + plannedKeys * plannedKeyBytes <= oldSpace - reserveOf(oldSpace);
     if (this.#entries === 0 || fits()) return;
     collectGarbage();
     if (fits()) return;
-    const wanted = Math.max(2 * oldSpace, (used() + (this.keys ?? this.#entries) * wholeKeyBytes) / shareOfPlans);
+    const wanted = 2 * Math.max(oldSpace, used() + (this.keys ?? this.#entries) * wholeKeyBytes);
     const mebibytes = 512 * Math.ceil(wanted / (512 * mebibyte));
     const what = this.keys === undefined ? "the objects" : `the ${countText(this.keys, "key")} that differ`;
-    throw new RelightError(
+    const error = new RelightError(
       "RESTORE_REFUSED",
       `"${this.#stream}": this process lacks the memory for a plan of ${what}`,
       {
         context: { stream: this.#stream },
-        hint:
-          `Run the command again where it may use ${mebibytes} MiB, with NODE_OPTIONS=--max-old-space-size=${mebibytes}. ` +
-          `A restore with ${Flag.ifExists} replace needs little memory, but drops what was written since the backup.`,
+        hint: `Restore the bucket in a run of its own, or give Relight ${mebibytes} MiB and set NODE_OPTIONS=--max-old-space-size=${mebibytes}`,
       },
     );
+    // Until it is text, a stack refers to the entries that were read, and the run keeps its errors.
+    error.stack = String(error.stack);
+    throw error;
   }
 }
 

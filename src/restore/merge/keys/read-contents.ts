@@ -1,6 +1,13 @@
 import type { BucketKind } from "../../../archive/read/bucket-content.ts";
 import type { ReadOptions } from "../../../archive/read/message-source.ts";
-import { type Message, messagesOf, type PassingMessage, takeRows } from "../../../formats/message-batches.ts";
+import {
+  type CopiedBatch,
+  copyOfBatch,
+  type Message,
+  messagesOf,
+  type PassingMessage,
+  takeRows,
+} from "../../../formats/message-batches.ts";
 import { parseRfc3339 } from "../../../formats/rfc3339.ts";
 import { subjectBytes, subjectText } from "../../../formats/subjects/subject-text.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
@@ -23,17 +30,19 @@ export type MessageFeed = (use: (messages: readonly Message[]) => Promise<void> 
 export const backupFeed =
   (source: BackupSource, options: ReadOptions): MessageFeed =>
   async (use) => {
-    const waiting: Message[] = [];
-    const parts = source.read((batch) => {
-      for (const message of messagesOf(batch)) waiting.push(message);
-    }, options);
+    const waiting: CopiedBatch[] = [];
     const garbage = new GarbageNudge();
-    for await (const _ of parts) {
-      const bytes = waiting.reduce((sum, { payload }) => sum + payload.length, 0);
-      await use(waiting.splice(0));
-      garbage.used(bytes);
-    }
-    await use(waiting);
+    const useWaiting = async (): Promise<void> => {
+      for (const batch of waiting.splice(0)) {
+        // As objects, all small messages of a segment would take tens of megabytes.
+        const messages = messagesOf(batch);
+        const next = (): Message[] => Array.from({ length: 500 }, () => messages.next().value).filter(Boolean);
+        for (let some = next(); some.length > 0; some = next()) await use(some);
+        garbage.used(batch.kernels.bytes.length);
+      }
+    };
+    for await (const _ of source.read((batch) => waiting.push(copyOfBatch(batch)), options)) await useWaiting();
+    await useWaiting();
   };
 
 /** A key that is overwritten during the reading moves to the end of the stream, so the reading goes on there. */
