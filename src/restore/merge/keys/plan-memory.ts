@@ -1,3 +1,4 @@
+import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import { RelightError } from "../../../errors.ts";
 import { collectGarbage } from "../../../system/files/garbage-nudge.ts";
@@ -63,7 +64,7 @@ export class PlanMemory {
       `"${this.#stream}": this process lacks the memory for a plan of ${what}`,
       {
         context: { stream: this.#stream },
-        hint: `Restore the bucket in a run of its own, or give Relight ${mebibytes} MiB and set NODE_OPTIONS=--max-old-space-size=${mebibytes}`,
+        hint: `Give Relight ${mebibytes} MiB, and run it again with NODE_OPTIONS=--max-old-space-size=${mebibytes}`,
       },
     );
     // Until it is text, a stack refers to the entries that were read, and the run keeps its errors.
@@ -75,6 +76,11 @@ export class PlanMemory {
 /** The part of the heap that lasting objects can have. V8 tells only a limit that includes the space for new ones. */
 function oldSpaceBytes(): number {
   const flags = [process.env.NODE_OPTIONS, ...process.execArgv].join(" ");
-  const given = [...flags.matchAll(/--max[-_]old[-_]space[-_]size=([1-9]\d*)/g)].at(-1)?.[1];
-  return given ? Number(given) * mebibyte : 0.9 * getHeapStatistics().heap_size_limit;
+  const given = (flag: RegExp): number => Number([...flags.replaceAll("_", "-").matchAll(flag)].at(-1)?.[1] ?? 0);
+  const memory = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
+  return (
+    (given(/--max-old-space-size-percentage[= ]([\d.]+)/g) / 100) * memory ||
+    given(/--max-old-space-size=(\d+)/g) * mebibyte ||
+    0.9 * getHeapStatistics().heap_size_limit
+  );
 }
