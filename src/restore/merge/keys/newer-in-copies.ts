@@ -1,4 +1,5 @@
 import { parseRfc3339 } from "../../../formats/rfc3339.ts";
+import { Flag } from "../../../hints/flag.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { originNames } from "../../plan/schedule.ts";
@@ -41,6 +42,8 @@ export function mirroredValueWarnings(mirrors: readonly BucketContents[], writes
   return mirrors.flatMap((mirror) => {
     const { length } = writes.filter(({ old }) => old?.from === mirror);
     const { name } = mirror.origin.config;
-    return length > 0 ? `${length} of the values are later than the backup, and come from its mirror "${name}"` : [];
+    if (length === 0) return [];
+    const instead = `a merge keeps newer values, and an undo with ${Flag.at} goes back to a moment`;
+    return `${length} of the values are later than the backup, and come from its mirror "${name}"; ${instead}`;
   });
 }
