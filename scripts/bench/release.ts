@@ -8,6 +8,7 @@ import { parseArgs } from "node:util";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { LocalCluster } from "../../src/drill/servers/local-cluster.ts";
 import { LocalServer } from "../../src/drill/servers/local-server.ts";
+import { cacheDirectory } from "../../src/system/cache-directory.ts";
 import { inParallel } from "../../src/system/in-parallel.ts";
 import { buildReleased } from "../../test/support/build-released.ts";
 import { fillStream } from "../../test/support/fill.ts";
@@ -80,10 +81,16 @@ async function fill(nc: NatsConnection, { names, each }: Load, replicas: number)
   });
 }
 
+/** A host keeps its compiled code from one run to the next. */
+const caches = cacheDirectory(process.env);
+
 /** Runs a build with a home and a repository of its own. Returns the seconds, and throws if it fails. */
 async function timed(program: string, home: string, url: string, words: readonly string[]): Promise<number> {
   const env = { HOME: home, RELIGHT_REPOSITORY: join(home, "repository"), RELIGHT_PASSWORD: "bench", NATS_URL: url };
-  const run = await measure([process.execPath, program, ...words], { env, cwd: home });
+  const run = await measure([process.execPath, program, ...words], {
+    env: { ...env, RELIGHT_CACHE: caches },
+    cwd: home,
+  });
   assert.equal(run.code, 0, `${words.join(" ")}: ${run.said}`);
   return run.seconds;
 }
