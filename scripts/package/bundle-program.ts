@@ -22,7 +22,7 @@ export type Inputs = readonly string[];
 const inputsOf = ({ outputs }: Metafile): Inputs =>
   Object.values(outputs).flatMap(({ inputs }) => Object.keys(inputs).filter((path) => !path.includes(":")));
 
-/** The clients of the clouds are large. Each is loaded only for its addresses, and is no part of the program's bundle. */
+/** These packages are large, so the program's bundle leaves them out. */
 export const cloudClients = ["@aws-sdk/client-s3", "@azure/identity", "@azure/storage-blob", "@google-cloud/storage"];
 
 /** Names stay as they are, and lines stay short, so that a stack trace can be read. */
@@ -62,9 +62,10 @@ export async function bundleScript(entry: string, outfile: string, options: Buil
 const inAscii = (code: string): string =>
   code.replace(/[\u0080-\uffff]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
 
-/** Bundles the command line with its workers into `dist`/program/relight.js. The sources' tests use the workers' files. */
+/** Bundles the command line with its workers into `dist`/program/relight.js. */
 export async function bundleProgram(dist: string): Promise<Inputs> {
   const outdir = join(dist, "program");
+  // The workers also stay as files, which tests start.
   const { metafile } = await build({
     ...forNode,
     entryPoints: workers.map((path) => join(root, "src", path)),

@@ -93,7 +93,7 @@ const topCommands: Readonly<Record<string, Readonly<Record<string, Register>>>> 
   "Always on:": { agent: registerAgent, status: registerStatus, web: registerWeb },
 };
 
-/** Builds the command tree. With `wanted` it may have only that command, because all of them take a tenth of a short run. */
+/** Builds the command tree. If `wanted` is one of `topCommands`, the others are left out to save time. */
 export function buildProgram(wanted?: string): Command {
   const program = new Command("relight")
     .description(

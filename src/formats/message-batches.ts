@@ -16,7 +16,7 @@ export interface Message {
   readonly payload: Uint8Array;
 }
 
-/** What a batch says of its messages. */
+/** The parts of a batch that its messages are read from. */
 export interface CopiedBatch {
   readonly kernels: Pick<Kernels, "bytes">;
   readonly rows: Record<"offset" | "nameLength" | "headerLength" | "payloadLength" | "sequence", ArrayLike<number>> & {

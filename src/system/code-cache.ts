@@ -42,13 +42,8 @@ const mostRuns = 64;
 const headBytes = 8 + 4 * mostRuns;
 
 /** Compiles `source`, which is ASCII, with the cache file `name`. `filename` is for stack traces. */
-export function compileCached(
-  source: Buffer,
-  filename: string,
-  name: string,
-  env: NodeJS.ProcessEnv = process.env,
-): CachedScript {
-  const caches = env.NODE_DISABLE_COMPILE_CACHE ? undefined : cacheDirectory(env);
+export function compileCached(source: Buffer, filename: string, name: string): CachedScript {
+  const caches = process.env.NODE_DISABLE_COMPILE_CACHE ? undefined : cacheDirectory(process.env);
   const path = caches && join(caches, "code", name);
   // V8 would run damaged code, and that of any source with the same length.
   const seed = crc32(`${process.version} ${process.platform} ${process.arch}`, crc32(source));

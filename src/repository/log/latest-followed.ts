@@ -90,8 +90,8 @@ export const damageWarnings = ({ damaged }: LogPart): readonly string[] =>
   damaged.length === 0 ? [] : [`followed messages may be missing, as these cannot be read: ${shortNameList(damaged)}`];
 
 /**
- * Moves each backup on to the last state that a follower has stored after it. `areLast`: no snapshot is newer. Otherwise
- * `until` may say up to when none was. Throws the store's errors.
+ * Moves each backup on to the last state that a follower has stored after it. `areLast`: no snapshot is newer. `until`:
+ * the time at which these were the last backups. Throws the store's errors.
  */
 export async function latestStates(
   repository: Repository,

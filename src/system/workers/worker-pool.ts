@@ -7,7 +7,7 @@ declare const bundledWorker: ((name: string) => string) | undefined;
 
 /** How many idle workers are kept. Starting one takes a tenth of a second, which matters for many small streams. */
 const keptIdle = 4;
-/** V8 reserves 512 MiB for the machine code of each thread, and aborts if `ulimit -d` forbids that. A worker has under 1 MiB. */
+/** By default V8 reserves so much for each thread's machine code that it aborts under `ulimit -d`. */
 const codeRangeSizeMb = 16;
 
 /**
