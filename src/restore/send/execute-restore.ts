@@ -12,7 +12,7 @@ import { replicasBehind, type WaitBudget } from "../plan/replicas-behind.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { proveWorkQueue } from "./publish/prove-work-queue.ts";
 import { publishRestore } from "./publish/publish-restore.ts";
-import { recreateConsumers, resetInMemory } from "./publish/recreate-consumers.ts";
+import { recreateConsumers, resetToFloors } from "./publish/recreate-consumers.ts";
 import { proveAfterLostAnswer, proveRestored, type ReadBack, settleConfig } from "./read-back.ts";
 import { removeHalfMade, withMixedVersionsHint } from "./remove-half-made.ts";
 import { scaleUp, withOneReplica } from "./scale-up.ts";
@@ -121,17 +121,34 @@ async function transfer(
   if (plan.settleConfig && !prepared.closing)
     await onceKnown(session.api, () => settleConfig(session, config), options);
   await recreateConsumers(session.api, config, { ...prepared.facts, consumers: lateConsumers(prepared) });
-  if (!options.isSent) await resetInMemory(session.api, prepared);
+  if (!options.isSent) await resetToFloors(session.api, prepared, (one) => one.config.mem_storage === true);
   const isReplicatedQueue = config.retention === "workqueue" && (config.num_replicas ?? 1) > 1;
   // A proof from before the scale-up says nothing about the new replicas.
   if (sent !== config) late = undefined;
   const proven =
     plan.action === "merge" && isReplicatedQueue
       ? await proveWorkQueue(options, session, prepared)
-      : (late ?? (await proveRestored(session, prepared, options)));
+      : await withPositions(session, prepared, late ?? (await proveRestored(session, prepared, options)), options);
   if (config === given.plan.config) return withDeletions(proven, prepared, answered);
   await onceKnown(session.api, () => setInterestRetention(session, prepared, options), options);
   return withDeletions(await proveRestored(session, prepared, options), prepared, answered);
+}
+
+/**
+ * Gives their positions back to consumers that have started afresh. Half a minute after its start, a server of a cluster
+ * deletes the consumers that are not assigned yet, and the cluster then creates them empty. Source: nats-server
+ * `server/jetstream_cluster.go` (`checkForOrphans`). A merge restores once more instead.
+ */
+async function withPositions(
+  session: Session,
+  prepared: PreparedRestore,
+  proven: ReadBack,
+  { isSent, ...context }: ExecuteOptions,
+): Promise<ReadBack> {
+  const { unstarted = [] } = proven.outcome;
+  if (isSent || prepared.plan.action === "merge") return proven;
+  const hasReset = await resetToFloors(session.api, prepared, ({ name }) => unstarted.includes(name));
+  return hasReset ? await proveRestored(session, prepared, context) : proven;
 }
 
 /** Restores by publishing the messages, or through a mirror. */

@@ -22,6 +22,8 @@ export interface RestoreOutcome {
   readonly arrivedNote?: string | undefined;
   /** Consumers that have delivered less than the archive says. A client or an election has reset them. */
   readonly overtaken?: readonly string[];
+  /** Those of them that have delivered nothing, so no client is at work there. */
+  readonly unstarted?: readonly string[];
 }
 
 /** Says what the plan and the archive expect of the restored stream, and judges what deviates. Pure. */
@@ -60,15 +62,17 @@ export function verifyRestored(
   }
   const archived = new Map(facts.consumers.map(({ name, state }) => [name, state?.delivered]));
   const inexact = new Set(outcomes.filter(({ outcome }) => outcome !== "exact").map(({ name }) => name));
-  const overtaken = consumers
-    .filter(({ name, config, delivered: { consumer_seq, stream_seq } }) => {
-      // One in memory loses its position in every restore.
-      const was = !anew && !config.mem_storage && inexact.has(name) && archived.get(name);
-      return was && (consumer_seq < was.consumer_seq || stream_seq < was.stream_seq);
-    })
-    .map(({ name }) => name);
-  return { mismatches, notes, consumers: outcomes, arrived, ...(overtaken.length > 0 && { overtaken }) };
+  const overtaken = consumers.filter(({ name, config, delivered: { consumer_seq, stream_seq } }) => {
+    // One in memory loses its position in every restore.
+    const was = !anew && !config.mem_storage && inexact.has(name) && archived.get(name);
+    return was && (consumer_seq < was.consumer_seq || stream_seq < was.stream_seq);
+  });
+  const unstarted = overtaken.filter(({ delivered }) => delivered.consumer_seq === 0);
+  const reset = overtaken.length > 0 && { overtaken: overtaken.map(nameOf), unstarted: unstarted.map(nameOf) };
+  return { mismatches, notes, consumers: outcomes, arrived, ...reset };
 }
+
+const nameOf = ({ name }: ConsumerInfo): string => name;
 
 /** Clients that are connected take messages from a queue as soon as it is there. Each needs a delivery. */
 function deliveriesSince(archived: ArchiveFacts["consumers"], consumers: readonly ConsumerInfo[]): number {

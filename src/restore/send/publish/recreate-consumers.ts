@@ -83,19 +83,31 @@ async function createConsumer(api: JetStreamApi, stream: string, name: string, c
   }
 }
 
+const canBeReset = (config: ConsumerFacts["config"], version: ServerVersion): boolean =>
+  versionRules(version).resetsConsumers && /^(all|by_start_.*)$/.test(String(config.deliver_policy ?? "all"));
+
 /** A durable consumer in memory forgets its position in a restore, unless its server can be told where it was. Pure. */
 export const losesPosition = (config: ConsumerFacts["config"], version: ServerVersion): boolean =>
-  config.mem_storage === true &&
-  !(versionRules(version).resetsConsumers && /^(all|by_start_.*)$/.test(String(config.deliver_policy ?? "all")));
+  config.mem_storage === true && !canBeReset(config, version);
 
-/** Sets such consumers to their acknowledgement floors. The comparison names those for which that fails. */
-export async function resetInMemory(api: JetStreamApi, { plan, facts }: PreparedRestore): Promise<void> {
-  for (const { name, config, state } of facts.consumers) {
-    const floor = state?.ack_floor.stream_seq ?? 0;
-    const isWanted = isLasting(config) && config.mem_storage === true && plan.expected.consumers.includes(name);
-    if (!isWanted || floor === 0 || losesPosition(config, api.serverVersion)) continue;
+/**
+ * Sets the chosen consumers to their acknowledgement floors, where the server can do that. Returns whether it has asked
+ * for any. The comparison names those for which that fails.
+ */
+export async function resetToFloors(
+  api: JetStreamApi,
+  { plan, facts }: PreparedRestore,
+  isChosen: (consumer: ConsumerFacts) => boolean,
+): Promise<boolean> {
+  const chosen = facts.consumers.filter(isChosen).filter(({ name, config, state }) => {
+    const isKept = isLasting(config) && plan.expected.consumers.includes(name);
+    return isKept && Boolean(state?.ack_floor.stream_seq) && canBeReset(config, api.serverVersion);
+  });
+  for (const { name, state } of chosen) {
+    const seq = (state?.ack_floor.stream_seq ?? 0) + 1;
     // In a cluster, nobody listens until the consumer has a leader.
-    const reset = (): Promise<unknown> => api.request(`CONSUMER.RESET.${plan.stream}.${name}`, { seq: floor + 1 });
+    const reset = (): Promise<unknown> => api.request(`CONSUMER.RESET.${plan.stream}.${name}`, { seq });
     await retry({}, timings.assignment, reset, gotNoAnswer).catch(ignoring());
   }
+  return chosen.length > 0;
 }
