@@ -17,6 +17,7 @@ import { timeText } from "../text/text.ts";
 import { existedAt } from "./bases-at.ts";
 import { followedAt } from "./followed-moments.ts";
 import type { StreamState } from "./stream-state.ts";
+import { withRecreated } from "./with-recreated.ts";
 
 export type { StreamState };
 
@@ -74,12 +75,15 @@ async function statesOfSnapshot(repository: Repository, moment: Moment): Promise
  * Finds the state of each stream at a given time. Between two backups or followed states, new messages are exact,
  * because the later one has them. Deletions are those that the earlier one knows.
  */
-export function statesAt(
+export async function statesAt(
   repository: Repository,
   at: Date,
   { withSafety = false }: Pick<Moment, "withSafety"> = {},
 ): Promise<ReadonlyMap<string, StreamState>> {
-  return followedAt(repository, at, (time) => backupsAt(repository, time, withSafety));
+  return await withRecreated(
+    repository,
+    await followedAt(repository, at, (time) => backupsAt(repository, time, withSafety)),
+  );
 }
 
 /** The last backups up to a time. The exact time of a safety snapshot names it, as its id does. */

@@ -33,13 +33,12 @@ function timeWarnings(state: StreamState, { between, record }: StreamReader): re
   const { entry, next, until, seenUntil } = state;
   if (until === undefined) return [];
   if (seenUntil !== undefined) {
-    const restoredAt = record.before[0]?.restoredAt;
-    const which = restoredAt && restoredAt <= until.toISOString() ? "first backup since its restore" : "oldest backup";
-    return [`the ${which} is from ${seenUntil}: messages that were deleted before it are missing`];
+    return [`the ${firstBackup(record, until)} is from ${seenUntil}: messages that were deleted before it are missing`];
   }
   if (between === undefined) {
+    const which = next ? "the next backup does not continue that of" : "the last backup is from";
     return [
-      `the last backup is from ${entry.takenAt}: messages that came after it are missing, and those that were deleted after it are included`,
+      `${which} ${entry.takenAt}: messages that came after it are missing, and those that were deleted after it are included`,
     ];
   }
   const { missed, removed } = between;
@@ -57,6 +56,13 @@ function timeWarnings(state: StreamState, { between, record }: StreamReader): re
     );
   }
   return warnings;
+}
+
+/** What makes a backup the first that can show a moment. */
+function firstBackup({ before: [earlier], created }: StreamReader["record"], until: Date): string {
+  if (earlier?.restoredAt && earlier.restoredAt <= until.toISOString()) return "first backup since its restore";
+  const isNew = earlier !== undefined && Date.parse(created) > Date.parse(earlier.takenAt);
+  return isNew ? "first backup since it was created again" : "oldest backup";
 }
 
 /** The same for a restore, which also brings back the stream's settings and consumers. Pure. */

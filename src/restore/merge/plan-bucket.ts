@@ -1,9 +1,9 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import type { Session } from "../../jetstream/session.ts";
-import type { BackupSource } from "../../source/backup-source.ts";
+import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, streamSource } from "../../source/repository-source.ts";
-import { shortNameList } from "../../text/text.ts";
+import { shortNameList, timeText } from "../../text/text.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import { changesSettings } from "../plan/choices.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
@@ -37,8 +37,16 @@ export async function planBucket(
   const { stream, sources, followsOrigin } = bucket;
   const { signal, onEvent } = options;
   const { liftMaxAge, bucket: { to, keys: patterns } = {} } = choices;
-  const backups = (await Array.fromAsync(sources, (source) => (to ? aroundMoment(source, to) : [{ source }]))).flat();
-  const described = await Array.fromAsync(backups, ({ source }) => source.describe(signal));
+  const { streams } = bucket;
+  const live = streams.find(({ config }) => config.name === stream);
+  const given = (await Array.fromAsync(sources, (source) => (to ? aroundMoment(source, to) : [{ source }]))).flat();
+  const described = await Array.fromAsync(given, ({ source }) => source.describe(signal));
+  // A directory names no site, so only its time of creation shows that it is of this very bucket.
+  const isOwn = ({ source }: BucketBackup, at: number): boolean =>
+    source instanceof RepositorySource || isAmong(described[at]?.created ?? "", [live?.created ?? ""]);
+  const isForeign = options.fromSite !== undefined || !given.every(isOwn);
+  const isOver = described.map((backup) => to && live && !isForeign && wasReplacedBefore(to, backup, live));
+  const backups = given.filter((_, at) => !isOver[at]);
   const totalBytes = described.reduce((most, { storedBytes }) => Math.max(most, storedBytes), 0);
   const onRead = (bytes: number): void => onEvent?.({ kind: "checking", stream, bytes, totalBytes });
   const deletions = sources.flatMap((source) => {
@@ -46,12 +54,6 @@ export async function planBucket(
     return entry && deletedUpTo ? [{ after: entry.lastSequence, upTo: deletedUpTo }] : [];
   });
   const wanted = { backups: followsOrigin ? [] : backups, to, keys: patterns, select: choices.cut?.select, deletions };
-  const { streams } = bucket;
-  const created = streams.find(({ config }) => config.name === stream)?.created ?? "";
-  // A directory names no site, so only its time of creation shows that it is of this very bucket.
-  const isOwn = ({ source }: BucketBackup, at: number): boolean =>
-    source instanceof RepositorySource || isAmong(described[at]?.created ?? "", [created]);
-  const isForeign = options.fromSite !== undefined || !backups.every(isOwn);
   const keys = await prepareKeys(session.api, stream, {
     ...wanted,
     streams,
@@ -67,6 +69,11 @@ export async function planBucket(
   const durables = described.flatMap(({ facts }) => facts.consumers.filter((one) => one.config.durable_name));
   const warnings = [
     ...keys.warnings,
+    ...(backups.length < given.length
+      ? [
+          `the bucket was created again at ${timeText(keys.info.created)}; for the keys of the old one, name an earlier time`,
+        ]
+      : []),
     ...(action === "merge" ? await conditionWarnings(session, keys) : []),
     ...(followsOrigin ? [`it is a mirror, and copies what comes back in "${config.mirror?.name}"`] : []),
     ...(changesSettings(choices) ? ["a live bucket keeps its settings"] : []),
@@ -94,6 +101,15 @@ export async function planBucket(
     },
   };
   return { plan, keys, backups };
+}
+
+/** Whether the live bucket began afresh between a backup and a moment: it has given the backup's sequences to later writes. */
+function wasReplacedBefore(to: Date, { config, facts }: BackupDescription, live: StreamInfo): boolean {
+  const { messages, first_seq: first, first_ts: firstTime } = live.state;
+  const createdMs = Date.parse(live.created);
+  const isBetween = createdMs > Date.parse(facts.lastTime ?? "") && createdMs <= to.getTime();
+  const isAfresh = first <= facts.lastSequence && (messages === 0 || Date.parse(firstTime) >= createdMs);
+  return config.name === live.config.name && isBetween && isAfresh;
 }
 
 /** The whole backups before and after a moment. The plan needs to see which sequences came after it. */

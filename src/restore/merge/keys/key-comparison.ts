@@ -17,7 +17,7 @@ const Has = {
   sameValue: 16,
   /** The old entry is later than the live one. */
   laterBackup: 32,
-  /** A deletion that is taken back, or times that do not ascend. Only the whole history tells what then counts. */
+  /** A deletion that is taken back, times that do not ascend, or a later write in a mirror. Only the whole history tells what counts. */
   doubt: 64,
   /** The result: the plan must look at it. */
   difference: 128,
@@ -54,7 +54,7 @@ export class KeyComparison implements Disposable {
   }
 
   /** For the first reading of a place. It keeps no entry. */
-  comparing(place: "backup" | "live"): KeptKeys {
+  comparing(place: "backup" | "mirror" | "live"): KeptKeys {
     const { to, deletions = [], isForeign } = this.#situation;
     return this.#reading((key, reading, { sequence, time, headers, payload }, isLater) => {
       const hasHeaders = headers.length > 0;
@@ -62,7 +62,8 @@ export class KeyComparison implements Disposable {
       const checksum = crc32(payload, hasHeaders ? crc32(userHeaders(headers)) : 0);
       let flags = this.#flags[key] as number;
       if (isMarker && deletions.some(({ after, upTo }) => sequence > after && sequence <= upTo)) flags |= Has.doubt;
-      if (!isLater && (place === "backup" || to)) {
+      if (isLater && place === "mirror") flags |= Has.doubt;
+      if (!isLater && (place !== "live" || to)) {
         const oldTime = this.#oldTime[key] as bigint;
         if (
           !(flags & Has.old) ||
@@ -96,7 +97,8 @@ export class KeyComparison implements Disposable {
     const differing = { all: 0, live: 0 };
     for (let key = 0; key < this.#keys.size; key++) {
       const flags = this.#flags[key] as number;
-      if (!(flags & (Has.old | Has.live)) || !(selection.isAll || selection.has(this.#keys.text(key)))) continue;
+      if (!(flags & (Has.old | Has.live | Has.doubt)) || !(selection.isAll || selection.has(this.#keys.text(key))))
+        continue;
       const outcome = outcomeOf(flags, to !== undefined);
       if (outcome === "differs") {
         this.#flags[key] = flags | Has.difference;

@@ -30,7 +30,7 @@ export function isExactMirror({ config: { mirror, subject_transform } }: StreamI
 
 /** For the copies with later writes that the plan takes no values from. Pure. */
 export function overwrittenCopyWarnings(copies: readonly StreamInfo[], writes: readonly KeyWrite[]): string[] {
-  if (!writes.some(({ live, old }) => old && !live)) return [];
+  if (!writes.some(({ live }) => !live)) return [];
   return copies.map(
     ({ config: { name } }) =>
       `its copy "${name}" may have later values than the backup, and gets the old ones over them; save it first: ${shellCommand`relight backup ${name}`}`,

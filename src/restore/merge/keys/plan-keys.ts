@@ -25,7 +25,7 @@ export interface KeysSituation {
   readonly to: Date | undefined;
   /** The sequences between which keys or objects were deleted by accident. */
   readonly deletions?: readonly { readonly after: number; readonly upTo: number }[] | undefined;
-  /** What the bucket's mirrors have got after the backups. */
+  /** What the bucket's mirrors have got after the backups, or after the moment. */
   readonly mirrors?: readonly BucketContents[] | undefined;
   /** The backups may be of another installation, whose later values are no successors of the live ones. */
   readonly isForeign?: boolean | undefined;
@@ -73,11 +73,15 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
   }
   const all: KeyWrite[] = [];
   const kept = { unchanged: 0, newer: 0, ...situation.settled };
-  const liveOnly = [...live.newest.keys()].filter((key) => !olds.has(key));
-  for (const key of [...olds.keys(), ...liveOnly]) {
+  const mirrorOnly = to ? valuesOnlyIn(mirrors, live) : new Set<string>();
+  const others = [...live.newest.keys(), ...mirrorOnly].filter((key) => !olds.has(key));
+  for (const key of [...olds.keys(), ...others]) {
     if (!selection.has(key)) continue;
     const [now, old] = [live.newest.get(key), ifPresent(olds.get(key), situation)];
-    const action = actionFor(old, now, situation, isOutdated(now, olds.get(key)?.entry, situation));
+    const action =
+      !old && mirrorOnly.has(key)
+        ? "delete"
+        : actionFor(old, now, situation, isOutdated(now, olds.get(key)?.entry, situation));
     if (action === undefined) continue;
     if (action === "unchanged" || action === "newer") {
       kept[action]++;
@@ -105,6 +109,14 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
   const doubts = to ? [] : deletionDoubts(revivals, [...backups, live], entryWord(kind));
   const warnings = refusals.length > 0 ? [] : [...(gap ? [gap.warning] : []), ...doubts, ...keysWarnings(checked)];
   return { plan, warnings, refusals, writes };
+}
+
+/** The keys that a purge has taken from the bucket, and whose values its mirrors still have. */
+function valuesOnlyIn(mirrors: readonly BucketContents[], live: BucketContents): ReadonlySet<string> {
+  const entries = mirrors.flatMap(({ newest }) => [...newest.values()]);
+  return new Set(
+    entries.flatMap(({ name, fingerprint }) => (fingerprint === undefined || live.newest.has(name) ? [] : name)),
+  );
 }
 
 /** Any write that nobody knows may have given a key its value, so none is deleted. */

@@ -70,10 +70,17 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
     return new Map(await Array.fromAsync(options.backups, read));
   };
   let sources = await readBackups(() => comparison?.comparing("backup"));
-  const after = lastWriteOf([...sources.keys()]);
-  const copies = sources.size > 0 ? copiesWithLaterWrites(stream, options.streams ?? [], after) : [];
+  const { moment } = reading;
+  const lastWrite = lastWriteOf([...sources.keys()]);
+  const copiesAfter = (time: bigint): StreamInfo[] =>
+    sources.size > 0 ? copiesWithLaterWrites(stream, options.streams ?? [], time) : [];
+  const copies = copiesAfter(moment !== undefined && moment < lastWrite ? moment : lastWrite);
   // A mirror has the markers of a mass deletion too, and `to` and `select` ask for the backup's values.
   const wantsLatest = !to && !select && !options.deletions?.length && !options.isForeign;
+  const after = moment ?? lastWrite;
+  // A mirror that answers the bucket's reads must go back to the moment too.
+  const answers = ({ config }: StreamInfo): boolean => Boolean(to && comparison && config.mirror_direct);
+  const wantedMirrors = copiesAfter(after).filter((copy) => isExactMirror(copy) && (wantsLatest || answers(copy)));
   const readLive = async (name: string, { kept, after = -1n }: Pick<LiveOptions, "kept" | "after">) => {
     const info = await api.streamInfo(name);
     return [
@@ -82,10 +89,10 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
     ] as const;
   };
   const readMirrors = async (kept: () => KeptKeys | undefined): Promise<Map<BucketContents, StreamInfo>> => {
-    const exact = wantsLatest ? copies.filter(isExactMirror) : [];
-    return new Map(await Array.fromAsync(exact, ({ config }) => readLive(config.name, { after, kept: kept() })));
+    const read = ({ config }: StreamInfo) => readLive(config.name, { after, kept: kept() });
+    return new Map(await Array.fromAsync(wantedMirrors, read));
   };
-  let mirrors = await readMirrors(() => comparison?.comparing("backup"));
+  let mirrors = await readMirrors(() => comparison?.comparing("mirror"));
   // The bucket comes last, so that its revisions are as new as they can be.
   let [live, info] = await readLive(stream, { kept: comparison?.comparing("live") });
   const { settled, differing } = comparison?.conclude() ?? {};

@@ -1,0 +1,36 @@
+import type { Repository } from "../repository/repository.ts";
+import { isOutOfReach, isUnreadable } from "../repository/snapshots/latest-entries.ts";
+import { isOtherBranch, type StreamRecord } from "../repository/snapshots/stream-record.ts";
+import { inParallel } from "../system/in-parallel.ts";
+import type { StreamState } from "./stream-state.ts";
+
+type States = ReadonlyMap<string, StreamState>;
+
+const atOnce = 16;
+
+/**
+ * If a stream was created again between its backup and the moment, the later backup alone shows that moment. Throws the
+ * repository's read errors.
+ */
+export async function withRecreated(repository: Repository, states: States): Promise<States> {
+  const found = new Map(states);
+  await inParallel([...states], atOnce, async ([key, { entry, next, until, warnings }]) => {
+    // A followed state continues a backup, so it is of no new stream.
+    if (!next || !until || next.record.followed) return;
+    try {
+      const later = await repository.readRecord(next.record);
+      const createdMs = Date.parse(later.created);
+      if (later.before.length === 0 || createdMs > until.getTime()) return;
+      const earlier = await repository.readRecord(entry.record);
+      // Older servers change the time of creation at a restart, so the messages must differ too.
+      if (createdMs <= Date.parse(seenAt(earlier)) || !isOtherBranch(earlier, later)) return;
+      found.set(key, { entry: next, until, seenUntil: new Date(seenAt(later)).toISOString(), warnings });
+    } catch (error) {
+      // Whoever reads the stream reports that.
+      if (!isUnreadable(error) && !isOutOfReach(error)) throw error;
+    }
+  });
+  return found;
+}
+
+const seenAt = ({ takenAt, serverTime = takenAt }: StreamRecord): string => serverTime;

@@ -1,0 +1,68 @@
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { RawBucket } from "../support/bucket-clients.ts";
+import { eventually } from "../support/eventually.ts";
+import { jsRequest } from "../support/js-request.ts";
+import { createStream, purgeStream } from "../support/stream-setup.ts";
+import { UndoStage } from "../support/undo-stage.ts";
+
+describe("a moment", () => {
+  let stage: UndoStage;
+  before(async () => {
+    stage = await UndoStage.start({ version: "2.15" });
+  });
+  after(() => stage[Symbol.asyncDispose]());
+
+  async function moment(): Promise<string> {
+    await sleep(20);
+    const time = new Date().toISOString();
+    await sleep(20);
+    return time;
+  }
+
+  for (const isBackedUp of [true, false]) {
+    it(`RP-41: after a KV bucket was created again has none of the old keys; backed up since: ${isBackedUp}`, async () => {
+      const name = `again_${isBackedUp}`;
+      const stream = `KV_${name}`;
+      await (await RawBucket.create(stage.nc, name, { max_msgs_per_subject: 5 })).putAll({ old: "1", both: "old" });
+      await stage.expect(0, "backup", stream);
+      const early = await moment();
+      await jsRequest(stage.nc, `STREAM.DELETE.${stream}`);
+      const bucket = await RawBucket.create(stage.nc, name, { max_msgs_per_subject: 5 });
+      await bucket.putAll({ fresh: "1", both: "new" });
+      const late = await moment();
+      await bucket.put("both", "bad");
+      if (isBackedUp) {
+        await stage.expect(16, "backup", stream);
+        assert.match(await stage.expect(0, "cat", late, stream, "both"), /^(?=.*new)(?=.*since it was created again)/s);
+        assert.match(await stage.expect(0, "cat", early, stream, "old"), /next backup does not continue that of/);
+      }
+      await stage.expect(0, "undo", name, "--at", late, "--yes");
+      assert.deepEqual(await bucket.values(), { fresh: "1", both: "new" });
+    });
+  }
+
+  for (const isDirect of [true, false]) {
+    it(`before a purge takes later keys from a mirror only if it answers the bucket's reads: ${isDirect}`, async () => {
+      const name = `purged_${isDirect}`;
+      const [stream, copy] = [`KV_${name}`, `COPY_${isDirect}`];
+      const bucket = await RawBucket.create(stage.nc, name, { allow_direct: isDirect });
+      await createStream(stage.nc, { name: copy, mirror: { name: stream }, mirror_direct: isDirect });
+      await bucket.put("good", "1");
+      await stage.expect(0, "backup", stream);
+      const time = await moment();
+      await bucket.put("bad", "x");
+      await stage.expect(0, "backup", stream);
+      const hasCopied = async (): Promise<void> =>
+        assert.equal((await stage.info(copy)).state.last_seq, await bucket.lastSequence());
+      await eventually(hasCopied);
+      await purgeStream(stage.nc, stream);
+      assert.match(await stage.expect(0, "undo", name, "--at", time, "--yes"), /its copy .* may have later values/);
+      await eventually(hasCopied);
+      const last = await jsRequest(stage.nc, `STREAM.MSG.GET.${copy}`, { last_by_subj: `$KV.${name}.bad` });
+      assert.equal((last.message as { data?: string }).data, isDirect ? undefined : btoa("x"));
+      assert.deepEqual(await bucket.values(), { good: "1" });
+    });
+  }
+});
