@@ -36,7 +36,7 @@ function same(a: usize, b: usize, length: usize): bool {
 }
 
 /**
- * Counts the rows `from` to `rows`, which lie in `block`, in a table of `mask` + 1 slots, of which `room` may still be
+ * Counts the rows `from` to `rows`, which are in `block`, in a table of `mask` + 1 slots, of which `room` may still be
  * used. New subjects are copied to `arena`, as long as they end at or before `arenaEnd`. Returns the address after the
  * last of them.
  */

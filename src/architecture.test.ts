@@ -41,9 +41,9 @@ const order: Readonly<Record<string, string>> = {
 /** What may use the real clock and real timers all the same, and why. */
 const realTime: Readonly<Record<string, string>> = {
   "system/clock.ts": "it is the clock",
-  "formats/": "it lies below system/, and runs in browsers",
+  "formats/": "it is below system/, and runs in browsers",
   "web/ui/": "it runs in the browser",
-  "time/moment.ts": "it lies below system/, and its callers can pass the time",
+  "time/moment.ts": "it is below system/, and its callers can pass the time",
   "jetstream/wire/wire-connection.ts": "it stands in for the NATS client, and measures round trips",
 };
 

@@ -285,7 +285,7 @@ const entries = {
   },
   STORE_FAILED: {
     exit: ExitCode.unreachable,
-    meaning: "The place that the repository lies in does not answer, or refuses.",
+    meaning: "The place that the repository is stored in does not answer, or refuses.",
     hint: "Check the bucket, the credentials, the store's address and the network. The store's own words are in the message.",
   },
   STORE_DENIED: {
@@ -301,12 +301,12 @@ const entries = {
   BUCKET_EXPIRES: {
     exit: ExitCode.failed,
     meaning:
-      "A lifecycle rule of the bucket deletes the repository's objects by their age. Even the newest backup needs old ones.",
+      "A lifecycle rule of the storage bucket deletes the repository's objects by their age. Even the newest backup needs old ones.",
     hint: hintWith`Limit the rule to noncurrent versions, or remove it. Then see whether something is missing: ${suggested`relight verify`}`,
   },
   BUCKET_NOT_FOUND: {
     exit: ExitCode.unreachable,
-    meaning: "There is no bucket of this name.",
+    meaning: "There is no storage bucket of this name.",
     hint: "Correct the name, or create the bucket. If it exists elsewhere, correct the store's address.",
   },
   CLOCKS_DIFFER: {
@@ -353,15 +353,15 @@ const entries = {
     hint: "Compare it with the paper, letter by letter. If it is the same, the paper is not from this repository.",
   },
 
-  // The page
+  // The web UI
   NOT_SIGNED_IN: {
     exit: ExitCode.failed,
-    meaning: "The page is only for people who sign in.",
+    meaning: "The web UI is only for people who sign in.",
     hint: "Sign in with a name and a password. `relight web user` makes users.",
   },
   NOT_ALLOWED: {
     exit: ExitCode.failed,
-    meaning: "The page does not do this for whoever asked.",
+    meaning: "The web UI does not do this for whoever asked.",
     hint: "Use the command line, or permit it in the configuration.",
   },
 
@@ -468,7 +468,7 @@ export class RelightError extends Error {
   readonly context: Readonly<Record<string, unknown>>;
 
   constructor(code: ErrorCode, message: string, options: RelightErrorOptions = {}) {
-    // Errors are also stored, sent as alarms and shown on the page, and they repeat what a person has typed.
+    // Errors are also stored, sent as alarms and shown in the web UI, and they repeat what a person has typed.
     super(withoutSecrets(message), options.cause === undefined ? {} : { cause: options.cause });
     this.name = "RelightError";
     this.code = code;

@@ -1,6 +1,6 @@
 // npm run bench -- growth [--backups 3000] [--messages 64] [--message-size 2000] [--commits 100000] [--rounds 3]:
 // backs up a growing stream again and again, and prints what a backup adds and asks of the store. Then it compares a
-// restore with one from a repository that has a single backup. Server and repositories lie in TMPDIR.
+// restore with one from a repository that has a single backup. Server and repositories are stored in TMPDIR.
 //
 // The backups are real. To reach `--commits`, empty files stand in for earlier snapshots and their packs: a backup or
 // a restore that read one would fail. The bucket is the same directory, listed in pages of 1,000 names.

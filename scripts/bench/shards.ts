@@ -3,7 +3,7 @@
 // stream gets `--messages` of 1 KB, and `--later` percent more before the later backup.
 //
 // The shards are processes of the built program, one for each core at a time, as pods would be. The repositories are
-// directories with an age key. Servers and repositories lie in TMPDIR, which needs 20 GB.
+// directories with an age key. Servers and repositories are stored in TMPDIR, which needs 20 GB.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";

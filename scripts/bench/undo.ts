@@ -1,7 +1,7 @@
 // npm run bench -- undo [--size 100MB] [--message-size 1000] [--server-version 2.15] [--servers 1|3] [--rounds 3]
 // [--requests] [--append]
 // Purges a stream, and undoes that while a publisher runs. It prints how long the publisher got no acknowledgement.
-// Servers and repository lie in TMPDIR.
+// Servers and repository are stored in TMPDIR.
 //   --requests   lists what the command asked the server in that time
 //   --append     the stream loses 1,000 messages; repeat --size to compare the times
 import assert from "node:assert/strict";

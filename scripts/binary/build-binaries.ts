@@ -32,7 +32,7 @@ export function buildBinaries(output: string, targets: readonly Target[] = []): 
     await mkdir(output, { recursive: true });
     for (const { target, name } of wanted) {
       const program = await fillNode(builder, await nodeFor(target), contents, join(scratch, name));
-      await replaceFile(join(output, name), mendSignature(program, target), 0o755);
+      await replaceFile(join(output, name), fixSignature(program, target), 0o755);
     }
     const licenses = [
       licenseSection("Relight", await readFile(join(root, "LICENSE"), "utf8")),
@@ -66,7 +66,7 @@ async function fillNode(builder: string, node: string, contents: string, output:
 }
 
 /** Node's own signature does not hold for the changed program. */
-function mendSignature(program: Buffer, target: Target): Buffer {
+function fixSignature(program: Buffer, target: Target): Buffer {
   if (target === "darwin-arm64") return signMachO(program, "relight");
   return target === "win-x64" ? unsignPe(program) : program;
 }

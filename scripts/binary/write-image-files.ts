@@ -6,7 +6,7 @@ import { pinnedVersions } from "../../src/drill/servers/server-versions.ts";
 import { licenseSection } from "../package/bundled-licenses.ts";
 
 /**
- * Writes all that the container image adds to its base, as it lies below /: the one file from the directory `build`,
+ * Writes all that the container image adds to its base, as it is below /: the one file from the directory `build`,
  * a nats-server of every supported version, and their licenses.
  */
 export async function writeImageFiles(build: string, top: string, tell: (text: string) => void): Promise<void> {

@@ -43,7 +43,7 @@ interface Accident {
 
 /** By the word that a person types. */
 function accidentsOf(nc: NatsConnection, server: LocalServer, repository: string): ReadonlyMap<string, Accident> {
-  const undo = "The next backup finds the loss within 10 s. Then press Undo on the page.";
+  const undo = "The next backup finds the loss within 10 s. Then press Undo in the web UI.";
   const away = `${repository}-away`;
   let isDown = false;
   const toggleServer = async (): Promise<string> => {

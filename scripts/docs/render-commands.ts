@@ -49,7 +49,7 @@ export function renderCommands(): string {
     return [
       `## ${help
         .commandUsage(command)
-        .replace(/\|\S+| \[options\]| \[command\]/g, "")
+        .replace(/(?<= [\w-]+)\|[\w-]+| \[options\]| \[command\]/g, "")
         .replaceAll("<", "\\<")}`,
       prose(help.commandDescription(command).split(/(?<=\.) /)[0] ?? ""),
       rows.length > 0 ? table(["takes", "meaning"], rows) : "",

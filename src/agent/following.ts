@@ -19,7 +19,7 @@ import { targetsOf } from "./named-targets.ts";
 const mergeEveryMs = 4 * 60_000;
 /** A quiet stream is confirmed in the repository when this share of its `lose at most` has passed. */
 const confirmedAfter = 0.35;
-/** While something cannot be followed, the pause between the backups that try to mend it grows. */
+/** While something cannot be followed, the pause between the backups that try to fix it grows. */
 const retryMs = { first: 4_000, most: 60_000 };
 
 /** Larger streams get the agent's run for first backups. A further lane would be one run too many at a time. */

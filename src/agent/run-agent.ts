@@ -77,7 +77,7 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
   let lease: AgentLease | undefined;
   const prepared = await host.preparePage(settings);
   const announce = (port: number): StartAlarm => {
-    report("page", `the page is at ${prepared.address(port)}`);
+    report("page", `the web UI is at ${prepared.address(port)}`);
     const origin = alarmOrigin(settings, prepared.address(port));
     const channels = channelsOf(settings.alarms, origin, publishOnce({ signal, clock }, settings), running);
     return new StartAlarm(
@@ -118,7 +118,7 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
   if (site === undefined) return;
   const { number, name } = site.unleased.site;
   if (site.isOneOfMany) siteName = name;
-  // What a person does on the page needs no lease, like a command. So it also works on an agent that stands by.
+  // What a person does on the web UI needs no lease, like a command. So it also works on an agent that stands by.
   const { unleased } = site;
   const repository = untilMoved(unleased, (why) => changed.abort(why)).wrapped((inner) => guardedStore(inner, confirm));
   const { shard } = settings;
@@ -144,7 +144,7 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
     metrics: async () => ({ type: metrics.registry.contentType, text: await metrics.registry.metrics() }),
     health: () => {
       const stalls = scheduler?.stalls ?? [];
-      // Starting again mends no credentials and no store, and loses what waits in memory.
+      // Starting again fixes no credentials and no store, and loses what waits in memory.
       const isStuck = ({ cause, since }: Stall): boolean =>
         cause.code === unexplained && ageOf(since, view.now) > hangingMs;
       const hangs = scheduler && (clock.monotonic() - scheduler.tickedAt > hangingMs || stalls.some(isStuck));

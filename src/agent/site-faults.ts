@@ -20,7 +20,7 @@ export interface FoundFaults {
 export const isOutage = (error: RelightError | undefined): boolean =>
   isRelightError(error, "CONNECT_FAILED", "CONNECTION_LOST", "TIMEOUT");
 
-/** Waiting does not mend these. */
+/** Waiting does not fix these. */
 export const isRefusal = (error: RelightError): boolean =>
   isRelightError(error, "NO_CREDENTIALS", "AUTH_FAILED", "CREDENTIALS_INVALID", "KEY_UNSUPPORTED", "PERMISSION_DENIED");
 

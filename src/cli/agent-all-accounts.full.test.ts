@@ -117,7 +117,7 @@ describe("an agent with a user of the system account", { concurrency: 2 }, () =>
     });
     await undo(() => paste("relight undo SHOP/ORDERS --yes && relight backup", { RELIGHT_CONFIG: story.file }));
     await undo(async () => {
-      const page = (await agent.says("page")).text.replace("the page is at ", "");
+      const page = (await agent.says("page")).text.replace("the web UI is at ", "");
       const headers = { cookie: "" };
       const ask = async <Answer>(path: string, body?: object): Promise<Answer> => {
         const request = body ? { method: "POST", body: JSON.stringify(body) } : {};

@@ -89,7 +89,7 @@ describe("shards of agents", { concurrency: true }, () => {
     for (const shard of ["0/2", "1/2"]) await site.start(shard).says("backup");
     const standby = site.start("1/2");
     await standby.says("waiting");
-    const page = (await standby.says("page")).text.replace("the page is at ", "");
+    const page = (await standby.says("page")).text.replace("the web UI is at ", "");
     const body = JSON.stringify({ user: "alice", password: "correct horse" });
     const signedIn = await fetch(`${page}api/session`, { method: "POST", body });
     const headers = { cookie: signedIn.headers.get("set-cookie")?.split(";")[0] ?? "" };

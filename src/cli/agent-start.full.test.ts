@@ -23,7 +23,7 @@ it("an agent that starts without its repository serves the page, raises an alarm
 
   renameSync(store.address, `${store.address}-away`);
   await using agent = new AgentProcess(server.directory, file, settings);
-  const page = (await agent.says("page")).text.replace("the page is at ", "");
+  const page = (await agent.says("page")).text.replace("the web UI is at ", "");
   const statusOf = async (path: string, method = "GET"): Promise<number> =>
     (await fetch(page + path, { method, ...(method === "POST" && json) })).status;
   assert.deepEqual([await statusOf(""), await statusOf("healthz"), await statusOf("readyz")], [200, 200, 503]);

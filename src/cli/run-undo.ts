@@ -122,7 +122,7 @@ export async function cancelStream(
   };
 }
 
-/** The last accident that may lie before the time that brought nothing back. */
+/** The last accident that may be before the time that brought nothing back. */
 async function beforeAccident(
   session: Session,
   repository: Repository,

@@ -27,7 +27,7 @@ describe("a restore in shards that follows an ended one", () => {
     assert.equal(stdout.match(/is restored already/g)?.length, 1, stdout);
   });
 
-  it("SH-11: merges a stream that a repeated shard has passed over", async () => {
+  it("SH-11: merges a stream that a repeated shard has skipped", async () => {
     await using story = await start();
     const { api } = story.server.session;
     const names = await addStreams(story, 2);

@@ -35,7 +35,7 @@ describe("an address that looks remote", () => {
       assert.deepEqual([isStoreUrl(typed), localDirectory(typed)], [false, typed]);
   });
 
-  it("opens with a warning if a repository lies in such a directory", () =>
+  it("opens with a warning if a repository is stored in such a directory", () =>
     inTemporaryDirectory(async (home) => {
       await Repository.init(await openStore(join(home, "b2:old")), undefined);
       const { code, stderr } = await pasteIntoShell(home, "relight snapshots -r b2:old", {});

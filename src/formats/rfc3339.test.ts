@@ -10,7 +10,7 @@ describe("an RFC 3339 time", () => {
     assert.equal(parseRfc3339("2026-11-24T12:50:16.208821331+02:00"), 1_795_517_416_208_821_331n);
   });
 
-  it("may lie before 1970, as the zero time of Go does", () => {
+  it("may be before 1970, as the zero time of Go does", () => {
     assert.equal(parseRfc3339("0001-01-01T00:00:00Z"), -62_135_596_800_000_000_000n);
   });
 

@@ -75,7 +75,7 @@ describe("the examples of docs/library.md", () => {
     const copy = await readStream(nc, "ORDERS_CHECK");
     assert.equal(copy.messages.length, original.messages.length);
     await nc.request("$JS.API.STREAM.DELETE.ORDERS_CHECK");
-    // The moment has to lie after the backup.
+    // The moment has to be after the backup.
     await sleep(1_001);
     assert.match(await project.run("moment", environment), /^3\d{6} bytes in the messages/);
     assert.equal(await project.run("upkeep", environment), "0 damaged, 0 snapshots forgotten, 0 bytes freed\n");

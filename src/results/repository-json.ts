@@ -145,7 +145,7 @@ export interface StatsJson extends Pick<RepositoryStats, "packs" | "bytes" | "lo
     readonly messages: number;
     /** A snapshot or a followed moment still has them. */
     readonly restorable: number;
-    /** None has them, but their bytes lie in segments that one needs. */
+    /** None has them, but their bytes are stored in segments that one needs. */
     readonly left_over: number;
     /** The size of what no snapshot lists in packs. It may hold further deleted messages. */
     readonly unlisted_bytes: number;

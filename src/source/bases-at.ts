@@ -77,7 +77,7 @@ async function searchFrom(
     const last = state.next ?? state.entry;
     const record = await search.repository.readRecord(last.record);
     const aheadMs = aheadMsOf(record);
-    // The record of a quiet stream may be from before a clock was mended.
+    // The record of a quiet stream may be from before a clock was fixed.
     const matters = record.takenAt === last.takenAt || state.entry.takenAt !== proposed.entry.takenAt;
     const differ = matters && Math.abs(aheadMs) > noticedMs;
     return { state: differ ? { ...state, warnings: [clockWarning(record)] } : state, aheadMs };

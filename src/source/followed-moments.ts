@@ -113,7 +113,7 @@ function inChain(at: Date, older: StreamEntry, chains: readonly Continued[]): St
   return undefined;
 }
 
-/** What is unknown about a moment that lies in the span of a change. */
+/** What is unknown about a moment that is in the span of a change. */
 function spanWarnings(at: Date, { seen, end }: SeenChange): readonly string[] | undefined {
   if (seen.from > at.getTime()) return undefined;
   const [from, to] = [seen.from, seen.to].map((ms) => new Date(ms).toISOString()) as [string, string];

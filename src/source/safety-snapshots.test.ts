@@ -74,7 +74,7 @@ describe("RP-97: a safety snapshot", () => {
     assert.deepEqual([results.map((one) => "how" in one && one.how), await count(scene)], [["unchanged"], 2]);
   });
 
-  it("stays passed over when backups repeat its entry, also after forget, prune and copy", async () => {
+  it("stays skipped when backups repeat its entry, also after forget, prune and copy", async () => {
     const scene = await createdAgain();
     const { repository, name } = scene;
     const backup = await findSnapshot(repository, "latest");

@@ -1,4 +1,4 @@
-// The files that come with Relight: in the package they lie on disk, in the one file they are assets under their paths.
+// The files that come with Relight: in the package they are stored on disk, in the one file they are assets under their paths.
 import { readdirSync, readFileSync } from "node:fs";
 import { getAsset, isSea } from "node:sea";
 

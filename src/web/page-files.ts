@@ -21,11 +21,11 @@ function builtFiles(): readonly string[] {
   }
 }
 
-/** One of the page's files, which the build writes. */
+/** One of the web UI's files, which the build writes. */
 export function pageFile(asked: string): Answer {
   const path = asked === "/" ? "/index.html" : asked;
   const content = files.get(path);
   if (content) return { type: types[extname(path)] ?? "application/octet-stream", content };
-  const text = path === "/index.html" ? "The page was not built: npm run build\n" : "There is no such file.\n";
+  const text = path === "/index.html" ? "The web UI was not built: npm run build\n" : "There is no such file.\n";
   return { status: 404, type: "text/plain; charset=utf-8", content: text };
 }

@@ -158,17 +158,17 @@ for (const version of isLong ? ["2.15", "2.14", "2.12", "2.10"] : ["2.15", "2.14
       for (const [index, { what, at }] of places.entries()) {
         // The checksum of a frame covers everything in it, so only the long run tries every region.
         if (!isLong && index > 4 && index % 3 !== 0) continue;
-        const mend = await flipBit(join(copy, archiveName), at);
+        const repair = await flipBit(join(copy, archiveName), at);
         passed.push(...(await passing([[what, copy]])));
-        await mend();
+        await repair();
       }
       const own = story.path("own");
       await cp(story.path("good"), own, { recursive: true });
       const { size } = await stat(join(own, archiveName));
       for (let at = 0; at < size; at += Math.floor(size / 40)) {
-        const mend = await flipBit(join(own, archiveName), at);
+        const repair = await flipBit(join(own, archiveName), at);
         passed.push(...(await passing([[`byte ${at}`, own]])));
-        await mend();
+        await repair();
       }
       assert.deepEqual(passed, []);
     });

@@ -28,7 +28,7 @@ const withPasswords: Users = { prod: {}, sys: { user: "sys", password: "sys" } }
 
 const pasted = new Set<string>();
 
-/** A person with the contexts `prod` and `sys`. Only the guide's absolute paths are changed, to lie in `home`. */
+/** A person with the contexts `prod` and `sys`. Only the guide's absolute paths are changed, to be in `home`. */
 async function readerAt(home: string, url: string, webhook: string, users: Users = withPasswords): Promise<Follow> {
   const contexts = join(home, ".config", "nats", "context");
   await mkdir(contexts, { recursive: true });

@@ -95,7 +95,7 @@ describe("four shards in Kubernetes", needsKubernetes, () => {
       const restore = { ifExists, arguments: ["--parallel", 1, "--limit-download", "300KiB"] };
       namespace.write("new.yaml", { mode: "restore", configuration: configurationFor(fresh), restore });
       await namespace.run(install(ifExists, "-f new.yaml"));
-      const done = /^(?:Merged stream|restored) /im;
+      const done = /^(?:Done in .* Stream|restored) /im;
       const lost = await namespace.pod(`${ifExists}-relight-1-1-`, done);
       lost.stop("SIGKILL");
       await lost.ended;

@@ -119,21 +119,21 @@ for (const version of versions) {
     });
 
     it("convert --salvage makes a valid backup of the rest, and reports what is lost", async () => {
-      const mended = story.path("mended");
+      const repaired = story.path("repaired");
       const before = await readFile(join(rotten, "stream.tar.s2"));
-      const run = await relight("archive", "convert", rotten, mended, "--salvage", "--json");
+      const run = await relight("archive", "convert", rotten, repaired, "--salvage", "--json");
       assert.equal(run.code, 3, run.stderr);
       const summary = summaryOf(run);
       schemas.check("archive-edit", summary);
       assert.deepEqual((summary.salvage as Salvage).lost, lost);
       assert.deepEqual(await readFile(join(rotten, "stream.tar.s2")), before, "the source is as it was");
-      const [made] = await readBackup(mended);
+      const [made] = await readBackup(repaired);
       assert.match(made?.manifest?.notes.join() ?? "", /salvaged: lost: 2 messages, sequences 6, 100/);
-      assert.deepEqual([(await verdict(mended)).code, (await verdict(mended)).sound], [0, true]);
+      assert.deepEqual([(await verdict(repaired)).code, (await verdict(repaired)).sound], [0, true]);
 
       await using target = await StoryServer.start(version);
       const [result] = await restoreStreams(target.session, {
-        sources: directorySources(await readBackup(mended)),
+        sources: directorySources(await readBackup(repaired)),
         ifExists: "fail",
         tool,
       });

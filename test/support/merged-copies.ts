@@ -119,7 +119,7 @@ export const mergedCopies = {
     await site.holds("D", [...old, ...lost, ...fresh]);
   },
 
-  "mends a mirror that holds both histories of its origin": async (site) => {
+  "fixes a mirror that holds both histories of its origin": async (site) => {
     const many = numbered("new", 40);
     await site.create("B");
     await site.create("B_MIRROR", { mirror: { name: "B" } });

@@ -8,7 +8,7 @@ export interface SalvagedBytes {
   readonly salvage: SalvageReport;
   /** The report on the new archive, which was read back like any other. */
   readonly report: ArchiveReport;
-  readonly mended: Uint8Array;
+  readonly repaired: Uint8Array;
 }
 
 /** Salvages an archive that is read in pieces of `pieceBytes`. */
@@ -21,8 +21,8 @@ export function salvageBytes(
   const salvaging = new ArchiveSalvage(knowledge, (piece) => void pieces.push(piece.slice()));
   for (let at = 0; at < archive.length; at += pieceBytes) salvaging.push(archive.subarray(at, at + pieceBytes));
   const salvage = salvaging.end();
-  const mended = join(pieces);
+  const repaired = join(pieces);
   const inspector = new ArchiveInspector();
-  inspector.push(mended);
-  return { salvage, report: inspector.end(), mended };
+  inspector.push(repaired);
+  return { salvage, report: inspector.end(), repaired };
 }

@@ -252,7 +252,7 @@ export const keys = {
       link: optional(
         of.link,
         "https://relight.example.com",
-        "Alarms link to the page here; default: where it listens.",
+        "Alarms link to the web UI here; default: where it listens.",
       ),
       slack: optional(list(receiver), "$SLACK_WEBHOOK", "Incoming webhook."),
       alertmanager: optional(list(receiver), "http://127.0.0.1:9093", "Alertmanagers of Prometheus."),
@@ -272,7 +272,7 @@ export const keys = {
     "https://example.com/ping",
     "The agent calls this address after each fully successful backup. Have it alert you when the calls stop.",
   ),
-  listen: usual(of.address, "127.0.0.1:8420", "Address of the page, /metrics, /healthz and /readyz."),
+  listen: usual(of.address, "127.0.0.1:8420", "Address of the web UI, /metrics, /healthz and /readyz."),
   page: usual(
     section({
       "sign in": optional(of.path, "users", "The people who may see it: relight web user alice >> users"),
@@ -286,11 +286,11 @@ export const keys = {
       "behind proxy": optional(
         of.link,
         "https://relight.example.com",
-        "The page's public address, if a proxy provides TLS.",
+        "The web UI's public address, if a proxy provides TLS.",
       ),
     }),
     "",
-    "Who sees the page. Default: only this host, and nothing can be changed there.",
+    "Who sees the web UI. Default: only this host, and nothing can be changed there.",
   ),
 } satisfies Keys;
 

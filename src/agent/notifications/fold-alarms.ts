@@ -66,6 +66,6 @@ function ofAccounts(group: Group): Words {
   const [{ hint, cause = "" }] = group;
   const names = group.map(({ account, accountName }) => accountName ?? account ?? "").sort();
   const wrong = `${countText(names.length, "account")} (${shortNameList(names)}) cannot be read, so their streams are not backed up`;
-  const text = group.every((one) => one.cause === cause) ? cause : `${cause}, and others that the page shows`;
+  const text = group.every((one) => one.cause === cause) ? cause : `${cause}, and others that the web UI shows`;
   return causedBy(wrong, { text, hint });
 }

@@ -43,7 +43,7 @@ const severityOf = ({ kind }: SentAlarm): "warning" | "critical" =>
 
 /** Longer messages are cut by Slack, and read by nobody. The sizes are characters, and leave room for the last lines. */
 const most = { alarms: 20, all: 3_000, text: 1_200, hint: 1_600, name: 200 };
-const askStatus = "See what to do on the page, or with `relight status`.";
+const askStatus = "See what to do on the web UI, or with `relight status`.";
 
 /** For an incoming webhook of Slack, and of what understands the same, such as Mattermost. It is under 4,000 characters. */
 export function slackMessage({ began, ended }: SentNews, { installation, host, page }: AlarmOrigin): object {
@@ -62,7 +62,7 @@ export function slackMessage({ began, ended }: SentNews, { installation, host, p
   while (lines.join("\n").length > most.all) lines = all.slice(0, lines.length - 1).map(lineOf);
   const more = all.length - lines.length;
   const [who, where, link] = [installation, host, page].map((text) => within(text, most.name));
-  const from = `From Relight (${who}) on ${where}: <${link}|open the page>`;
+  const from = `From Relight (${who}) on ${where}: <${link}|open the web UI>`;
   return { text: [...lines, ...(more > 0 ? [`and ${more} more`] : []), from].join("\n") };
 }
 

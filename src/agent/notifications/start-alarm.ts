@@ -30,7 +30,7 @@ export class StartAlarm {
   /** Call it after each request for the lease, with its error if it failed. */
   see(error: RelightError | undefined): void {
     if (error === undefined) this.#dueAt = Number.POSITIVE_INFINITY;
-    // No waiting mends a repository that somebody has replaced.
+    // No waiting fixes a repository that somebody has replaced.
     const isDue = this.#clock.monotonic() >= this.#dueAt || error?.code === "NOT_ENCRYPTED";
     const open = error && isDue ? [alarmOf(error, this.#shard)] : [];
     const changes = alarmChanges(this.#lasting, open, new Date(this.#clock.now()).toISOString());

@@ -61,7 +61,7 @@ export function selectionOf({ name: source, config }: MessageSource, wanted: Wan
   if (!kind) {
     throw new RelightError(
       "USAGE",
-      `"${wanted.name}" is not a sequence, and ${source} is no bucket with keys or objects`,
+      `"${wanted.name}" is not a sequence, and ${source} is neither a KV bucket nor an object store`,
     );
   }
   // A mirror has the subjects of its origin.

@@ -68,7 +68,7 @@ export function lacksError(unread: readonly Stall[], unstored: RelightError | un
   ];
   const stored = (unstored?.context.streams ?? []) as readonly string[];
   return new RelightError(unstored?.code ?? "NOT_FOLLOWED", lines.join("\n"), {
-    hint: unstored?.hint ?? "Make a backup when that is mended. It stores what the streams still have then.",
+    hint: unstored?.hint ?? "Make a backup when that is fixed. It stores what the streams still have then.",
     context: { streams: [...new Set([...stored, ...unread.flatMap(({ streams }) => streams.map(keyOf))])].sort() },
   });
 }

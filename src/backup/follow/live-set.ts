@@ -91,7 +91,7 @@ export class LiveSet {
   }
 
   /**
-   * Moves on to a state whose messages were read. `through` is below its last sequence if that lies in an atomic batch.
+   * Moves on to a state whose messages were read. `through` is below its last sequence if that is in an atomic batch.
    * Throws HISTORY_DIVERGED if the state does not continue the last one, or is a loss.
    */
   advance(

@@ -124,7 +124,7 @@ export async function compareEnd(
   if (other !== undefined) return { other, live: record.live };
   const check = new ContinuityCheck(record, repository.hash);
   let live = record.live;
-  // The older marks may lie far back, so they are read only if the last ones are gone.
+  // The older marks may be far back, so they are read only if the last ones are gone.
   for (const from of new Set([marks.at(-marked) ?? marks[0], marks[0]].map((one) => one?.sequence ?? through + 1))) {
     const arrived = new SequenceRanges();
     const messages = (batch: EntryBatch): void => {

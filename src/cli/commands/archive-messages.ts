@@ -32,7 +32,7 @@ export function registerArchiveMessages(parent: Command): void {
 function registerList(parent: Command): void {
   const command = parent
     .command("ls <backup>")
-    .summary("list the messages of a backup, or the keys or objects of a bucket")
+    .summary("list the messages, keys or objects of a backup")
     .description(
       "Lists the messages of a backup, the keys of a KV bucket with their revisions, or the objects of an object store.",
     )
@@ -61,7 +61,7 @@ function registerCat(parent: Command): void {
     .command("cat <backup> <message>")
     .summary("write one payload, value or object to stdout")
     .description(
-      "Writes the payload of the message with this sequence to stdout, and nothing else. Of a bucket it also takes the name of a key\n" +
+      "Writes the payload of the message with this sequence to stdout, and nothing else. Of a KV bucket it also takes the name of a key\n" +
         "or an object.",
     )
     .addOption(flagOption("isKey"))

@@ -103,7 +103,7 @@ async function drill(
     maxBytes: flags.maxSpace,
     shard: flags.shard,
     onUnreported: ({ message }) => {
-      const hint = "The result below holds, but `relight drill list` and the page will not show this drill.";
+      const hint = "The result below holds, but `relight drill list` and the web UI will not show this drill.";
       printNotice({ text: `the report was not stored: ${message}`, hint });
     },
     onEvent,

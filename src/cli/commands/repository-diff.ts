@@ -37,7 +37,7 @@ export function registerRepositoryDiff(parent: Command): void {
         "Shows the streams that differ: how many messages were added and removed, and the changes of settings and consumers. If you name\n" +
           "streams, it also lists the messages, keys or objects that differ.",
       )
-      .addOption(flagOption("messages", "list the messages of a bucket, not its keys or objects"))
+      .addOption(flagOption("messages", "list the messages of a KV bucket or object store, not its keys or objects"))
       .addOption(jsonLinesOption()),
   );
   command.addHelpText(

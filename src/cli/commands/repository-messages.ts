@@ -85,7 +85,7 @@ export function registerRepositoryCat(parent: Command): void {
       .argument("<message>")
       .summary("write one payload, value or object to stdout")
       .description(
-        "Writes the payload of the message with this sequence to stdout, and nothing else. For a bucket, you can also name a key\n" +
+        "Writes the payload of the message with this sequence to stdout, and nothing else. For a KV bucket, you can also name a key\n" +
           "or an object to get its content at that moment.",
       )
       .addOption(flagOption("at"))

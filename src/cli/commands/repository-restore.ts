@@ -180,7 +180,7 @@ async function restoreOne(
       options: engineOptions(opened, flags, {
         ...(await oneStreamOptions(flags)),
         isOfMany: streams.length !== 1,
-        // A merge goes on in a directory only if it is told to, because the only copy of new messages lies there.
+        // A merge goes on in a directory only if it is told to, because the only copy of new messages is stored there.
         safetyDirectory: flags.ifExists === "merge" && !flags.asOf ? flags.safetyDir : safetyDirectory,
         // The restore of a directory has no way into an account of a site, so it could not put the stream back.
         safetySnapshot: flags.safetySnapshot ?? (usesSite(command) && !flags.safetyDir && !flags.asOf),

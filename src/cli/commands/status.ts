@@ -33,7 +33,7 @@ export function registerStatus(parent: Command): void {
       .command("status")
       .summary("say whether the backups are safe, and what is wrong")
       .description(
-        "Prints the first sentence of the page, and every alarm with what to do. It reads only the repository, so it also\n" +
+        "Prints the first sentence of the web UI, and every alarm with what to do. It reads only the repository, so it also\n" +
           "works while the agent or the servers are down. For the servers, see `relight cluster status`.",
       ),
   )

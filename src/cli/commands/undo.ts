@@ -53,10 +53,10 @@ export function registerUndo(parent: Command): void {
           "It deletes the stream and builds it again, so that old messages keep their sequences and times. Publishers get\n" +
           "errors meanwhile, and readers wait. With --append, it publishes the lost messages at the end instead: nothing\n" +
           "is deleted or blocked, and every consumer gets them. That is the default for a work queue that was created again.\n\n" +
-          "A bucket or an object store is never deleted or blocked: its old values are written as new revisions. Single keys\n" +
+          "A KV bucket or an object store is never deleted or blocked: its old values are written as new revisions. Single keys\n" +
           "that were overwritten or deleted need --at.",
       )
-      .addOption(flagOption("at", "bring back what the stream had at this time; a bucket goes back to it"))
+      .addOption(flagOption("at", "bring back what the stream had at this time; a KV bucket goes back to it"))
       .addOption(flagOption("key"))
       .addOption(flagOption("cancel").conflicts(["at", "key", "append", "liftMaxAge"]))
       .addOption(flagOption("streamConfig", "give the stream this configuration (JSON) in a swap"))
@@ -95,7 +95,7 @@ function checkFlags(stream: string | undefined, { at, key, cancel }: Flags): voi
     });
   }
   if (stream === undefined && key) {
-    throw new RelightError("USAGE", `${Flag.key} needs the name of a bucket or an object store`, {
+    throw new RelightError("USAGE", `${Flag.key} needs the name of a KV bucket or an object store`, {
       hint: "Give the name of its stream, such as KV_conf or OBJ_files.",
     });
   }
@@ -134,7 +134,7 @@ async function undo(context: CommandContext<UndoEvent>, stream: string | undefin
   });
 }
 
-/** The notes of an undo whose safety backup lies in `directory`. A killed one is finished by the same undo. */
+/** The notes of an undo whose safety backup is stored in `directory`. A killed one is finished by the same undo. */
 function pendingIn(directory: string, command: Command, stream: string): PendingRestoresOptions {
   const flags = command.opts<Flags>();
   const { at, key, config, site: siteName, toSite } = flags;

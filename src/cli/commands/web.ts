@@ -32,9 +32,9 @@ export function registerWeb(parent: Command): void {
       .command("web")
       .summary("show in the browser what would be lost now")
       .description(
-        "Serves a page that says how much would be lost if everything were lost now, how long it would take to be back, and when that\n" +
+        "Serves the web UI, which says how much would be lost if everything were lost now, how long it would take to be back, and when that\n" +
           "was last proven. It changes nothing, neither in the repository nor in a server. It asks servers only to plan a restore or a\n" +
-          "recovery. The agent serves the same page.",
+          "recovery. The agent serves it too.",
       ),
   )
     .addOption(flagOption("listen"))
@@ -42,7 +42,7 @@ export function registerWeb(parent: Command): void {
     .addOption(flagOption("certificate"))
     .addOption(flagOption("certificateKey"))
     .addOption(flagOption("behindProxy"))
-    .addOption(jsonOption("JSON lines: the address of the page, and a summary at the end"))
+    .addOption(jsonOption("JSON lines: the address of the web UI, and a summary at the end"))
     .addHelpText("after", examples("web -r /backups/nats", "web -r s3://backups/nats --listen 8080"));
   addSiteOptions(addClusterOptions(command)).action(async (flags: Flags) => {
     await performCommand(command, {
@@ -68,7 +68,7 @@ export function registerWeb(parent: Command): void {
         const connection = connectionWords({ ...connectionFlags(command) });
         const further = optionWords({ ...accountFlags(command), ...systemFlags(command) });
         const { allAccounts, signingKeys, credentialsCommand } = siteFlags(command);
-        // The page may be seen by others, and the arguments of a command may be secret.
+        // The web UI may be seen by others, and the arguments of a command may be secret.
         const ways = {
           signingKeys,
           credentialsCommand: /\s/.test(credentialsCommand ?? "") ? undefined : credentialsCommand,
@@ -109,7 +109,7 @@ export function registerWeb(parent: Command): void {
   registerChanges(command);
 }
 
-/** The address is an event when the page is ready, and the result when it has ended. */
+/** The address is an event when the web UI is ready, and the result when it has ended. */
 const addressRenderer: Renderer<string, string> = {
   eventText: (address) => printText(`${address}\n`),
   eventJson: (address) => printJson({ type: "page", address }),
@@ -127,7 +127,7 @@ function registerUser(parent: Command): void {
   const command = parent
     .command("user")
     .argument("<name>")
-    .summary("make a user of the page")
+    .summary("make a user of the web UI")
     .description(
       "Asks for a password, and prints a line for a file of users, in which there is only a hash of it. Pass the file to `relight web --sign-in`.",
     )
@@ -163,8 +163,8 @@ function registerChanges(parent: Command): void {
   const command = addRepositoryOptions(
     parent
       .command("changes")
-      .summary("show who restored or recovered something on the page")
-      .description("Shows what people began on the page, and how it ended. The repository keeps that."),
+      .summary("show who restored or recovered something on the web UI")
+      .description("Shows what people began on the web UI, and how it ended. The repository keeps that."),
   ).addOption(jsonOption());
   command.addHelpText("after", examples("web changes -r /backups/nats"));
   command.action(async () => {

@@ -4,6 +4,6 @@ import { RelightError } from "../../errors.ts";
 export function localDirectory(typed: string): string {
   if (!/^(?:(?:s3|gs|azure|b2|sftp|rclone):|[a-z]{2,}:\/\/|[^/]+@[^/]+:[/~])/i.test(typed)) return typed;
   throw new RelightError("USAGE", "this command writes only to a directory of this host", {
-    hint: "Backups in a bucket need a repository: see `relight setup`. A local directory of such a name begins with ./",
+    hint: "Backups in an S3 bucket need a repository: see `relight setup`. A local directory of such a name begins with ./",
   });
 }

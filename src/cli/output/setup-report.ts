@@ -68,7 +68,7 @@ function toRun({ settings: { file, repository }, unit, values, environment }: Fi
 function outcome({ isNew, tried, settings: { file } }: FinishedSetup, isFound: boolean): readonly string[] {
   const again = isNew ? ["relight backup", "relight drill restore", "relight agent test-alarm"] : ["relight setup"];
   const [words, commands] = tried.some(({ error }) => error)
-    ? ["Something above has FAILED. Mend it, and try that step again:", again]
+    ? ["Something above has FAILED. Fix it, and try that step again:", again]
     : ["Commands now need no flags:", ["relight status", "relight undo <stream>"]];
   const all = [...(isFound ? [] : [shellCommand`export RELIGHT_CONFIG=${file}`]), ...commands];
   return [

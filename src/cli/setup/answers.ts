@@ -20,7 +20,7 @@ export interface Answers {
   readonly alarms: Keys;
 }
 
-/** The file lies elsewhere than the person stands. */
+/** The file is elsewhere than the person stands. */
 export function absolute(path: string | undefined): string | undefined {
   if (path) requirePath(path, "USAGE", "a password, key or certificate");
   return path ? resolve(expandHome(path)) : undefined;

@@ -81,7 +81,7 @@ export class DrilledBackup {
     const outline = this.#outline ?? outlinerFor(this.#route).finish();
     const about = { planned: this.planned, route: this.#route, notes, outline, seconds };
     if ("error" in result || result.status !== "restored") {
-      return { ...about, mayDrop: 0, error: asRelightError("error" in result ? result.error : "it was passed over") };
+      return { ...about, mayDrop: 0, error: asRelightError("error" in result ? result.error : "it was skipped") };
     }
     const { messages, atLeast } = result.plan.expected;
     return { ...about, notes: [...notes, ...notesOf(result, this.#route)], mayDrop: messages - atLeast };

@@ -120,7 +120,7 @@ async function findCachedOrFetch(search: Search): Promise<FoundServer | undefine
   } else {
     tried.push(`cache: no ${cached}`);
   }
-  // Such an older patch lies in the place of the pinned one, and may be the very version that is wanted now.
+  // Such an older patch is in the place of the pinned one, and may be the very version that is wanted now.
   const standIn = await firstCached(cache, [exactVersion(minorOf(exact)) ?? exact], wanted);
   if (standIn) return standIn;
   for (const { source, version } of offers(sources, exact, wanted)) {

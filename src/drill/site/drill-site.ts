@@ -119,7 +119,7 @@ async function runSiteDrill(
     wrap: (source, { entry }) => backups.get(keyOf(entry))?.wrap(source) ?? source,
     onResult: ({ key, messages, error, detail }) => {
       const seconds = detail?.status === "restored" ? detail.done.seconds : 0;
-      const one = backups.get(key)?.restored(detail ?? { error: error ?? "it was passed over" }, seconds);
+      const one = backups.get(key)?.restored(detail ?? { error: error ?? "it was skipped" }, seconds);
       if (one && isInShard(one.planned.record, shard)) restored.set(key, one);
       if (!error) onEvent?.({ kind: "restored", stream: key, messages, seconds });
     },

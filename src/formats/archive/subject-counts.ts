@@ -20,7 +20,7 @@ export class SubjectCounts {
   #arenaEnd = 0;
   #size = 0;
 
-  /** @param kernels whose memory the rows lie in */
+  /** @param kernels whose memory the rows are in */
   constructor(kernels: Kernels) {
     this.#kernels = kernels;
     this.#enlarge(1024);

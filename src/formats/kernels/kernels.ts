@@ -272,7 +272,7 @@ export class Kernels {
   }
 
   /**
-   * Counts the subjects of the rows `from` to `count`, which lie in `block`, until the table or the arena is full.
+   * Counts the subjects of the rows `from` to `count`, which are in `block`, until the table or the arena is full.
    * kernels/subject-count.ts describes the table's slots.
    */
   countSubjects(rows: EntryRows, from: number, count: number, block: number, table: SubjectSlots): SubjectCount {

@@ -197,7 +197,7 @@ describe("S2Decoder", () => {
     }
   });
 
-  it("S2-6: passes over chunks of the types 0x80 to 0xfe at any length, in any pieces, and counts them", () => {
+  it("S2-6: skips chunks of the types 0x80 to 0xfe at any length, in any pieces, and counts them", () => {
     const content = randomBytes(30, 1);
     const stream = [identifier];
     for (let type = 0x80; type <= 0xfe; type++) stream.push(chunk(type, new Uint8Array((type - 0x80) % 7)));
@@ -265,7 +265,7 @@ describe("S2Decoder", () => {
     assert.deepEqual(lengths, [0, 300, 600, 600, 620]);
   });
 
-  it("S2-10: refuses every flipped bit, or gives the same bytes, or counts a chunk that it passed over", () => {
+  it("S2-10: refuses every flipped bit, or gives the same bytes, or counts a chunk that it skipped", () => {
     const outcomes = { refused: 0, same: 0, passedOver: 0 };
     const kernels = Kernels.create();
     for (let bit = 0; bit < small.length * 8; bit++) {

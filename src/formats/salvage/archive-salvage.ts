@@ -3,7 +3,7 @@ import { Kernels } from "../kernels/kernels.ts";
 import { natsarcMagic } from "../natsarc/entry-head.ts";
 import type { Parsing } from "../window.ts";
 import { FrameSalvage } from "./frame-salvage.ts";
-import { MendedArchive, SalvageInput } from "./salvage-input.ts";
+import { RepairedArchive, SalvageInput } from "./salvage-input.ts";
 import type { SalvageKnowledge, SalvageReport } from "./salvage-report.ts";
 import { salvageV1 } from "./salvage-v1.ts";
 import { salvageV2 } from "./salvage-v2.ts";
@@ -17,7 +17,7 @@ import { salvageV2 } from "./salvage-v2.ts";
  */
 export class ArchiveSalvage {
   readonly #input: SalvageInput;
-  readonly #mended: MendedArchive;
+  readonly #repaired: RepairedArchive;
   readonly #frames: FrameSalvage;
   readonly #parser: Parsing<SalvageReport>;
   readonly #knowledge: SalvageKnowledge;
@@ -25,7 +25,7 @@ export class ArchiveSalvage {
 
   constructor(knowledge: SalvageKnowledge, write: (piece: Uint8Array) => void, kernels = Kernels.create()) {
     this.#knowledge = knowledge;
-    this.#mended = new MendedArchive(kernels, write);
+    this.#repaired = new RepairedArchive(kernels, write);
     this.#input = new SalvageInput(kernels);
     this.#frames = new FrameSalvage(this.#input, () => this.#advance());
     this.#parser = this.#parse();
@@ -61,6 +61,6 @@ export class ArchiveSalvage {
     const isDamaged = this.#input.isSuspect(0, natsarcMagic.length);
     const format = isDamaged ? (this.#knowledge.format ?? "v1") : begins === natsarcMagic ? "v2" : "v1";
     const salvage = format === "v2" ? salvageV2 : salvageV1;
-    return yield* salvage(this.#input, this.#mended, this.#knowledge);
+    return yield* salvage(this.#input, this.#repaired, this.#knowledge);
   }
 }

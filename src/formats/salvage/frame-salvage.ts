@@ -81,7 +81,7 @@ export class FrameSalvage {
     if (!this.#ended && this.#pending.have < Math.min(searchBytes, headBytes + length + maxChunkBytes)) return false;
     const encodedOffset = this.#pending.offset;
     const follows = this.#confirmed(headBytes + length);
-    if (follows && isSkippable(type) && this.#mend(length) === undefined) {
+    if (follows && isSkippable(type) && this.#repair(length) === undefined) {
       this.#pending.drop(headBytes + length);
       return true;
     }
@@ -99,7 +99,7 @@ export class FrameSalvage {
     if (!this.#ended && this.#pending.have < searchBytes) return false;
     const found = this.#next();
     const bytes = found ?? (this.#ended ? this.#pending.have : this.#pending.have - maxChunkBytes);
-    const size = found === undefined ? undefined : this.#mend(found - headBytes);
+    const size = found === undefined ? undefined : this.#repair(found - headBytes);
     if (size !== undefined) {
       this.#input.damage({
         what: "the type or length of a block of compressed data was wrong; Relight corrected it",
@@ -121,7 +121,7 @@ export class FrameSalvage {
   }
 
   /** Tries to decode the bytes as a block of this length, ignoring their header. Succeeds if the checksum is right. */
-  #mend(length: number): number | undefined {
+  #repair(length: number): number | undefined {
     if (length < crcBytes || length > maxChunkBytes || headBytes + length > this.#pending.have) return undefined;
     return this.#decode(0, ChunkType.compressed, length) ?? this.#decode(0, ChunkType.uncompressed, length);
   }

@@ -58,7 +58,7 @@ export class SalvageInput {
 }
 
 /** Writes the salvaged data as an intact archive. It is uncompressed, as it is read once and then deleted. */
-export class MendedArchive {
+export class RepairedArchive {
   readonly #s2: S2Encoder;
   readonly #write: (piece: Uint8Array) => void;
 

@@ -241,8 +241,8 @@ describe("salvage of v1 archives", () => {
     const right = new Set(records(tar));
     assert.equal(right.size, 300);
     for (const { what, at } of v1Regions(tar)) {
-      const { mended } = salvageBytes(packS2(flipped(at)), knowledge);
-      const foreign = records(unpackS2(mended)).filter((record) => !right.has(record));
+      const { repaired } = salvageBytes(packS2(flipped(at)), knowledge);
+      const foreign = records(unpackS2(repaired)).filter((record) => !right.has(record));
       assert.ok(foreign.length === 0, `${what} was damaged, and a record came out that was not in the archive`);
     }
   });

@@ -8,7 +8,7 @@ import { RecordRows, RowFlag } from "../kernels/kernels.ts";
 import { SequenceRanges } from "../sequence-ranges.ts";
 import type { Parsing } from "../window.ts";
 import { LostSequences } from "./lost-sequences.ts";
-import { type MendedArchive, maxHeldBytes, type SalvageInput } from "./salvage-input.ts";
+import { maxHeldBytes, type RepairedArchive, type SalvageInput } from "./salvage-input.ts";
 import { type SalvagedRecords, salvageRecords } from "./salvage-records.ts";
 import type { SalvageKnowledge, SalvageReport } from "./salvage-report.ts";
 import { nextSalvagedFile, type SalvagedFile } from "./salvage-tar.ts";
@@ -20,15 +20,15 @@ import { SalvagedDescriptions } from "./salvaged-descriptions.ts";
  */
 export function* salvageV1(
   input: SalvageInput,
-  mended: MendedArchive,
+  repaired: RepairedArchive,
   knowledge: SalvageKnowledge,
 ): Parsing<SalvageReport> {
-  return yield* new V1Salvage(input, mended, knowledge).run();
+  return yield* new V1Salvage(input, repaired, knowledge).run();
 }
 
 class V1Salvage {
   readonly #input: SalvageInput;
-  readonly #mended: MendedArchive;
+  readonly #repaired: RepairedArchive;
   readonly #knowledge: SalvageKnowledge;
   readonly #rows: RecordRows;
   readonly #descriptions: SalvagedDescriptions;
@@ -43,9 +43,9 @@ class V1Salvage {
   #lastBlock = 0;
   #indexFirst = false;
 
-  constructor(input: SalvageInput, mended: MendedArchive, knowledge: SalvageKnowledge) {
+  constructor(input: SalvageInput, repaired: RepairedArchive, knowledge: SalvageKnowledge) {
     this.#input = input;
-    this.#mended = mended;
+    this.#repaired = repaired;
     this.#knowledge = knowledge;
     this.#rows = new RecordRows(input.window.kernels);
     this.#descriptions = new SalvagedDescriptions(input, knowledge);
@@ -78,7 +78,7 @@ class V1Salvage {
         entry: file.name,
       });
     }
-    this.#descriptions.begin(this.#mended);
+    this.#descriptions.begin(this.#repaired);
     const part = /^msgs\/([0-9]{1,10})\.(blk|idx)$/.exec(file.name);
     if (part) return yield* part[2] === "blk" ? this.#block(file, Number(part[1])) : this.#blockIndex(file);
     if (file.name === "msgs/index.db") return yield* this.#indexDb(file);
@@ -105,7 +105,7 @@ class V1Salvage {
         },
       },
     );
-    if (pieces.length > 0) this.#mended.fileOf(file.name, pieces);
+    if (pieces.length > 0) this.#repaired.fileOf(file.name, pieces);
   }
 
   #note({ kernels, rows, count, offset, bytes }: SalvagedRecords): void {
@@ -138,7 +138,7 @@ class V1Salvage {
       for (const [first, last] of live) known.appendRun(first, last);
       this.#byBlockIndexes = known;
       this.#indexedUpTo = Math.max(this.#indexedUpTo, lastSequence);
-      this.#mended.file(file.name, bytes);
+      this.#repaired.file(file.name, bytes);
     } catch (error) {
       if (!(error instanceof MalformedBytes)) throw error;
       this.#badIndex(file, offset, error.message);
@@ -156,7 +156,7 @@ class V1Salvage {
       this.#index = yield* parseIndexDb(this.#input.window, file.name, file.size, key);
       this.#indexedUpTo = this.#index.lastSequence;
       this.#indexFirst = this.#lastBlock === 0;
-      this.#mended.file(file.name, bytes);
+      this.#repaired.file(file.name, bytes);
     } catch (error) {
       if (!isRelightError(error, "ARCHIVE_DAMAGED")) throw error;
       this.#badIndex(file, offset, "its checksum or its content is wrong");
@@ -180,7 +180,7 @@ class V1Salvage {
   }
 
   #end(): SalvageReport {
-    this.#descriptions.begin(this.#mended);
+    this.#descriptions.begin(this.#repaired);
     const known = this.#knowledge;
     const seen = Math.max(this.#lost.last, this.#indexedUpTo, this.#lost.tombstones.build().last);
     if (!this.#lost.isOpen && (known.lastSequence ?? 0) > seen) {
@@ -202,8 +202,8 @@ class V1Salvage {
     }
     const last = Math.max(this.#indexedUpTo, known.lastSequence ?? 0);
     if (last > this.#lost.last) this.#markLast(last);
-    for (const note of this.#descriptions.endConsumers(this.#mended)) this.#notes.push(note);
-    this.#mended.endTar();
+    for (const note of this.#descriptions.endConsumers(this.#repaired)) this.#notes.push(note);
+    this.#repaired.endTar();
     if (this.#indexIsBad) {
       this.#notes.push("without the index, only tombstones show what was deleted: some deleted messages may be back");
     }
@@ -233,6 +233,6 @@ class V1Salvage {
     const at = kernels.allocate(64);
     this.#descriptions.useBlockKey(block);
     kernels.buildSkipped(at, last, this.#lost.lastTime);
-    this.#mended.file(`msgs/${block}.blk`, kernels.bytes.slice(at, at + 30));
+    this.#repaired.file(`msgs/${block}.blk`, kernels.bytes.slice(at, at + 30));
   }
 }

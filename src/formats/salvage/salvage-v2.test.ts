@@ -48,7 +48,7 @@ describe("salvage of v2 archives", () => {
       for (let at = 10; at < archive.length; at += isLong ? 397 : 1_987) {
         const copy = archive.slice();
         copy[at] = (copy[at] as number) ^ 0x10;
-        const { salvage, report, mended } = salvageBytes(copy, {
+        const { salvage, report, repaired } = salvageBytes(copy, {
           config,
           format: "v2",
           firstSequence: 1,
@@ -59,7 +59,7 @@ describe("salvage of v2 archives", () => {
         assert.equal(salvage.lost.count, gone, `byte ${at}`);
         assert.ok(salvage.damages.length > 0, `byte ${at}`);
         assert.deepEqual(
-          entries(unpackS2(mended)).filter((entry) => !own.has(entry)),
+          entries(unpackS2(repaired)).filter((entry) => !own.has(entry)),
           [],
           `byte ${at}`,
         );

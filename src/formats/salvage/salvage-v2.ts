@@ -6,7 +6,7 @@ import { decodeConsumerJson, decodeStateJson, type StreamStateJson } from "../na
 import type { Parsing } from "../window.ts";
 import { type EntrySpan, spanAt } from "./entry-span.ts";
 import { LostSequences } from "./lost-sequences.ts";
-import { type MendedArchive, maxHeldBytes, type SalvageInput } from "./salvage-input.ts";
+import { maxHeldBytes, type RepairedArchive, type SalvageInput } from "./salvage-input.ts";
 import type { SalvageKnowledge, SalvageReport } from "./salvage-report.ts";
 
 /** How many consecutive entries must be plausible before the first one counts as found. */
@@ -21,24 +21,24 @@ const never = "0001-01-01T00:00:00Z";
  */
 export function* salvageV2(
   input: SalvageInput,
-  mended: MendedArchive,
+  repaired: RepairedArchive,
   knowledge: SalvageKnowledge,
 ): Parsing<SalvageReport> {
-  return yield* new V2Salvage(input, mended, knowledge).run();
+  return yield* new V2Salvage(input, repaired, knowledge).run();
 }
 
 class V2Salvage {
   readonly #input: SalvageInput;
-  readonly #mended: MendedArchive;
+  readonly #repaired: RepairedArchive;
   readonly #knowledge: SalvageKnowledge;
   readonly #lost = new LostSequences();
   readonly #consumers: Uint8Array[] = [];
   #state: StreamStateJson | undefined;
   #begun = false;
 
-  constructor(input: SalvageInput, mended: MendedArchive, knowledge: SalvageKnowledge) {
+  constructor(input: SalvageInput, repaired: RepairedArchive, knowledge: SalvageKnowledge) {
     this.#input = input;
-    this.#mended = mended;
+    this.#repaired = repaired;
     this.#knowledge = knowledge;
   }
 
@@ -147,7 +147,7 @@ class V2Salvage {
     if (span.sequence > 0) {
       this.#begin();
       this.#lost.read(span.sequence, span.time, true);
-      this.#mended.bytes(bytes);
+      this.#repaired.bytes(bytes);
       return;
     }
     const payload = bytes.slice(span.bytes - span.payloadBytes);
@@ -175,14 +175,14 @@ class V2Salvage {
       last_seq: lastSequence,
     };
     const description = describeState({ ...state, consumer_count: this.#consumers.length });
-    this.#mended.bytes(encodeNatsarcHead([description]));
-    for (const consumer of this.#consumers) this.#mended.bytes(consumer);
+    this.#repaired.bytes(encodeNatsarcHead([description]));
+    for (const consumer of this.#consumers) this.#repaired.bytes(consumer);
   }
 
   #end(): SalvageReport {
     this.#begin();
-    this.#mended.bytes(new ByteWriter().uvarint(0).varint(0n).uvarint(0).uvarint(0).uvarint(0).finish());
-    this.#mended.end();
+    this.#repaired.bytes(new ByteWriter().uvarint(0).varint(0n).uvarint(0).uvarint(0).uvarint(0).finish());
+    this.#repaired.end();
     const state = this.#state;
     const first = state?.first_seq ?? this.#knowledge.firstSequence;
     const last = state?.last_seq ?? this.#knowledge.lastSequence;

@@ -5,7 +5,7 @@ import { blockKey, checksumText, consumerKey, streamKey } from "../filestore/hig
 import { decodeConsumerMeta, decodeStreamMeta } from "../filestore/meta-inf.ts";
 import { serverJson } from "../json/server-json.ts";
 import type { Parsing } from "../window.ts";
-import type { MendedArchive, SalvageInput } from "./salvage-input.ts";
+import type { RepairedArchive, SalvageInput } from "./salvage-input.ts";
 import type { SalvageKnowledge } from "./salvage-report.ts";
 import type { SalvagedFile } from "./salvage-tar.ts";
 
@@ -57,7 +57,7 @@ export class SalvagedDescriptions {
   /**
    * Writes the stream's description once: the archive's own if it is intact, else the one stored next to the archive.
    */
-  begin(mended: MendedArchive): void {
+  begin(repaired: RepairedArchive): void {
     if (this.#stream !== undefined) return;
     const own = this.#ownMeta();
     const { config, created = "1970-01-01T00:00:00Z" } = this.#knowledge;
@@ -73,8 +73,8 @@ export class SalvagedDescriptions {
       });
     const meta = own?.bytes ?? encoder.encode(serverJson({ Created: created, ...config }));
     this.#stream = own?.name ?? (config?.name as string);
-    mended.file("meta.inf", meta);
-    mended.file("meta.sum", encoder.encode(this.#hash(streamKey(this.#stream), meta)));
+    repaired.file("meta.inf", meta);
+    repaired.file("meta.sum", encoder.encode(this.#hash(streamKey(this.#stream), meta)));
   }
 
   #ownMeta(): { readonly name: string; readonly bytes: Uint8Array } | undefined {
@@ -108,16 +108,16 @@ export class SalvagedDescriptions {
   }
 
   /** Writes the readable consumers, and returns notes about the others. */
-  *endConsumers(mended: MendedArchive): Generator<string> {
+  *endConsumers(repaired: RepairedArchive): Generator<string> {
     for (const [name, { meta, sum, state, stateIsBad }] of this.#consumers) {
       if (!meta || !isConsumer(meta) || this.#hash(consumerKey(this.stream, name), meta) !== sum) {
         this.#input.damage({ what: "the consumer's description cannot be read", entry: `obs/${name}` });
         yield `consumer "${name}" is left out: its description cannot be read`;
         continue;
       }
-      mended.file(`obs/${name}/meta.inf`, meta);
-      mended.file(`obs/${name}/meta.sum`, encoder.encode(sum));
-      if (state) mended.file(`obs/${name}/o.dat`, state);
+      repaired.file(`obs/${name}/meta.inf`, meta);
+      repaired.file(`obs/${name}/meta.sum`, encoder.encode(sum));
+      if (state) repaired.file(`obs/${name}/o.dat`, state);
       else if (stateIsBad)
         yield `consumer "${name}" has no position that can be read, and would begin by its deliver policy`;
     }

@@ -5,7 +5,7 @@ import { SubjectTable } from "./subject-table.ts";
 
 const encoder = new TextEncoder();
 
-/** The number of a subject that lies in the middle of other bytes. */
+/** The number of a subject that is in the middle of other bytes. */
 function number(table: SubjectTable, subject: string): number {
   const bytes = encoder.encode(`xx${subject}yy`);
   return table.number(bytes, 2, bytes.length - 4);

@@ -6,13 +6,13 @@ export const agentFlags = {
   alertmanager: { name: "--alertmanager", value: "<url>", help: "send alarms to this Alertmanager" },
   webhook: { name: "--webhook", value: "<url>", help: "send alarms to this address, as JSON" },
   alarmCommand: { name: "--alarm-command", value: "<command>", help: "give each alarm to this shell command" },
-  listen: { name: "--listen", value: "<address>", default: "127.0.0.1:8421", help: "where the page is" },
+  listen: { name: "--listen", value: "<address>", default: "127.0.0.1:8421", help: "where the web UI is" },
   signIn: { name: "--sign-in", value: "<file>", help: "let in only the users in this file: see relight web user" },
   certificate: { name: "--certificate", value: "<file>", help: "speak TLS, with this certificate" },
   certificateKey: { name: "--certificate-key", value: "<file>", help: "its key" },
   behindProxy: {
     name: "--behind-proxy",
     value: "<address>",
-    help: "the address that people use, if a proxy speaks TLS for the page",
+    help: "the address that people use, if a proxy speaks TLS for the web UI",
   },
 } as const satisfies FlagDeclarations;

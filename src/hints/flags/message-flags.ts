@@ -15,7 +15,7 @@ export const messageFlags = {
     isHidden: true,
     help: "only messages stored up to this time, inclusive, e.g. 2h or 14:02",
   },
-  messages: { name: "--messages", help: "list the messages of a bucket too" },
+  messages: { name: "--messages", help: "list the messages of a KV bucket too" },
   excludeSubject: {
     name: "--exclude-subject",
     value: "<pattern>",

@@ -14,7 +14,7 @@ export const restoreFlags = {
     value: "<name>",
     type: "stream",
     otherNames: ["--rename", "--name"],
-    help: "give the stream another name; a bucket's subjects are renamed too",
+    help: "give the stream another name; a KV bucket's subjects are renamed too",
   },
   streamConfig: {
     name: "--config",

@@ -7,7 +7,7 @@ import { isOtherBranch, type Segment, type StreamRecord } from "../../repository
 export interface DeletedCount {
   /** A snapshot or a followed moment still has them. */
   readonly restorable: number;
-  /** None has them, but their bytes lie in segments that one needs. */
+  /** None has them, but their bytes are stored in segments that one needs. */
   readonly leftOver: number;
 }
 

@@ -55,7 +55,7 @@ export async function* findEverywhere(repository: Repository, options: FindOptio
     yield* findInStream(repository, reader, { stream, versions, followed: followed.get(stream) ?? [] }, options);
 }
 
-/** The segments of these streams that lie in the log. */
+/** The segments of these streams that are stored in the log. */
 async function followedSegments(
   repository: Repository,
   streams: ReadonlySet<string>,

@@ -221,7 +221,7 @@ export class FactReader {
     const needed = new Map<string, unknown>();
     const once = async <Content>(name: string, load: () => Promise<unknown>): Promise<Content> => {
       const content = this.#known.has(name) ? this.#known.get(name) : await load();
-      // What cannot be read may be mended.
+      // What cannot be read may be fixed.
       if (content !== undefined) needed.set(name, content);
       return content as Content;
     };

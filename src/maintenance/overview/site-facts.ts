@@ -97,7 +97,7 @@ export async function readSiteFacts(repository: Repository, id: string): Promise
 
 /** What the last `relight backup --all-accounts` of each shard has left out. Pure. */
 export function faultsOfRuns(snapshots: readonly Snapshot[]): readonly SiteFault[] {
-  const hint = "Mend that, and back up all accounts again.";
+  const hint = "Fix that, and back up all accounts again.";
   const faults = newestCover(snapshots.filter(({ siteRecord }) => siteRecord)).items.flatMap(
     ({ finished, unexpected }) =>
       unexpected

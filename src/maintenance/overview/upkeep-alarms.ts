@@ -115,7 +115,7 @@ function drillAlarms(facts: RepositoryFacts, { streams }: RepositoryOverview, no
   );
   const ofSite = newest["drill-site"];
   if (ofSite?.content.failure !== undefined) {
-    const hint = "Mend that, and repeat the drill: relight drill restore latest --all-accounts";
+    const hint = "Fix that, and repeat the drill: relight drill restore latest --all-accounts";
     alarms.push({
       id: "failed-drill site",
       kind: "failed-drill",

@@ -68,7 +68,7 @@ export class Run implements AsyncDisposable {
   /** Each run looks for other old packs. It looks for the same ones twice, because at its end it cannot replace one. */
   readonly #checkedFrom: string;
   readonly isUsable = (pack: string): boolean => this.packs.has(pack);
-  /** Packs of the last backups that lie in an archive tier. A thawed one counts, because it does not stay readable. */
+  /** Packs of the last backups that are stored in an archive tier. A thawed one counts, because it does not stay readable. */
   readonly archived: ReadonlySet<string>;
   /** Packs that are gone, of streams with an open loss. They count as damaged, so that the loss is not forgotten. */
   readonly missing: ReadonlySet<string>;

@@ -121,7 +121,7 @@ async function freeNumber(repository: Repository, sites: readonly KnownSite[]): 
   const [first] = sites;
   let number = first?.version === 0 && first.stays.length === 0 ? 1 : Math.max(...sites.map((one) => one.number)) + 1;
   for (; await hasBackups(repository, { number }); number++) {
-    // Somebody has made this site meanwhile, and it may be ours. Only one whose notes are lost is passed over.
+    // Somebody has made this site meanwhile, and it may be ours. Only one whose notes are lost is skipped.
     if ((await listOwn(repository.store, notePrefix({ number }))).length > 0) {
       throw objectExists(repository.store, notePrefix({ number }));
     }

@@ -23,7 +23,7 @@ interface Listed {
 }
 
 /**
- * Finds the last backups, and passes over what restores have saved. It reads further snapshots only if a stream was
+ * Finds the last backups, and skips what restores have saved. It reads further snapshots only if a stream was
  * saved since its last backup. Throws the store's errors, and with `isExact` REPOSITORY_DAMAGED.
  */
 export function readLastBackups(

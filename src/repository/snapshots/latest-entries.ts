@@ -45,7 +45,7 @@ async function storedRuns(repository: Catalogue, search: RunSearch): Promise<rea
 }
 
 /**
- * Reads neighbouring snapshots. One that this user may not read is passed over like a damaged one, but only beside a
+ * Reads neighbouring snapshots. One that this user may not read is skipped like a damaged one, but only beside a
  * readable one: a backup without any would forget the losses and the deleted streams.
  */
 async function readRuns(

@@ -8,7 +8,7 @@ import { OutlineBuilder } from "./segment-outline.ts";
 import { onlySequences, SegmentReader } from "./segment-reader.ts";
 import type { Segment } from "./stream-record.ts";
 
-/** How many sequences of a set lie in the range of a segment. */
+/** How many sequences of a set are in the range of a segment. */
 export const countIn = ({ first, last }: Pick<Segment, "first" | "last">, sequences: SequenceRanges): number =>
   sequences.countUpTo(last) - sequences.countUpTo(first - 1);
 

@@ -13,7 +13,7 @@ export function storeAsOf(store: Store, time: Date): Store {
   const { address, history, archive } = store;
   const keepsNone = (): RelightError =>
     new RelightError("USAGE", `${address} keeps no versions, so it cannot be opened as it was`, {
-      hint: `${Flag.asOf} needs a bucket with versioning. For an earlier state of a stream, name a snapshot or a time.`,
+      hint: `${Flag.asOf} needs a storage bucket with versioning. For an earlier state of a stream, name a snapshot or a time.`,
     });
   /** The past does not change, so each folder is listed once. */
   const folders = new Map<string, Promise<ReadonlyMap<string, ObjectVersion>>>();

@@ -194,7 +194,7 @@ export async function gatherPaced(parts: AsyncIterable<Uint8Array>, pace: Pace):
   return Buffer.concat(gathered);
 }
 
-/** For `catch`: passes over what the store withholds, and throws every other error again. */
+/** For `catch`: skips what the store withholds, and throws every other error again. */
 export function unlessWithheld(error: unknown): undefined {
   if (!isWithheld(error)) throw error;
   return undefined;

@@ -42,7 +42,7 @@ export interface Route {
   readonly isOnlySite: boolean;
   /** The site that the servers were before they became `to`. A restore that began then keeps that name in its record. */
   readonly formerly: string | undefined;
-  /** The sites that were passed over only because the servers have backups of their own. */
+  /** The sites that were skipped only because the servers have backups of their own. */
   readonly others: readonly string[];
   /** Nothing speaks against the servers' having replaced the backups' site. */
   readonly mayBeMove: boolean;

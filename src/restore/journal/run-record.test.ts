@@ -98,7 +98,7 @@ describe("the record of a run", () => {
     assert.equal(await count(), 0);
   });
 
-  it("lies on the host if the repository cannot be written, and is left to a process that still runs", async (context) => {
+  it("is on the host if the repository cannot be written, and is left to a process that still runs", async (context) => {
     const { interrupt, count, store, directory } = await newScene(context);
     context.mock.method(store, "put", denied);
     assert.equal(await interrupt(), false);

@@ -52,7 +52,7 @@ const interruptions: readonly ErrorCode[] = [
 export const accountTarget = ({ server, account }: ConnectedAs): RunTarget => ({ server, account: account ?? null });
 
 /**
- * Remembers that a command began, and what its words meant then, until its restore has ended. It lies in the repository,
+ * Remembers that a command began, and what its words meant then, until its restore has ended. It is stored in the repository,
  * so that any host can continue, or else in the state directory. A record that cannot be written stops no restore.
  */
 export class RunRecord implements LineWriter, AsyncDisposable {

@@ -28,7 +28,7 @@ export interface UnfinishedMerge extends BegunSwap {
 }
 
 /**
- * Remembers what a swap has saved before it deletes it, so that another process can go on. It lies in the repository,
+ * Remembers what a swap has saved before it deletes it, so that another process can go on. It is stored in the repository,
  * or else on this host. Each method has made its effect durable when it returns, and throws the errors of its place.
  */
 export interface SwapJournal {

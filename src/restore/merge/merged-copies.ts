@@ -39,11 +39,11 @@ export class MergedCopies {
           copyName(copy) === name &&
           Date.parse(copy.info.created) > Date.parse(merge.older.description.facts.firstTime ?? ""),
       );
-    const mended = this.#copies.filter(
+    const repaired = this.#copies.filter(
       ({ getsAgain, kind, stream }) => getsAgain && (kind === "mirror" || isNew(stream)),
     );
-    const streams = [plan.stream, ...new Set(mended.map(({ stream }) => stream))];
-    if (mended.length > 0)
+    const streams = [plan.stream, ...new Set(repaired.map(({ stream }) => stream))];
+    if (repaired.length > 0)
       texts.push(`no message is doubled if ${nameList(streams)} are merged in one run, with ${Flag.ifExists} merge`);
     return texts.length === 0 ? plan : { ...plan, copies: this.#copies, warnings: [...plan.warnings, ...texts] };
   }

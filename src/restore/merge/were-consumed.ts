@@ -19,7 +19,7 @@ export interface Consumption {
   readonly owed?: ReadonlyMap<string, number> | undefined;
   /** `after` was read before the messages, as a backup does. It lacks the last deliveries. */
   readonly isEarly?: boolean | undefined;
-  /** A merge lies in between. An acknowledgement from before it can remove a message without a delivery. */
+  /** A merge is in between. An acknowledgement from before it can remove a message without a delivery. */
   readonly spansMerge?: boolean | undefined;
 }
 

@@ -183,7 +183,10 @@ function plannedEdit(
   const name = restoreName(original, target, options);
   const renamesBucket = bucketRules(original, name).length > 0;
   if (options.config && renamesBucket) {
-    throw new RelightError("USAGE", `${Flag.streamConfig} cannot be combined with a new name for a bucket`);
+    throw new RelightError(
+      "USAGE",
+      `${Flag.streamConfig} cannot be combined with a new name for a KV bucket or an object store`,
+    );
   }
   const intoMemory =
     facts.format === "v1" && (options.storage ?? options.config?.storage ?? config.storage) === "memory";
@@ -201,7 +204,7 @@ function estimate(basis: RestoreBasis): Content {
   const { config, facts, live: all, lastBefore } = basis.backup;
   const { select = {}, subjectRules = [] } = basis.edit?.spec ?? {};
   const { firstSequence = 1, lastSequence = Number.POSITIVE_INFINITY, ...byContent } = select;
-  // An end must not lie inside an atomic batch, which only the messages show.
+  // An end must not be inside an atomic batch, which only the messages show.
   const needsMessages =
     Object.values(byContent).some((value) => value !== undefined) ||
     (config.allow_atomic === true && select.lastSequence !== undefined);

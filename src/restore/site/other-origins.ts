@@ -4,7 +4,7 @@ import type { PlannedWithDemand } from "./plan-streams.ts";
 import type { SiteStream } from "./site-streams.ts";
 
 /**
- * A restored copy continues after its last sequence. If another stream has its origin's name, it passes over that one's
+ * A restored copy continues after its last sequence. If another stream has its origin's name, it skips that one's
  * first messages, and a later merge does not bring them.
  */
 export const afterOrigin = (origin: SiteStream): Refusal => ({

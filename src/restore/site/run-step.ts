@@ -149,7 +149,7 @@ function requireOrigins(run: SiteRun, one: SiteStream, target: RestoreTarget, { 
   if (!origin || !(targetStreams(target).byName.has(one.stream) || run.isMerging(one) || run.takenAway.has(one)))
     return;
   throw new RelightError("RESTORE_REFUSED", `it can be merged only after its origin ${origin.name}`, {
-    hint: "Mend what stops the origin, and run this command again. No message is lost.",
+    hint: "Fix what stops the origin, and run this command again. No message is lost.",
   });
 }
 

@@ -73,7 +73,7 @@ export class Workers {
 
   /**
    * Call it before the stream is blocked, because a pull can wait for long. A consumer that cannot be held and kept is
-   * passed over. Returns whether it had to do anything. Throws CANCELLED.
+   * skipped. Returns whether it had to do anything. Throws CANCELLED.
    */
   async hold(context: Context, patience: Patience, config: StreamConfig): Promise<boolean> {
     const tried = new Set<string>();

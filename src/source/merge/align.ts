@@ -3,7 +3,7 @@ import { Flag } from "../../hints/flag.ts";
 import { around, firstFrom, firstSince, type History, type Stamp } from "./history.ts";
 import { Shifts } from "./shifts.ts";
 
-/** Where the messages of two histories lie in the merged stream. A message that both have gets one place. */
+/** Where the messages of two histories are in the merged stream. A message that both have gets one place. */
 export interface Alignment {
   /**
    * `continued`: the newer one goes on where the older one ends. `went-back`: they share their first messages, and then

@@ -18,7 +18,7 @@ export class Shifts {
     return this.#steps.find(([, by]) => by > 0)?.[0] ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Moves all from a sequence on further. It must not lie before an earlier step. */
+  /** Moves all from a sequence on further. It must not be before an earlier step. */
   with(from: number, more: number): Shifts {
     return more > 0 ? new Shifts([...this.#steps, [from, this.last + more]]) : this;
   }

@@ -22,7 +22,7 @@ export const changeRoutes: readonly Route<(ask: Ask) => Promise<unknown>>[] = [
   { method: "GET", path: "/api/jobs/:id", answer: async ({ words: [id = ""], services }) => services.jobs.get(id) },
 ];
 
-/** Changes nothing, so everybody who sees the page may ask. */
+/** Changes nothing, so everybody who sees the web UI may ask. */
 function planRestore({ body, services, signal }: Ask): Promise<RestorePlanDocument> {
   return services.restore.plan(restoreRequest(body), signal);
 }
@@ -60,7 +60,7 @@ async function backUp(ask: Ask): Promise<AgentDocument> {
   if (!mayBackUp(ask.session)) throw notAllowed("back up");
   const work = ask.work?.();
   if (!work) {
-    throw new RelightError("NOT_ALLOWED", "only the page of the agent that works can make a backup", {
+    throw new RelightError("NOT_ALLOWED", "only the web UI of the agent that works can make a backup", {
       hint: hintWith`Open that page, or run: ${suggested`relight backup`}`,
     });
   }

@@ -11,7 +11,7 @@ import { Fetcher } from "./fetcher.ts";
 export const storeBytes = 2 ** 30;
 /** The stream of an accident has this setting from its creation on. */
 export const republish = { src: ">", dest: "again.>" };
-/** Bystanders have names of their own, by which other judges pass over them. */
+/** Bystanders have names of their own, by which other judges skip them. */
 export const isBystander = (name: string): boolean => name.startsWith("BY_");
 
 /** A copy looks for its origin again after up to 2 minutes. */

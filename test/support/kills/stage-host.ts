@@ -8,7 +8,7 @@ export interface HostChoices {
   readonly variables?: Readonly<Record<string, string>> | undefined;
 }
 
-/** A machine on which commands run. Its home directory has the state directory, and lies on the stage. */
+/** A machine on which commands run. Its home directory has the state directory, and is on the stage. */
 export class StageHost {
   readonly #stage: Stage;
   readonly #home: string;

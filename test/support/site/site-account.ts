@@ -5,7 +5,7 @@ import { issueCreds, type JwtTimes, type KeyPair, signJwt, unlimited } from "./s
 export interface AccountChoices extends JwtTimes {
   readonly name: string;
   /**
-   * The seed that lies in the site's directory of keys: of a signing key (the default), of a scoped signing key, of the
+   * The seed that is stored in the site's directory of keys: of a signing key (the default), of a scoped signing key, of the
    * account itself, or none.
    */
   readonly key?: "signing" | "scoped" | "identity" | "none";

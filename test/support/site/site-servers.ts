@@ -40,7 +40,7 @@ export interface SiteServers {
 /** Where a server of the site keeps its JWTs, each as `<key>.jwt`. */
 export const resolverDirectory = (directory: string, server: string): string => join(directory, server, "jwt");
 
-/** Starts the servers on free ports. Stores and resolvers lie below `directory`, and may exist. */
+/** Starts the servers on free ports. Stores and resolvers are below `directory`, and may exist. */
 export async function startServers(directory: string, choices: ServerChoices, trust: Trust): Promise<SiteServers> {
   // A new cluster of 2.10 sometimes leaves a node out for good: see `LocalCluster`.
   for (let left = choices.size === 3 && !existsSync(directory) ? 4 : 0; ; left--) {

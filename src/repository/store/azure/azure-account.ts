@@ -16,7 +16,7 @@ export interface AzureAccount {
 
 /**
  * Takes the first of: the file of credentials, the connection string, and the variables of Azure's command line. The
- * variables are passed over if they are for another account than the settings name. Throws USAGE, FILE_SYSTEM, CREDENTIALS_INVALID.
+ * variables are skipped if they are for another account than the settings name. Throws USAGE, FILE_SYSTEM, CREDENTIALS_INVALID.
  */
 export async function findAccount(
   address: string,

@@ -32,7 +32,7 @@ export interface ListedObject extends ObjectKey, Pick<StoredObject, "bytes" | "m
 
 /** The version of an object that Relight wrote. */
 export interface OriginalKey extends ObjectKey {
-  /** Another version lies on top of it. */
+  /** Another version is on top of it. */
   readonly isOverwritten: boolean;
 }
 
@@ -109,7 +109,7 @@ export interface RemoteLocks {
   readonly ruleHint: string;
   set(object: OriginalKey, lock: Lock, signal: AbortSignal): Promise<void>;
   readonly setHint: string;
-  /** The failures of `set` that concern only that object. Default: all that a retry cannot mend. */
+  /** The failures of `set` that concern only that object. Default: all that a retry cannot fix. */
   readonly refusals?: readonly Reason[];
   /** Only if listing versions takes a permission of its own. */
   readonly versionsHint?: string;

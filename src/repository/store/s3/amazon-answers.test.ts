@@ -84,7 +84,7 @@ describe("an S3 store with Amazon's answers", () => {
     await assert.rejects(renew(ask), { code: "LOCKS_NOT_RENEWED" });
   });
 
-  it("RP-35 reads and locks the original, whatever lies on top of it", async () => {
+  it("RP-35 reads and locks the original, whatever is on top of it", async () => {
     await using server = await UnrulyS3.start();
     server.amazon.lockedDays = 1;
     const store = open(server);
@@ -109,7 +109,7 @@ describe("an S3 store with Amazon's answers", () => {
     );
   });
 
-  it("does not download a large version that lies on top of the original", async () => {
+  it("does not download a large version that is on top of the original", async () => {
     await using server = await UnrulyS3.start();
     server.amazon.isVersioned = true;
     const store = open(server);

@@ -19,7 +19,7 @@ export interface SaveRequest {
   readonly earlier?: SavedStream | undefined;
   /** The location of the backup that is restored. */
   readonly near?: string | undefined;
-  /** Why the store before this one was passed over. */
+  /** Why the store before this one was skipped. */
   readonly because?: string | undefined;
 }
 

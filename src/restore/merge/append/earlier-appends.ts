@@ -108,7 +108,7 @@ export async function findAppended(
     }
   };
   const places = spans ? live.sequences.intersection(spans) : live.sequences.above(fork - 1);
-  // Reading takes all from the first sequence to the last, and appends may lie far apart.
+  // Reading takes all from the first sequence to the last, and appends may be far apart.
   for (const [first, last] of spans ?? [[places.first, places.last] as const]) {
     await drain(readOnly(live.source, places.above(first - 1).upTo(last), noteCopies, { signal }));
   }

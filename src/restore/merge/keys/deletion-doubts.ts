@@ -32,7 +32,7 @@ export function deletionDoubts(
     ({ marker, value, after }) => value.sequence > after && marker.time - value.time < justBeforeNs,
   );
   const earliest = lastWords.reduce((least, { value }) => Math.min(least, msOf(value)), Number.POSITIVE_INFINITY);
-  // The moment must not lie before a write of any other key that the backup has.
+  // The moment must not be before a write of any other key that the backup has.
   const known = places.flatMap(({ sequences, lastWrite }) => (sequences.last < first ? { time: lastWrite } : []));
   const backedUp = [...known, ...stale.map(({ value }) => value)].reduce(
     (newest, one) => Math.max(newest, msOf(one)),

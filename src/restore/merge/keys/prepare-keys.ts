@@ -170,7 +170,7 @@ export async function subjectsOfKeys(
 function kindOf(config: StreamConfig): BucketKind {
   const kind = bucketKind(config);
   if (kind) return kind;
-  throw new RelightError("USAGE", `"${config.name}" is no bucket with keys or objects`, {
+  throw new RelightError("USAGE", `"${config.name}" is neither a KV bucket nor an object store`, {
     hint: `Leave out ${Flag.key}.`,
   });
 }

@@ -99,7 +99,7 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
   const isAppend = merge.way === "append";
   const back = `${countText(messages, "message")} ${messages === 1 ? "is" : "are"} back`;
   return block(
-    `Merged stream "${plan.stream}" in ${formatSeconds(seconds)}: ${back}, of ${groupDigits(info.state.messages)} in all.`,
+    `Done in ${formatSeconds(seconds)}. Stream "${plan.stream}": ${back}, of ${groupDigits(info.state.messages)} in all.`,
     [
       ...takenLines(merge),
       ...(isAppend ? ["They are at its end. Nothing was deleted, and nobody was blocked."] : stayingLines(plan, merge)),

@@ -17,7 +17,7 @@ const isOwn = (copy: PlannedCopy, live: LiveCopy): boolean =>
 
 /**
  * Sets `opt_start_seq` where the plan has one. Call it while the origin does not exist: no copy moves then. It changes
- * nothing else, so a kill leaves nothing to mend. Returns a note for each copy that could not be changed.
+ * nothing else, so a kill leaves nothing to fix. Returns a note for each copy that could not be changed.
  */
 export function setCopyStarts(
   api: JetStreamApi,

@@ -6,7 +6,7 @@ import { type LimitedFile, readLimited } from "../../../system/files/read-limite
 import { hasUserInfo, redactUrl } from "../../../text/redact-url.ts";
 import { readUsers } from "./passwords.ts";
 
-/** What a person can do on the page besides reading. */
+/** What a person can do on the web UI besides reading. */
 export type Change = "backup" | "restore" | "recover";
 
 /** As the command line or the agent's configuration names it. */
@@ -15,13 +15,13 @@ export interface AccessFiles {
   readonly signIn?: string | undefined;
   readonly certificate?: string | undefined;
   readonly certificateKey?: string | undefined;
-  /** The address that people use, if a proxy speaks TLS for the page. */
+  /** The address that people use, if a proxy speaks TLS for the web UI. */
   readonly behindProxy?: string | undefined;
   readonly allow?: readonly Change[] | undefined;
 }
 
 export interface AccessSettings {
-  /** Hashes of passwords by name. Empty: nobody signs in, and only this host sees the page. */
+  /** Hashes of passwords by name. Empty: nobody signs in, and only this host sees the web UI. */
   readonly users: ReadonlyMap<string, string>;
   readonly tls: { readonly cert: string; readonly key: string; readonly names: X509Certificate } | undefined;
   readonly proxy: URL | undefined;
@@ -59,7 +59,7 @@ export async function readAccess({
 
 const signInHint = "Make a file of users with `relight web user <name> >> users`, and name it: see docs/web.md.";
 
-/** Throws USAGE where others could reach the page without signing in, or read what goes to it and back. */
+/** Throws USAGE where others could reach the web UI without signing in, or read what goes to it and back. */
 export function refuseOpenDoor(host: string, { users, tls, proxy }: AccessSettings): void {
   if (isLoopback(host) && !proxy) return;
   if (users.size === 0) {
@@ -68,7 +68,7 @@ export function refuseOpenDoor(host: string, { users, tls, proxy }: AccessSettin
     });
   }
   if (tls || proxy || isLoopback(host)) return;
-  throw new RelightError("USAGE", `others can reach ${host}, so the page needs TLS`, {
+  throw new RelightError("USAGE", `others can reach ${host}, so the web UI needs TLS`, {
     hint: "Give it a certificate and its key, or name the proxy that speaks TLS for it: see docs/web.md.",
   });
 }

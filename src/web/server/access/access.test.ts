@@ -109,7 +109,7 @@ describe("access to the page", () => {
     await inTemporaryDirectory(async (directory) => {
       const signIn = join(directory, "users");
       await writeFile(signIn, await userLine("alice", "correct horse"));
-      await refuses("::", { signIn }, /^others can reach ::, so the page needs TLS$/);
+      await refuses("::", { signIn }, /^others can reach ::, so the web UI needs TLS$/);
       refuseOpenDoor("::", await readAccess({ signIn, behindProxy: "https://relight.example.com" }));
       await writeFile(signIn, "alice:correct horse");
       await refuses("127.0.0.1", { signIn }, /users:1: this is not the line of a user$/);

@@ -6,7 +6,7 @@ import type { SessionDocument } from "../api.ts";
 import { type AccessSettings, isLoopback } from "./access-settings.ts";
 import { Sessions } from "./sessions.ts";
 
-/** Decides who may use the page. */
+/** Decides who may use the web UI. */
 export class Door {
   readonly settings: AccessSettings;
   readonly #sessions: Sessions;
@@ -22,7 +22,7 @@ export class Door {
     refuseOtherSites(request, this.settings);
     const { users, proxy } = this.settings;
     if (users.size > 0 || (isLoopback(request.socket.localAddress) && !proxy)) return;
-    throw new RelightError("NOT_ALLOWED", "without users, only the page's own host can see it", {
+    throw new RelightError("NOT_ALLOWED", "without users, only the web UI's own host can see it", {
       hint: "Open it there, or through a tunnel to its loopback address. Or let people sign in: see docs/web.md.",
     });
   }
@@ -51,13 +51,13 @@ export class Door {
 
 /**
  * Throws NOT_ALLOWED for requests that another web site makes in somebody's browser. Such a site may have a name that
- * leads to this host, so only names that are known to be the page's count.
+ * leads to this host, so only names that are known to be the web UI's count.
  */
 function refuseOtherSites({ headers, method }: IncomingMessage, { tls, proxy }: AccessSettings): void {
   const { hostname, host } = URL.parse(`http://${headers.host}`) ?? { hostname: "", host: "" };
   const name = hostname.replace(/^\[|\]$/g, "");
   const isOwn = isIP(name) > 0 || name === "localhost" || name === proxy?.hostname || tls?.names.checkHost(name);
-  if (!isOwn) throw refusal(`the page does not have the name "${name}"`);
+  if (!isOwn) throw refusal(`the web UI does not have the name "${name}"`);
   const site = headers["sec-fetch-site"];
   const isPage = headers["sec-fetch-mode"] === "navigate" && method === "GET";
   if (site !== undefined && site !== "same-origin" && site !== "none" && !isPage) {
@@ -71,5 +71,5 @@ function refuseOtherSites({ headers, method }: IncomingMessage, { tls, proxy }: 
 
 const refusal = (text: string): RelightError =>
   new RelightError("NOT_ALLOWED", text, {
-    hint: "Open the page by the address that it printed. Name the proxy that it is behind: see docs/web.md.",
+    hint: "Open the web UI by the address that it printed. Name the proxy that it is behind: see docs/web.md.",
   });

@@ -31,16 +31,16 @@ describe("a backup after damage", () => {
       damages.map(({ object, streams, snapshots }) => [object, streams, snapshots]),
       [[`packs/${messages}`, ["$G/S"], [snapshot?.id]]],
     );
-    const mended = await story.backUp(await story.open());
+    const repaired = await story.backUp(await story.open());
     assert.deepEqual(
-      mended.results.map((one) => one.status === "stored" && one.how),
+      repaired.results.map((one) => one.status === "stored" && one.how),
       ["continued"],
     );
     assert.equal((await story.restored({}, await story.open())).messages.length, 3 * 64);
     const again = await story.backUp(await story.open());
     assert.equal(again.snapshot.addedBytes, 0);
 
-    await flip(mended.snapshot.streams[0]?.record.pack ?? "");
+    await flip(repaired.snapshot.streams[0]?.record.pack ?? "");
     await story.backUp(await story.open());
     assert.equal((await story.restored({}, await story.open())).messages.length, 3 * 64);
   });
