@@ -10,7 +10,7 @@ import {
 import { fillStream } from "../../test/support/fill.ts";
 import { openTestSession } from "../../test/support/open-test-session.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
-import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
+import { createConsumer, createStream, purgeStream } from "../../test/support/stream-setup.ts";
 import { LocalServer } from "../drill/servers/local-server.ts";
 import type { Session } from "../jetstream/session.ts";
 
@@ -75,7 +75,34 @@ describe("docs/permissions.md: a user with only the permissions of a row", () =>
     const { connection } = admin.api;
     await createStream(connection, { name: "ORDERS", subjects: ["ORDERS.>"], ...more });
     await createConsumer(connection, "ORDERS", { durable_name: "billing", ...more });
+    await publish();
+  }
+
+  async function publish(): Promise<void> {
+    const { connection } = admin.api;
     await fillStream(connection, "ORDERS", { messages: 750, size: 16_384, kind: "random", subjects: ["ORDERS.a"] });
+  }
+
+  async function makeRepository(word: string, name: string): Promise<string> {
+    const repository = join(home, `repository-${name}`);
+    backups.set(word, repository);
+    assert.equal((await runRelight(home, ["init", "--no-encryption", "-r", repository])).code, 0);
+    return repository;
+  }
+
+  async function fillRepository(word: string, name: string): Promise<void> {
+    const repository = await makeRepository(word, name);
+    const asBackupUser = ["--inbox-prefix", inbox, "--server", login(backupUser)];
+    assert.equal((await runRelight(home, ["backup", "-r", repository, ...asBackupUser])).code, 0);
+  }
+
+  /** Fills a repository of its own, so that no undo meets the notes of another. Newer messages follow the purge. */
+  async function purgeAfterBackup(name: string): Promise<void> {
+    if (await admin.api.findStream("ORDERS")) await admin.api.deleteStream("ORDERS");
+    await makeStream();
+    await fillRepository("PURGED", name);
+    await purgeStream(admin.api.connection, "ORDERS");
+    await publish();
   }
 
   assert.ok(rows.length > 10, `${rows.length} rows were read`);
@@ -89,18 +116,16 @@ describe("docs/permissions.md: a user with only the permissions of a row", () =>
       if (isOld) await admin.api.deleteStream("ORDERS");
       const makes = (!exists || isOld) && (!creates || (fills && !backups.has("FILLED")));
       if (makes) await makeStream();
-      if (command.includes("REPOSITORY") || (fills && !backups.has("FILLED"))) {
-        const repository = join(home, `repository-${name}`);
-        backups.set(fills ? "FILLED" : "REPOSITORY", repository);
-        assert.equal((await runRelight(home, ["init", "--no-encryption", "-r", repository])).code, 0);
-        const asBackupUser = ["--inbox-prefix", inbox, "--server", login(backupUser)];
-        if (fills) assert.equal((await runRelight(home, ["backup", "-r", repository, ...asBackupUser])).code, 0);
-      }
+      if (command.includes("REPOSITORY")) await makeRepository("REPOSITORY", name);
+      if (fills && !backups.has("FILLED")) await fillRepository("FILLED", name);
       if (creates && (await admin.api.findStream("ORDERS"))) await admin.api.deleteStream("ORDERS");
+      const undoes = command.startsWith("undo ");
+      if (undoes) await purgeAfterBackup(name);
       const args = command.split(" ").map((word) => backups.get(word) ?? (word === "DIR" ? join(home, name) : word));
       const run = await runRelight(home, [...args, "--inbox-prefix", inbox, "--server", login(name)]);
       if (missing === undefined) {
         assert.equal(run.code, 0, run.stdout + run.stderr);
+        if (undoes) assert.equal((await admin.api.streamInfo("ORDERS")).state.messages, 1_500);
         return;
       }
       assert.notEqual(run.code, 0, `${missing} is not needed`);
