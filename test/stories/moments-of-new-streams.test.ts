@@ -43,6 +43,28 @@ describe("a moment", () => {
     });
   }
 
+  it("in a new KV bucket whose first sequences are gone warns of keys that may be the old bucket's", async () => {
+    await (await RawBucket.create(stage.nc, "unclear")).put("old", "1");
+    await stage.expect(0, "backup", "KV_unclear");
+    await jsRequest(stage.nc, "STREAM.DELETE.KV_unclear");
+    const bucket = await RawBucket.create(stage.nc, "unclear", { max_msgs_per_subject: 1 });
+    for (const value of ["1", "2"]) await bucket.put("fresh", value);
+    const plan = await stage.expect(0, "undo", "unclear", "--at", await moment(), "--dry-run");
+    assert.match(plan, /1 of the values are from before the bucket's creation/);
+  });
+
+  it("of a deleted KV bucket warns of a mirror that answers its reads with later values", async () => {
+    const bucket = await RawBucket.create(stage.nc, "gone", { allow_direct: true });
+    await createStream(stage.nc, { name: "GONE_COPY", mirror: { name: "KV_gone" }, mirror_direct: true });
+    await bucket.put("key", "good");
+    await stage.expect(0, "backup", "KV_gone");
+    const time = await moment();
+    await bucket.put("key", "bad");
+    await eventually(async () => assert.equal((await stage.info("GONE_COPY")).state.last_seq, 2));
+    await jsRequest(stage.nc, "STREAM.DELETE.KV_gone");
+    assert.match(await stage.expect(0, "undo", "gone", "--at", time, "--yes"), /some reads of "KV_gone" still get/);
+  });
+
   for (const isDirect of [true, false]) {
     it(`before a purge takes later keys from a mirror only if it answers the bucket's reads: ${isDirect}`, async () => {
       const name = `purged_${isDirect}`;

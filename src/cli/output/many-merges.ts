@@ -20,7 +20,7 @@ export function printManyResults(results: readonly StreamRestoreResult[]): void 
   const skipped = results.flatMap((one) => (one.status === "skipped" && one.plan ? one.plan : []));
   const messages = done.reduce((sum, { plan }) => sum + (plan.merge?.returning.messages ?? 0), 0);
   printText(
-    `Merged ${done.length} of ${countText(results.length, "stream")}: ${countText(messages, "message")} came back.\n`,
+    `Done with ${done.length} of ${countText(results.length, "stream")}: ${countText(messages, "message")} came back.\n`,
   );
   if (skipped.length > 0) printText(`  Nothing had to come back into ${countText(skipped.length, "stream")}.\n`);
   const notes = done.flatMap(({ plan: { stream }, outcome }) => outcome.notes.map((text) => ({ stream, text })));

@@ -8,6 +8,7 @@ import type { RestoreJob } from "../job/restore-job.ts";
 import { changesSettings } from "../plan/choices.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { hasStrictMirror } from "./keys/execute-keys.ts";
+import { nanosecondsOf } from "./keys/plan-keys.ts";
 import { type PreparedKeys, prepareKeys } from "./keys/prepare-keys.ts";
 import type { BucketBackup } from "./keys/read-contents.ts";
 
@@ -45,8 +46,8 @@ export async function planBucket(
   const isOwn = ({ source }: BucketBackup, at: number): boolean =>
     source instanceof RepositorySource || isAmong(described[at]?.created ?? "", [live?.created ?? ""]);
   const isForeign = options.fromSite !== undefined || !given.every(isOwn);
-  const isOver = described.map((backup) => to && live && !isForeign && wasReplacedBefore(to, backup, live));
-  const backups = given.filter((_, at) => !isOver[at]);
+  const ages = described.map((backup) => (to && live && !isForeign ? ageOf(backup, live, to) : "current"));
+  const backups = given.filter((_, at) => ages[at] !== "replaced");
   const totalBytes = described.reduce((most, { storedBytes }) => Math.max(most, storedBytes), 0);
   const onRead = (bytes: number): void => onEvent?.({ kind: "checking", stream, bytes, totalBytes });
   const deletions = sources.flatMap((source) => {
@@ -69,11 +70,7 @@ export async function planBucket(
   const durables = described.flatMap(({ facts }) => facts.consumers.filter((one) => one.config.durable_name));
   const warnings = [
     ...keys.warnings,
-    ...(backups.length < given.length
-      ? [
-          `the bucket was created again at ${timeText(keys.info.created)}; for the keys of the old one, name an earlier time`,
-        ]
-      : []),
+    ...creationWarnings(ages, keys),
     ...(action === "merge" ? await conditionWarnings(session, keys) : []),
     ...(followsOrigin ? [`it is a mirror, and copies what comes back in "${config.mirror?.name}"`] : []),
     ...(changesSettings(choices) ? ["a live bucket keeps its settings"] : []),
@@ -103,13 +100,30 @@ export async function planBucket(
   return { plan, keys, backups };
 }
 
-/** Whether the live bucket began afresh between a backup and a moment: it has given the backup's sequences to later writes. */
-function wasReplacedBefore(to: Date, { config, facts }: BackupDescription, live: StreamInfo): boolean {
+/** "replaced": the bucket began afresh between the backup and the moment. "unclear": it may have. */
+type Age = "current" | "replaced" | "unclear";
+
+/** A restore, and an update on an older server, change the time of creation too. Only reused sequences are proof. */
+function ageOf({ config, facts }: BackupDescription, live: StreamInfo, to: Date): Age {
   const { messages, first_seq: first, first_ts: firstTime } = live.state;
   const createdMs = Date.parse(live.created);
   const isBetween = createdMs > Date.parse(facts.lastTime ?? "") && createdMs <= to.getTime();
-  const isAfresh = first <= facts.lastSequence && (messages === 0 || Date.parse(firstTime) >= createdMs);
-  return config.name === live.config.name && isBetween && isAfresh;
+  const hasOlder = messages > 0 && Date.parse(firstTime) < createdMs;
+  if (config.name !== live.config.name || !isBetween || hasOlder) return "current";
+  return first <= facts.lastSequence ? "replaced" : "unclear";
+}
+
+function creationWarnings(ages: readonly Age[], { info, writes, live }: PreparedKeys): string[] {
+  const created = timeText(info.created);
+  if (ages.includes("replaced"))
+    return [`the bucket was created again at ${created}; for the keys of the old one, name an earlier time`];
+  const createdNs = nanosecondsOf(new Date(info.created));
+  const { length } = writes.filter(({ old }) => old && old.from !== live && old.entry.time < createdNs);
+  if (!ages.includes("unclear") || length === 0) return [];
+  return [
+    `${length} of the values are from before the bucket's creation at ${created}; unless that was a restore or an ` +
+      "update, they are those of a deleted bucket, and were not there at that time",
+  ];
 }
 
 /** The whole backups before and after a moment. The plan needs to see which sequences came after it. */

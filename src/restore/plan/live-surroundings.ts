@@ -60,15 +60,13 @@ export function withSurroundings(
       ...(live.workers ?? []),
       ...(isReadAhead ? [restart] : []),
       ...copies.map((copy) => copyText(copy, stream, last)),
-      ...(action === "replace"
-        ? notesWithFaults({
-            faults: staleReadFaults(
-              stream,
-              live.copies.map(({ info }) => info),
-              last,
-            ),
-          })
-        : []),
+      ...notesWithFaults({
+        faults: staleReadFaults(
+          stream,
+          live.copies.map(({ info }) => info),
+          last,
+        ),
+      }),
       ...(isMirrorAhead ? [`${Flag.ifExists} merge takes the messages after the backup from a mirror`] : []),
     ],
     ...(copies.length > 0 && { copies }),

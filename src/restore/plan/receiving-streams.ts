@@ -56,7 +56,7 @@ export interface Received {
 export type Reach = ReadonlyMap<string, Received>;
 
 /**
- * For a mirror that keeps messages which its origin loses in a replacement. With `mirror_direct` it also answers a part of
+ * For a mirror that keeps messages which its restored origin lacks. With `mirror_direct` it also answers a part of
  * the direct reads of its origin. `last`: the origin's last sequence in the backup. Pure.
  */
 export function staleReadFaults(origin: string, copies: readonly StreamInfo[], last: number): Fault[] {
