@@ -1,5 +1,6 @@
 import { asRelightError, isRelightError } from "../errors.ts";
 import type { Shard } from "../repository/snapshots/shard.ts";
+import { removeDeadScratch } from "../system/files/scratch-directory.ts";
 import { type AgentHost, openConfigured } from "./agent-host.ts";
 import { describeSettings } from "./configuration/describe-settings.ts";
 import { type AgentSettings, loadSettings } from "./configuration/settings.ts";
@@ -34,8 +35,14 @@ export async function keepAgent(
       say("settings", `${what}: ${text}`, "");
     for (const warning of settings.warnings) say("warning", warning, "");
   };
+  let isReloadDue = false;
+  reload.now = () => {
+    isReloadDue = true;
+  };
   let settings = await loadSettings(path, shard);
   describe();
+  // The next drill, which would do this too, may be a week away.
+  await removeDeadScratch();
   /** The last configuration that the agent could start with. */
   let good: AgentSettings | undefined;
   while (!signal.aborted) {
@@ -54,6 +61,8 @@ export async function keepAgent(
         say("trouble", `the agent keeps the old configuration, because the new one has errors:\n${message}`, hint);
       }
     };
+    if (isReloadDue) reload.now();
+    isReloadDue = false;
     const began = clock.monotonic();
     const tried = settings;
     try {

@@ -1,4 +1,3 @@
-import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { StreamConfig } from "../jetstream/api-types.ts";
 import { scratchDirectory } from "../system/files/scratch-directory.ts";
@@ -19,8 +18,8 @@ export interface OpenedArchive extends AsyncDisposable {
  */
 export async function openArchive(stored: StoredStream): Promise<OpenedArchive> {
   if (stored.container === "s2") return { stored: described(stored), [Symbol.asyncDispose]: async () => {} };
-  const directory = await scratchDirectory();
-  const dispose = (): Promise<void> => rm(directory, { recursive: true, force: true });
+  const { path: directory, [Symbol.asyncDispose]: remove } = await scratchDirectory();
+  const dispose = async (): Promise<void> => await remove();
   try {
     const archive = join(directory, "stream.tar.s2");
     const { bytes, stream } =

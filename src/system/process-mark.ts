@@ -10,7 +10,7 @@ export interface ProcessMark {
   readonly start?: string | undefined;
 }
 
-const shortHash = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 8);
+export const shortHash = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 8);
 
 let mark: Promise<string> | undefined;
 

@@ -1,5 +1,5 @@
 import { closeSync, openSync, writeSync } from "node:fs";
-import { rm, stat } from "node:fs/promises";
+import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { ArchiveInspector, type ArchiveReport } from "../../formats/archive/archive-inspector.ts";
 import { archiveName } from "../../formats/directory/backup-json.ts";
@@ -40,8 +40,8 @@ export async function whatIsReadable(stored: StoredStream, signal?: AbortSignal)
 export async function openSalvaged(source: StoredStream, signal?: AbortSignal): Promise<SalvagedArchive> {
   await using opened = await openArchive(source);
   const { stored } = opened;
-  const directory = await scratchDirectory();
-  const dispose = (): Promise<void> => rm(directory, { recursive: true, force: true });
+  const { path: directory, [Symbol.asyncDispose]: remove } = await scratchDirectory();
+  const dispose = async (): Promise<void> => await remove();
   try {
     const working = join(directory, "salvaged");
     const salvage = await toFile(working, (write) => run(stored, write, signal));

@@ -1,4 +1,3 @@
-import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { archiveName } from "../../formats/directory/backup-json.ts";
 import { withLimits } from "../../formats/edit/with-limits.ts";
@@ -38,36 +37,33 @@ export async function readBySnapshot<Sink extends MessageSink & { readonly taken
   info: StreamInfo,
   { openSink, signal, scratch }: SnapshotReading<Sink>,
 ): Promise<ReadSnapshot<Sink>> {
-  const path = await scratchDirectory(scratch);
-  try {
-    const stream = info.config.name;
-    const estimated = await estimateLive(session, info);
-    let sink = openSink();
-    let cipher: ArchiveFile["cipher"];
-    const read = (file: ArchiveFile, live: SequenceRanges): ArchiveReading => {
-      ({ cipher } = file);
-      if (sink.taken.count > 0) sink = openSink();
-      return new ArchiveReading(file, live, sink);
-    };
-    const readMeanwhile = (file: ArchiveFile): ArchiveReading => read(file, estimated);
-    const options = { stream, path, fileName: archiveName, consumers: false, signal, readMeanwhile };
-    const { received } = await takeProvenArchive(session, options, info);
-    const archive = { path: join(path, received.fileName), cipher };
-    const { bytes, report } = received.checked;
-    const { live, lastSequence } = withLimits(report, {
-      read: readerOf(archive),
-      kernels: () => Kernels.create(),
-      known: { messages: received.state.messages, first: received.state.first_seq },
-    });
-    if (live.ranges.difference(sink.taken).count > 0) {
-      const again = read(archive, live.ranges);
-      again.available(bytes);
-      await again.finish();
-    }
-    return { sink, live: live.ranges, lastSequence };
-  } finally {
-    await rm(path, { recursive: true, force: true });
+  await using directory = await scratchDirectory(scratch);
+  const { path } = directory;
+  const stream = info.config.name;
+  const estimated = await estimateLive(session, info);
+  let sink = openSink();
+  let cipher: ArchiveFile["cipher"];
+  const read = (file: ArchiveFile, live: SequenceRanges): ArchiveReading => {
+    ({ cipher } = file);
+    if (sink.taken.count > 0) sink = openSink();
+    return new ArchiveReading(file, live, sink);
+  };
+  const readMeanwhile = (file: ArchiveFile): ArchiveReading => read(file, estimated);
+  const options = { stream, path, fileName: archiveName, consumers: false, signal, readMeanwhile };
+  const { received } = await takeProvenArchive(session, options, info);
+  const archive = { path: join(path, received.fileName), cipher };
+  const { bytes, report } = received.checked;
+  const { live, lastSequence } = withLimits(report, {
+    read: readerOf(archive),
+    kernels: () => Kernels.create(),
+    known: { messages: received.state.messages, first: received.state.first_seq },
+  });
+  if (live.ranges.difference(sink.taken).count > 0) {
+    const again = read(archive, live.ranges);
+    again.available(bytes);
+    await again.finish();
   }
+  return { sink, live: live.ranges, lastSequence };
 }
 
 /**

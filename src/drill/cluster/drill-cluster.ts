@@ -1,5 +1,5 @@
 import { rmSync } from "node:fs";
-import { copyFile, mkdtemp, rm } from "node:fs/promises";
+import { copyFile, mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { defaultGapMs, type ObserveOptions, observeCluster } from "../../cluster/observe/observe-cluster.ts";
@@ -8,6 +8,7 @@ import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import { RelightError } from "../../errors.ts";
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
 import { type Context, clockOf, type EventContext, throwIfCancelled } from "../../system/context.ts";
+import { scratchDirectory } from "../../system/files/scratch-directory.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
 import { type Patience, pause, until } from "../../system/until.ts";
@@ -59,15 +60,14 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
   const { serverVersion = "2.15", nodes = 3, keep = false, tool, onEvent } = options;
   const sinceStart = stopwatch(options);
   await using resources = new ResourceStack();
-  const directory = await mkdtemp(join(tmpdir(), "relight-drill-"));
+  const directory = keep
+    ? await mkdtemp(join(tmpdir(), "relight-drill-"))
+    : resources.use(await scratchDirectory()).path;
   if (!keep) {
     // Also clean up if the process exits at once. The servers have their own guard for that.
     const atExit = (): void => rmSync(directory, { recursive: true, force: true });
     process.on("exit", atExit);
-    resources.defer(async () => {
-      await rm(directory, { recursive: true, force: true, maxRetries: 5 });
-      process.off("exit", atExit);
-    });
+    resources.defer(() => void process.off("exit", atExit));
   }
   const backups = join(directory, "backup");
   const ledger = join(directory, "ledger.json");

@@ -1,9 +1,9 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { mkdir, mkdtemp, open, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, open, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { RelightError } from "../../errors.ts";
 import { systemClock } from "../../system/clock.ts";
+import { type ScratchDirectory, scratchDirectory } from "../../system/files/scratch-directory.ts";
 import { until } from "../../system/until.ts";
 import { findServer } from "./find-server.ts";
 import { serverVersionOf } from "./run-program.ts";
@@ -31,12 +31,15 @@ export class LocalServer implements AsyncDisposable {
   readonly directory: string;
   readonly storeDirectory: string;
   readonly #options: LocalServerOptions;
+  readonly #scratch: ScratchDirectory;
   #child: ChildProcess | undefined;
   #ports: ServerPorts;
   /** The size of the log when the server was last started. */
   #logged = 0;
 
-  private constructor(options: LocalServerOptions, binary: string, version: string, directory: string) {
+  private constructor(options: LocalServerOptions, binary: string, version: string, scratch: ScratchDirectory) {
+    const directory = scratch.path;
+    this.#scratch = scratch;
     this.#options = options;
     this.binary = binary;
     this.version = version;
@@ -49,8 +52,7 @@ export class LocalServer implements AsyncDisposable {
   static async start(options: LocalServerOptions = {}): Promise<LocalServer> {
     const { binary, version, onStep } = options;
     const found = binary ? await checkBinary(binary) : await findServer({ version, onStep });
-    const directory = await mkdtemp(join(tmpdir(), "relight-server-"));
-    const server = new LocalServer(options, found.path, found.version, directory);
+    const server = new LocalServer(options, found.path, found.version, await scratchDirectory());
     try {
       await server.launch();
     } catch (error) {
@@ -159,7 +161,7 @@ export class LocalServer implements AsyncDisposable {
   /** Ends the server gracefully and removes its temporary directory. */
   async stop(): Promise<void> {
     await this.terminate("SIGTERM");
-    await rm(this.directory, { recursive: true, force: true, maxRetries: 5 });
+    await this.#scratch[Symbol.asyncDispose]();
   }
 
   /** Kills the server like a crash. The store stays, for `launch`. */
@@ -179,7 +181,8 @@ export class LocalServer implements AsyncDisposable {
     if (child === undefined || !this.running) return;
     const ended = this.ended();
     child.kill(signal);
-    child.kill("SIGCONT"); // a paused process does not receive SIGTERM
+    // A paused process does not receive SIGTERM. Windows has no such signal.
+    if (process.platform !== "win32") child.kill("SIGCONT");
     const stopTimer = systemClock.after(longestEndMs, () => child.kill("SIGKILL"));
     await ended;
     stopTimer();

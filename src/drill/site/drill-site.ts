@@ -1,6 +1,3 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { SiteAccess, type SiteAccessOptions } from "../../jetstream/accounts/site-access.ts";
@@ -15,7 +12,7 @@ import { isInShard } from "../../repository/snapshots/shard.ts";
 import { type RestoreSiteOptions, restoreSite } from "../../restore/site/restore-site.ts";
 import { lackingBackups, type SiteBackup, selectSite } from "../../restore/site/select-site.ts";
 import { type Context, throwIfCancelled } from "../../system/context.ts";
-import { ResourceStack } from "../../system/resource-stack.ts";
+import { scratchDirectory } from "../../system/files/scratch-directory.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
 import { prepareRestoreDrill, type RestoreDrillOptions, reportDrill, runDrill } from "../restore/drill-restore.ts";
 import { DrilledBackup, type RestoredStream } from "../restore/drilled-backup.ts";
@@ -93,10 +90,8 @@ async function runSiteDrill(
     site,
     planned.map(({ record }) => record),
   );
-  await using files = new ResourceStack();
-  const directory = await mkdtemp(join(tmpdir(), "relight-drill-keys-"));
-  files.defer(() => rm(directory, { recursive: true, force: true }));
-  const keys = await makeDrillKeys(trust, layout, options.keys, directory);
+  await using files = await scratchDirectory();
+  const keys = await makeDrillKeys(trust, layout, options.keys, files.path);
   await using servers = await SiteServers.start(layout, { ...keys, binary: found.path });
   await using access = await connect(options, keys.accessTo(servers.url));
   await servers.awaitLeaves(options, access.system);

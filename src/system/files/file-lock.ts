@@ -6,6 +6,7 @@ import type { Context } from "../context.ts";
 import { isAlive, ownProcess } from "../process-mark.ts";
 import { until } from "../until.ts";
 import { fileSystemError } from "./file-system-error.ts";
+import { hasDied, removeSign, showLife } from "./life-sign.ts";
 import { makeDirectory } from "./make-directory.ts";
 import { placeNewFile } from "./place-new-file.ts";
 
@@ -17,24 +18,29 @@ export interface FileLockOptions extends Context {
 }
 
 /**
- * A lock file: the process that creates it holds the lock. The lock of a dead process of this machine is taken over;
- * the lock of another machine on a shared disk never is.
+ * A lock file: the process that creates it holds the lock. The lock of a dead process of this machine is taken over,
+ * also from another container; the lock of another machine on a shared disk never is.
  */
 export class FileLock implements AsyncDisposable {
   readonly path: string;
+  readonly #life: AsyncDisposable;
 
-  private constructor(path: string) {
+  private constructor(path: string, life: AsyncDisposable) {
     this.path = path;
+    this.#life = life;
   }
 
   /** Throws LOCKED if another process holds the lock for longer than `waitMs`, FILE_SYSTEM and CANCELLED. */
   static async take(path: string, options: FileLockOptions): Promise<FileLock> {
     const { waitMs, what } = options;
     const { host: mark, start = "" } = await ownProcess();
-    const own = `${path}.${process.pid}-${randomBytes(4).toString("hex")}`;
+    const token = randomBytes(4).toString("hex");
+    const own = `${path}.${process.pid}-${token}`;
+    let life: AsyncDisposable | undefined;
     try {
       await makeDirectory(dirname(path));
-      await writeFile(own, `${mark} ${process.pid} ${start}\n`, { mode: 0o600 });
+      life = await showLife(dirname(path), signOf(token));
+      await writeFile(own, `${mark} ${process.pid} ${start} ${token}\n`, { mode: 0o600 });
       const patience = { withinMs: waitMs, everyMs: 20 };
       const holder = await until(
         options,
@@ -42,12 +48,13 @@ export class FileLock implements AsyncDisposable {
         () => tryToTake(path, own, mark),
         (pid) => pid === undefined,
       );
-      if (holder === undefined) return new FileLock(path);
+      if (holder === undefined) return new FileLock(path, life);
       throw new RelightError("LOCKED", `another run of Relight (process ${holder}) is using ${what}`, {
         context: { path },
         hint: `Wait until it ends, or stop it. If Relight is not running on any machine, remove ${path}.`,
       });
     } catch (error) {
+      await life?.[Symbol.asyncDispose]();
       throw error instanceof RelightError ? error : fileSystemError(`cannot lock ${what}`, error);
     } finally {
       await rm(own, { force: true });
@@ -55,18 +62,24 @@ export class FileLock implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await using _ = this.#life;
     await rm(this.path, { force: true });
   }
 }
+
+const signOf = (token: string): string => `.lock-${token}`;
 
 /** Returns the id of the process that holds the lock, or undefined if we have it now. `own` has the lock's content. */
 async function tryToTake(path: string, own: string, mark: string): Promise<string | undefined> {
   // The lock has its content at once, so nobody reads an empty one.
   while (!(await placeNewFile(own, path))) {
     const held = await readFile(path, "utf8").catch(() => "");
-    const [host, pid, start] = held.trim().split(" ");
-    if (host !== mark || (await isAlive({ pid: Number(pid), start }))) return pid ?? "?";
+    const [host, pid, start, token = ""] = held.trim().split(" ");
+    const isDead =
+      host === mark ? !(await isAlive({ pid: Number(pid), start })) : await hasDied(dirname(path), signOf(token));
+    if (!isDead) return pid ?? "?";
     await takeOver(path, held, own);
+    await removeSign(dirname(path), signOf(token));
   }
   return undefined;
 }

@@ -1,14 +1,15 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { readdir, rm } from "node:fs/promises";
+import { readdir } from "node:fs/promises";
 import { basename } from "node:path";
 import { it } from "node:test";
 import { scratchDirectory } from "./scratch-directory.ts";
 
-it("a new scratch directory removes those of dead processes, and keeps those of running ones", async (context) => {
-  const parent = await scratchDirectory();
-  context.after(() => rm(parent, { recursive: true }));
-  const first = await scratchDirectory(parent);
+it("a new scratch directory removes those of dead processes, and keeps those of running ones", async () => {
+  await using top = await scratchDirectory();
+  const parent = top.path;
+  const listed = async (): Promise<string[]> => (await readdir(parent)).filter((name) => name.endsWith(".partial"));
+  await using first = await scratchDirectory(parent);
   const script = "(await import(process.argv[1])).scratchDirectory(process.argv[2])";
   execFileSync(process.execPath, [
     "--input-type=module",
@@ -17,7 +18,7 @@ it("a new scratch directory removes those of dead processes, and keeps those of 
     import.meta.resolve("./scratch-directory.ts"),
     parent,
   ]);
-  assert.equal((await readdir(parent)).length, 2);
-  const second = await scratchDirectory(parent);
-  assert.deepEqual((await readdir(parent)).sort(), [basename(first), basename(second)].sort());
+  assert.equal((await listed()).length, 2);
+  await using second = await scratchDirectory(parent);
+  assert.deepEqual((await listed()).sort(), [basename(first.path), basename(second.path)].sort());
 });
