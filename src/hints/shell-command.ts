@@ -1,5 +1,6 @@
 import { hiddenCharacters } from "../text/visible-text.ts";
 import { holdsSecret } from "../text/without-secrets.ts";
+import { quotedOnWindows, usersShell } from "./windows-shells.ts";
 
 /**
  * What is put into a command. A list gives several words. `undefined`, null and an empty list give none, and take the
@@ -29,7 +30,7 @@ export function isRepeatable(flag: string, value: string): boolean {
 const takesUrl = /^(?:-s|--server|--[a-z0-9-]+-endpoint)=?$/;
 
 /**
- * Builds a command, or some flags of one, that works when it is pasted into a POSIX shell, whatever the names hold:
+ * Builds a command, or some flags of one, that works when it is pasted into the user's shell, whatever the names hold:
  *
  *     shellCommand`relight stream backup ${stream} ./${stream}-before --context ${context}`
  *
@@ -108,6 +109,8 @@ const withoutUserInfo = (text: string, isUrl: boolean): string =>
   isUrl ? text.replace(/(^|,)(\s*[a-z]+:\/\/)?[^,]*@/gi, "$1$2...@") : text.replace(/(:\/\/)[^/]*@/g, "$1...@");
 
 function quoted(text: string): string {
+  const shell = usersShell();
+  if (shell !== "posix") return quotedOnWindows(text, shell);
   // zsh expands a word that begins with "=".
   if (/^[\w@%+:,./-][\w@%+=:,./-]*$/.test(text)) return text;
   if (text.search(hiddenCharacters) < 0) return `'${text.replaceAll("'", "'\\''")}'`;

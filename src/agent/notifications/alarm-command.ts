@@ -2,6 +2,7 @@ import { spawn } from "node:child_process";
 import { RelightError } from "../../errors.ts";
 import { type AlarmOrigin, overText } from "../../maintenance/overview/alarm.ts";
 import { systemClock } from "../../system/clock.ts";
+import { isNotFound, startShell } from "../../system/start-shell.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import { jsonWithoutSecrets, withoutSecrets } from "../../text/without-secrets.ts";
 import type { PlacedCommand } from "../configuration/scalars.ts";
@@ -32,6 +33,8 @@ export function commandSender(
 
 /** To run the command would alert somebody. */
 async function findProgram({ command, directory }: PlacedCommand): Promise<void> {
+  // cmd.exe has no way to look for a command, which may be one of its own, without running it.
+  if (process.platform === "win32") return await runShell("exit 0", directory);
   const [program = "true"] = /^[\w./~-]+(?=\s|$)/.exec(command.trim()) ?? [];
   await runShell(`${program.includes("/") ? "test -x" : "command -v"} ${program} || exit 127`, directory);
 }
@@ -48,7 +51,7 @@ function runShell(script: string, cwd: string, { input = "", env = {}, withinMs 
     );
   // In a process group of its own, so that all parts of a pipeline can be ended. One that ran on would page twice.
   const detached = process.platform !== "win32";
-  const child = spawn("sh", ["-c", script], {
+  const child = startShell(script, {
     cwd,
     env: { ...process.env, ...env },
     detached,
@@ -57,7 +60,8 @@ function runShell(script: string, cwd: string, { input = "", env = {}, withinMs 
   const cancel = systemClock.after(withinMs, () => {
     fail(`it did not end within ${withinMs / 1_000} s`);
     try {
-      if (child.pid) process.kill(detached ? -child.pid : child.pid, "SIGKILL");
+      if (!detached) spawn("taskkill", ["/pid", String(child.pid), "/t", "/f"]).on("error", () => child.kill());
+      else if (child.pid) process.kill(-child.pid, "SIGKILL");
     } catch {
       // It has just ended.
     }
@@ -65,9 +69,9 @@ function runShell(script: string, cwd: string, { input = "", env = {}, withinMs 
   child.on("error", ({ code }: NodeJS.ErrnoException) => fail(`it cannot be started in ${cwd}: ${code}`, code));
   child.on("exit", (code, signal) => {
     if (code === 0) resolve();
-    else fail(code === 127 ? "its program was not found" : `it ended with ${signal ?? `exit code ${code}`}`, code);
+    else fail(isNotFound(code) ? "its program was not found" : `it ended with ${signal ?? `exit code ${code}`}`, code);
   });
   // A program need not read its input.
-  child.stdin.on("error", () => {}).end(input);
+  child.stdin?.on("error", () => {}).end(input);
   return promise.finally(cancel);
 }

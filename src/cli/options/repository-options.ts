@@ -1,6 +1,7 @@
-import { execFile } from "node:child_process";
+import { once } from "node:events";
 import { stat } from "node:fs/promises";
-import { promisify } from "node:util";
+import type { Readable } from "node:stream";
+import { text as textOf } from "node:stream/consumers";
 import type { Command } from "commander";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
@@ -16,6 +17,7 @@ import { localAfterAll, seemsRemote } from "../../repository/store/other-spellin
 import type { Store } from "../../repository/store/store.ts";
 import { addressForms, isStoreUrl, openStore, type StoreSettings } from "../../repository/store/store-kinds.ts";
 import { readSecretText } from "../../system/files/read-limited.ts";
+import { isNotFound, startShell } from "../../system/start-shell.ts";
 import { askSecret } from "../ask-secret.ts";
 import { commandPath } from "../command-path.ts";
 import { printMessage, warnOnce } from "../output/print-text.ts";
@@ -209,13 +211,12 @@ async function givenPassword(
 
 /** The error shows neither the command nor what it printed, because each may hold the password. */
 async function outputOf(command: string): Promise<string> {
-  try {
-    return (await promisify(execFile)("sh", ["-c", command])).stdout;
-  } catch (error) {
-    const { code, signal } = error as { readonly code?: number | string; readonly signal?: string };
-    const how = code === 127 ? "its program was not found" : `it ended with ${signal ?? `exit code ${code}`}`;
-    throw new RelightError("PASSWORD_COMMAND_FAILED", `the password command failed: ${how}`);
-  }
+  const child = startShell(command, { stdio: ["ignore", "pipe", "ignore"] });
+  const ended = once(child, "close").catch(({ code }: NodeJS.ErrnoException) => [code, null]);
+  const [output, [code, signal]] = await Promise.all([textOf(child.stdout as Readable), ended]);
+  if (code === 0) return output;
+  const how = isNotFound(code) ? "its program was not found" : `it ended with ${signal ?? `exit code ${code}`}`;
+  throw new RelightError("PASSWORD_COMMAND_FAILED", `the password command failed: ${how}`);
 }
 
 /** Reads an age identity file, in which comments begin with "#". */

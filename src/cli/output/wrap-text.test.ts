@@ -9,6 +9,18 @@ describe("wrapped text", () => {
     assert.equal(wrapText(line, Number.POSITIVE_INFINITY), line);
   });
 
+  it("never folds a command of another program either", () => {
+    for (const line of [
+      "  sudo cp /home/somebody/.config/relight/relight.service /etc/systemd/system/",
+      "  export RELIGHT_CONFIG='/home/some body/relight.yaml'",
+    ])
+      assert.equal(wrapText(line, 30), line);
+    assert.equal(
+      wrapText("Protect it with: chmod o-rwx /a/long/path", 30),
+      "Protect it with:\n  chmod o-rwx /a/long/path",
+    );
+  });
+
   it("is indented to the text after a label, else by two columns", () => {
     assert.equal(
       wrapText("     Why:       n3 is gone, as the operator says", 40),

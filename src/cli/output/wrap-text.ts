@@ -6,7 +6,7 @@ const label = /^ *\S.{0,28}? {2,}(?:\x1b\[\d+m *)?(?=[^\s\x1b])/;
 /** How `shellCommand` writes a name with hidden characters. */
 const printed = String.raw`"\$\(printf '[^']*'\)"`;
 /** A word of a command. The punctuation of the sentence around it is no part of it. */
-const argument = String.raw`(?:${printed}|(?<!\w)'[^']*'|\\'|[^ ,;)]|,(?=\S))+`;
+const argument = String.raw`(?:${printed}|(?<!\w)'[^']*'|(?<![^ =])"[^" ][^"]*"|\\'|[^ ,;)]|,(?=\S))+`;
 const words = String.raw`${argument}(?:(?<![^. ]\.) ${argument})*`;
 /**
  * A command that is meant to be copied. A line break in it would make a shell run its first half. After a colon it is
@@ -15,6 +15,7 @@ const words = String.raw`${argument}(?:(?<![^. ]\.) ${argument})*`;
 const command = new RegExp(
   [
     String.raw`(?<=: |\(|^ +)(?:relight|nats) ${words}`,
+    String.raw`(?<=: |^ *)(?:(?:sudo|systemctl|kubectl|helm|chmod|printenv) |(?:export |set "|\$env:)[A-Z_]+ ?=).*`,
     String.raw`\b(?:relight|nats)(?: [a-z][a-z-]*){1,4}(?![^ ,;.)\x60])(?: (?=[-<./~'"A-Z\d]|[a-z]+[\d_])${words})?`,
     `--[a-z-]+[ =](?=["'])${argument}`,
   ].join("|"),

@@ -1,9 +1,9 @@
-import { spawn } from "node:child_process";
 import { RelightError } from "../../errors.ts";
 import { jsonIn } from "../../formats/json/server-json.ts";
 import { Flag } from "../../hints/flag.ts";
 import { isRepeatable } from "../../hints/shell-command.ts";
 import { type Context, clockOf, throwIfCancelled } from "../../system/context.ts";
+import { startShell } from "../../system/start-shell.ts";
 import type { Credentials } from "../connection/connection-settings.ts";
 import { findJwt, findSeed } from "../connection/load-credentials.ts";
 import type { Purpose } from "./user-permissions.ts";
@@ -39,22 +39,26 @@ export async function runCredentialsCommand(
 }
 
 function outputOf(context: Context, command: string, { id, name, purpose }: CredentialsRequest): Promise<string> {
-  const line = /\$\{?[1@]|RELIGHT_ACCOUNT/.test(command) ? command : `${command} "$1"`;
+  const isWindows = process.platform === "win32";
+  // cmd.exe puts a variable into its text before it reads that.
+  if (isWindows && /["\r\n]/.test(id + name)) throw commandFailed("cannot be given a name with quotes on Windows");
+  const account = isWindows ? '"%RELIGHT_ACCOUNT%"' : '"$1"';
+  const line = /\$\{?[1@]|RELIGHT_ACCOUNT/.test(command) ? command : `${command} ${account}`;
   const env = { ...process.env, RELIGHT_ACCOUNT: id, RELIGHT_ACCOUNT_NAME: name, RELIGHT_PURPOSE: purpose };
   const { promise, resolve, reject } = Promise.withResolvers<string>();
-  const child = spawn("sh", ["-c", line, "sh", id], { env, stdio: ["ignore", "pipe", "pipe"] });
+  const child = startShell(line, { env, stdio: ["ignore", "pipe", "pipe"] }, [id]);
   const printed = { stdout: "", stderr: "" };
   const giveUp = (why: string): void => {
     reject(commandFailed(why));
     child.kill("SIGKILL");
     // A child of the shell may keep the pipes open.
-    for (const pipe of [child.stdout, child.stderr]) pipe.destroy();
+    for (const pipe of [child.stdout, child.stderr]) pipe?.destroy();
   };
   const cancel = (): void => giveUp("was cancelled");
   context.signal?.addEventListener("abort", cancel, { once: true });
   const cancelTimer = clockOf(context).after(longestMs, () => giveUp("did not end within a minute"));
   for (const pipe of ["stdout", "stderr"] as const) {
-    child[pipe].setEncoding("utf8").on("data", (text: string) => {
+    child[pipe]?.setEncoding("utf8").on("data", (text: string) => {
       printed[pipe] += text;
       if (printed[pipe].length > mostBytes) giveUp("printed more than 1 MiB");
     });
