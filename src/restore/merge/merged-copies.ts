@@ -4,8 +4,10 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import type { History } from "../../source/merge/history.ts";
 import type { Context } from "../../system/context.ts";
 import { nameList } from "../../text/text.ts";
+import { notesWithFaults } from "../plan/fault.ts";
 import { copiesNow, copyName, type LiveCopy } from "../plan/live-copies.ts";
 import { copyText, keepsCreated, planCopies } from "../plan/plan-copies.ts";
+import { staleReadFaults } from "../plan/receiving-streams.ts";
 import type { PlannedCopy, RestorePlan } from "../plan/restore-plan.ts";
 import { setCopyStarts, wakeCopies } from "../send/copies/continue-copies.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
@@ -32,6 +34,9 @@ export class MergedCopies {
       ? merged.sequences.upTo(renumbering.last).last
       : Math.max(merged.sequences.last, live?.lastSequence ?? 0);
     const texts = this.#copies.map((copy) => copyText(copy, plan.stream, last));
+    // The check afterwards looks only at a stream that was there.
+    const infos = live ? [] : copies.map(({ info }) => info);
+    texts.push(...notesWithFaults({ faults: staleReadFaults(plan.stream, infos, last) }));
     // Merging a stream with sources helps only if it has the new messages from the first on.
     const isNew = (name: string): boolean =>
       copies.some(
