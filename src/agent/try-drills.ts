@@ -11,10 +11,11 @@ export async function tryDrills(
   repository: Repository | undefined,
 ): Promise<Tried[]> {
   if (targets.provenWithinMs === null || !repository?.readsMessages) return [];
-  const { findServer } = await import("../drill/servers/find-server.ts");
+  const { findBundledServer, findServer } = await import("../drill/servers/find-server.ts");
   const runs = await lastRuns(repository).catch(ignoring());
   const [version] = /^\d+\.\d+/.exec(runs?.findLast(({ server }) => server)?.server ?? "") ?? [];
-  const found = await findServer({ version, sources: [] }).catch(ignoring("SERVER_NOT_FOUND"));
+  const found =
+    (await findServer({ version, sources: [] }).catch(ignoring("SERVER_NOT_FOUND"))) ?? (await findBundledServer());
   if (found) return [{ what: "drills", text: `nats-server ${found.version} is at hand`, error: undefined }];
   return [
     {

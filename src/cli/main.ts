@@ -10,7 +10,7 @@ import { commandPath, subcommand } from "./command-path.ts";
 import { askedHelp, correctCommand } from "./correction/correct-command.ts";
 import { Loudness } from "./loudness.ts";
 import { forgetMoments } from "./options/moments.ts";
-import { foundConfiguration } from "./options/own-configuration.ts";
+import { foundConfiguration, preferOwnToMissing } from "./options/own-configuration.ts";
 import { noteTypedSigns } from "./options/site-choice.ts";
 import { recordTypedOptions } from "./options/typed-options.ts";
 import { firstPageFormat } from "./output/help-format.ts";
@@ -28,6 +28,7 @@ import { lastCommand } from "./run-command.ts";
 /** Runs the command line; returns the exit code. */
 export async function main(args: readonly string[]): Promise<ExitCode> {
   surviveClosedOutput();
+  preferOwnToMissing();
   lastCommand.exitCode = ExitCode.ok;
   process.on("exit", reportUnfinished);
   const program = buildProgram(args.includes("--help") || args.includes("-h") ? undefined : args[0]);

@@ -1,11 +1,15 @@
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { appendFileSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, it } from "node:test";
 import { checkedJson } from "../../test/support/checked-json.ts";
 import { startHooks } from "../../test/support/hook-server.ts";
-import { runRelight } from "../../test/support/relight-process.ts";
+import { pasteIntoShell, runRelight } from "../../test/support/relight-process.ts";
+import { addStream } from "../../test/support/site/fill-site.ts";
+import { TestSite } from "../../test/support/site/test-site.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { purgeStream } from "../../test/support/stream-setup.ts";
+import { isPassword, readUsers } from "../web/server/access/passwords.ts";
 
 describe("relight setup", () => {
   it("leads to a proven backup and a test alarm, and then commands need no flags", async () => {
@@ -24,7 +28,8 @@ describe("relight setup", () => {
     const files = (): Record<string, string> =>
       Object.fromEntries(readdirSync(pathOf("")).map((name) => [name, readFileSync(pathOf(name), "utf8")]));
     const written = files();
-    assert.deepEqual(Object.keys(written).sort(), ["password", "relight.service", "relight.yaml"]);
+    const always = Object.keys(written).filter((name) => name !== "environment");
+    assert.deepEqual(always.sort(), ["password", "relight.service", "relight.yaml"]);
     for (const name of Object.keys(written)) assert.equal(statSync(pathOf(name)).mode & 0o077, 0);
     assert.ok(String(written["relight.yaml"]).split("\n").length <= 25);
     assert.match(String(written.password), /^[\da-f-]{39}\n$/);
@@ -43,6 +48,59 @@ describe("relight setup", () => {
     assert.equal((await json(0, "backup", "--allow-empty", "-s", other.server.url)).new_site, true);
   });
 
+  it("sends the test alarm with the service's variables, and names those that it lacks", async () => {
+    await using story = await StoryServer.start("2.15");
+    await story.fill("ORDERS", 1);
+    writeFileSync(story.path("page"), '#!/bin/sh\ntest -n "$PAGER_KEY" && echo "$1" >> "$HOME/paged"\n', {
+      mode: 0o755,
+    });
+    const variables = { PAGER_KEY: "secret-key", TEAM: "on call", RELIGHT_SERVER_SOURCES: "none" };
+    const setup = (more: string, others = {}) =>
+      pasteIntoShell(story.directory, `relight setup --yes ${more} 2>&1`, { ...variables, ...others });
+    const flags = `-s ${story.server.url} -r backups --alarm-command './page "$TEAM"'`;
+    assert.match((await setup(`${flags} --dry-run`)).stdout, /Would write/);
+    const { code, stdout } = await setup(flags, { RELIGHT_CACHE: story.path("empty"), PATH: "/bin:/usr/bin" });
+    assert.notEqual(code, 0);
+    assert.match(stdout, /FAILED {2}drill: a drill needs a nats-server 2.15 on this host.*\n +Copy that program/);
+    assert.match(stdout, /FAILED {2}test alarm.*\n +The service lacks PAGER_KEY of this shell.*setup --test-alarm/s);
+    assert.doesNotMatch(stdout, /secret-key/);
+    appendFileSync(story.path("relight/environment"), "PAGER_KEY=secret-key\n");
+    assert.equal((await setup("--test-alarm")).code, 0);
+    assert.equal(readFileSync(story.path("paged"), "utf8"), "on call\n");
+  });
+
+  it("sets up all accounts, a second copy, a heartbeat and a user of the web UI", async () => {
+    await using site = await TestSite.start({ version: "2.15", size: 1, accounts: ["SHOP", "BANK"] });
+    await using hooks = await startHooks();
+    for (const stream of ["SHOP/ORDERS", "BANK/ENTRIES"] as const) await addStream(site, stream, 5);
+    const at = (name: string): string => join(site.directory, "home", name);
+    const json = checkedJson(at(""), () => "repository");
+    const [file, copy] = [at("elsewhere/agent.yaml"), at("offsite")];
+    const setup = ["setup", "--yes", "--agent-config", file, "-s", site.url, "-r", at("backups"), "--copy-to", copy];
+    const accounts = ["--all-accounts", "--system-creds", site.systemCreds, "--signing-keys", site.signingKeys];
+    const receivers = [
+      "--webhook",
+      `${hooks.url}/hook`,
+      "--alertmanager",
+      hooks.url,
+      "--heartbeat",
+      `${hooks.url}/beat`,
+    ];
+    const all = [...setup, ...accounts, ...receivers, "--web-user", "alice", "--rpo", "5s"];
+    assert.match(
+      JSON.stringify((await json(0, ...all)).tried),
+      /2 streams, 10 messages.*2 of 2 streams.*1 snapshot copied/,
+    );
+    assert.equal(hooks.calls.filter(({ body }) => body.includes("this is a test")).length, 2);
+    const listed = await runRelight(at(""), ["ls", "latest", "-r", copy, "--password-file", at("elsewhere/password")]);
+    assert.match(listed.stdout + listed.stderr, /ENTRIES.*ORDERS|ORDERS.*ENTRIES/s);
+    const [users, password] = ["users", "web-password"].map((name) => readFileSync(at(`elsewhere/${name}`), "utf8"));
+    assert.ok(await isPassword(String(password).trim(), readUsers(String(users), "users").get("alice")));
+    assert.match(readFileSync(file, "utf8"), /^lose at most: 5s$.*allow:\s+- restore/ms);
+    assert.equal((await json(0, ...all)).changed, false);
+    await json(2, ...all, "--web-user", "bob");
+  });
+
   it("writes no file and makes no repository while an answer is wrong or missing", async () => {
     await using story = await StoryServer.start("2.15");
     await using hooks = await startHooks();
@@ -50,6 +108,10 @@ describe("relight setup", () => {
     for (const [more, told] of [
       [[], /there is no terminal/],
       [["--yes", "-r", "sftp:backups"], /a repository must be/],
+      [["--yes", "--rpo", "soon"], /"soon" is not a duration/],
+      [["--yes", "--copy-to", story.path("backups/inside")], /a place apart/],
+      [["--yes", "--system-creds", story.path("missing.creds")], /missing.creds/],
+      [["--yes", "--alarm-command", "no-such-program"], /its program was not found/],
       [["--yes", "--slack", `${hooks.url}/400?say=invalid_token`], /invalid_token/],
     ] as const) {
       const { code, stderr } = await runRelight(story.directory, [...given, ...more]);

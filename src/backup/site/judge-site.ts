@@ -33,7 +33,7 @@ export interface Testimony {
   readonly isRestored?: boolean | undefined;
 }
 
-/** Applies the table in docs/sites.md to one site. Throws what `evidence` throws. */
+/** Applies the table in docs/design/sites.md to one site. Throws what `evidence` throws. */
 export async function judgeSite(
   site: KnownSite,
   live: Servers,

@@ -40,7 +40,7 @@ export function registerRepositoryCheck(parent: Command): void {
       .summary("find out whether a backup would work")
       .description(
         "Tests everything a backup needs: the repository, its key and its store, the server, the user's permissions, and the clocks.\n" +
-          "It reads no messages and changes nothing. To check existing backups, use relight verify.",
+          "It reads no messages and changes no backup. To check existing backups, use relight verify.",
       ),
   )
     .addOption(flagOption("allowEmpty", "accept an account without streams"))

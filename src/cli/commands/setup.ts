@@ -2,14 +2,16 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
 import { addConnectionOptions, givenConnection } from "../options/connection-options.ts";
-import { flagOption } from "../options/flag-option.ts";
-import { ownConfiguration } from "../options/own-configuration.ts";
+import { addFlags, flagOption } from "../options/flag-option.ts";
+import { fileForSetup } from "../options/own-configuration.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
 import { dryRunOption, jsonOption, progressOption } from "../options/shared-options.ts";
 import { setupRenderer } from "../output/setup-report.ts";
 import { performCommand } from "../perform-command.ts";
+import type { Wishes } from "../setup/answers.ts";
 
-interface Flags extends RepositoryFlags {
+interface Flags extends RepositoryFlags, Wishes {
+  readonly testAlarm?: boolean;
   readonly yes?: boolean;
   readonly dryRun?: boolean;
   readonly slack?: string;
@@ -23,7 +25,8 @@ export function registerSetup(parent: Command): void {
     .command("setup")
     .summary("start here: from nothing to a proven backup")
     .description(
-      "Asks for the server, the place for the backups and where alarms go, and tries each answer. Then it makes the\n" +
+      "Asks for the server, the place for the backups and where alarms go, and tries each answer. It offers to watch\n" +
+        "a cluster, to back up all accounts, to keep a second copy, and to make a user of the web UI. Then it makes the\n" +
         "repository, its password and the agent's file, backs up, runs a drill and sends a test alarm. A second run only\n" +
         "checks, and no file is ever overwritten.",
     )
@@ -33,6 +36,8 @@ export function registerSetup(parent: Command): void {
     .addOption(flagOption("webhook"))
     .addOption(flagOption("alarmCommand"))
     .addOption(flagOption("agentConfig", "the file to write (default: ~/.config/relight/relight.yaml)"));
+  addFlags(command, ["testAlarm", "heartbeat", "rpo", "copyTo", "webUser"]);
+  addFlags(command, ["systemContext", "systemCreds", "allAccounts", "signingKeys"], "A cluster, and all accounts:");
   addRepositoryOptions(command)
     .addOption(dryRunOption("try the answers; write nothing"))
     .addOption(progressOption())
@@ -40,9 +45,13 @@ export function registerSetup(parent: Command): void {
     .addHelpText("after", examples("setup", "setup --yes -s nats://nats:4222 -r s3://backups/nats"));
   addConnectionOptions(command).action(
     ({ yes, dryRun = false, slack, alertmanager, webhook, alarmCommand, ...flags }: Flags) => {
-      const usualFile = resolve(process.env.RELIGHT_CONFIG || ownConfiguration());
+      const usualFile = fileForSetup();
+      const named = command.optsWithGlobals<{ agentConfig?: string }>().agentConfig;
       const request = {
-        file: resolve(command.optsWithGlobals<{ agentConfig?: string }>().agentConfig ?? usualFile),
+        file: named ? resolve(named) : usualFile,
+        isNamed: Boolean(named),
+        wishes: flags,
+        testsAlarm: flags.testAlarm === true,
         dryRun,
         connection: givenConnection(command),
         repository: { ...flags, repository: flags.repository ?? process.env.RELIGHT_REPOSITORY },

@@ -48,8 +48,8 @@ export function registerUndo(parent: Command): void {
       .argument("[stream]", "", (name) => streamInRepository(name, [])[0])
       .summary("bring back what a stream has lost, and keep what came since")
       .description(
-        "Undoes a stream's last loss: a purge, a deletion, or a stream that was created again. It shows a plan and asks.\n" +
-          "Without a stream, it lists the accidents that it can undo.\n\n" +
+        "Undoes a stream's last loss: a purge, a deletion, or a stream that was created again. It shows a plan, and asks\n" +
+          "before it changes a stream that exists. Without a stream, it lists the accidents that it can undo.\n\n" +
           "It deletes the stream and builds it again, so that old messages keep their sequences and times. Publishers get\n" +
           "errors meanwhile, and readers wait. With --append, it publishes the lost messages at the end instead: nothing\n" +
           "is deleted or blocked, and every consumer gets them. That is the default for a work queue that was created again.\n\n" +

@@ -18,18 +18,16 @@ import { isStoreUrl, storeSettingsOf } from "../../repository/store/store-kinds.
 import { commandPath } from "../command-path.ts";
 import { meansServersOf, takeConnection, takeDrillKeys } from "./configured-connection.ts";
 import { hasOption, setConfigured } from "./configured-options.ts";
+import { systemConfiguration } from "./own-configuration.ts";
 import type { BackupSourceFlags } from "./recovery-options.ts";
 import { addSiteSigns } from "./site-choice.ts";
-
-/** The image and the systemd units name this file, also where no agent runs and it is not there. */
-const usualPath = "/etc/relight/relight.yaml";
 
 /**
  * Gives a command the repository, the key and the connection of the agent's file, as far as flags and variables leave
  * them open. Returns what it took, in words. Throws what reading the file and choosing an account throw.
  */
 export async function takeFromConfiguration(command: Command, path: string): Promise<readonly string[]> {
-  if (path === usualPath && isMissing(path)) return [];
+  if (path === systemConfiguration && isMissing(path)) return [];
   const name = commandPath(command);
   const flags = command.optsWithGlobals<BackupSourceFlags & { readonly againstLive?: boolean }>();
   let loading: Promise<ConfigurationText> | undefined;

@@ -1,6 +1,10 @@
+import { existsSync } from "node:fs";
+import { basename, dirname } from "node:path";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import { usersShell } from "../../hints/windows-shells.ts";
 import { isStoreUrl } from "../../repository/store/store-kinds.ts";
 import { printSummary, printText } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
@@ -11,10 +15,8 @@ export interface FinishedSetup {
   readonly isNew: boolean;
   readonly settings: AgentSettings;
   readonly tried: readonly Tried[];
-  /** The paths of the systemd unit, of the chart's values, and of the unit's variables. */
-  readonly unit: string | undefined;
-  readonly values: string | undefined;
-  readonly environment: string;
+  /** The paths of those that exist: the systemd unit, an addition to it, and the chart's values. */
+  readonly files: Readonly<Partial<Record<"unit" | "paths" | "values", string>>>;
 }
 
 /** `usualFile`: the file that commands find by themselves. */
@@ -26,7 +28,7 @@ export const setupRenderer = (usualFile: string, dryRun: boolean): Renderer<Fini
     const paragraphs = [toKeep(setup), toRun(setup), outcome(setup, file === usualFile)];
     for (const lines of paragraphs) printText(`\n${lines.join("\n")}\n`);
   },
-  json: ({ isNew, settings: { file, repository }, tried, unit, values }, exitCode) =>
+  json: ({ isNew, settings: { file, repository }, tried, files: { unit, values } }, exitCode) =>
     printSummary("setup", exitCode, {
       dry_run: dryRun,
       changed: isNew && !dryRun,
@@ -51,29 +53,55 @@ function toKeep({ settings: { file, repository } }: FinishedSetup): readonly str
   ];
 }
 
-function toRun({ settings: { file, repository }, unit, values, environment }: FinishedSetup): readonly string[] {
+function toRun({ settings: { file }, files: { unit, paths, values } }: FinishedSetup): readonly string[] {
+  const need = "Further backups and all alarms need the agent.";
   const agent = `  ${shellCommand`relight agent --agent-config ${file}`}`;
-  if (!unit || process.platform !== "linux")
-    return ["Further backups and all alarms need the agent. Keep this running:", agent];
-  const variables = `A service lacks this shell's variables. Put those of the store and of a proxy into ${environment} first.`;
+  const chart = values ? [`For Kubernetes, the values of the Helm chart are in ${values}`] : [];
+  if (!unit) return [`${need} Keep this running:`, agent, ...chart];
+  const name = basename(unit);
+  const isBeside = dirname(unit) === dirname(file);
+  const addition = `/etc/systemd/system/${name}.d/paths.conf`;
   return [
-    "Further backups and all alarms need the agent. To keep it running with systemd:",
-    `  ${shellCommand`sudo cp ${unit} /etc/systemd/system/`}`,
-    "  sudo systemctl enable --now relight.service",
-    ...(isStoreUrl(repository.repository) || process.env.HTTPS_PROXY || process.env.https_proxy ? [variables] : []),
-    ...(values ? [`For Kubernetes, the values of the Helm chart are in ${values}`] : []),
+    `${need} To start it with systemd:`,
+    ...(isBeside ? [`  ${shellCommand`sudo cp ${unit} /etc/systemd/system/`}`] : []),
+    ...(paths
+      ? [
+          `  ${shellCommand`sudo install -D -m 644 ${paths} ${{ typed: [addition] }}`}`,
+          "  sudo systemctl daemon-reload",
+        ]
+      : []),
+    `  sudo systemctl enable --now ${name}`,
+    ...(existsSync("/run/systemd/system") ? [] : ["Without systemd, keep this running:", agent]),
+    ...chart,
   ];
 }
 
-function outcome({ isNew, tried, settings: { file } }: FinishedSetup, isFound: boolean): readonly string[] {
-  const again = isNew ? ["relight backup", "relight drill restore", "relight agent test-alarm"] : ["relight setup"];
-  const [words, commands] = tried.some(({ error }) => error)
-    ? ["Something above has FAILED. Fix it, and try that step again:", again]
-    : ["Commands now need no flags:", ["relight status", "relight undo <stream>"]];
-  const all = [...(isFound ? [] : [shellCommand`export RELIGHT_CONFIG=${file}`]), ...commands];
+function outcome(
+  { isNew, tried, settings: { file }, files: { unit } }: FinishedSetup,
+  isFound: boolean,
+): readonly string[] {
+  const failed = tried
+    .filter(({ error }) => error)
+    .map(({ what }) => ownCommands[what] ?? `relight setup ${Flag.testAlarm}`);
+  const [words, commands] =
+    failed.length > 0
+      ? ["Something above has FAILED. Fix it, and then try again:", [...new Set(failed)]]
+      : ["Commands now need no flags:", ["relight status", "relight undo <stream>"]];
+  const asUser = unit && dirname(unit) !== dirname(file) ? "sudo -u relight " : "";
+  const all = [...(isFound ? [] : [settingOf(file)]), ...commands.map((one) => asUser + one)];
   return [
     ...(isNew ? [] : ["The file was there already, so nothing was changed."]),
     words,
     ...all.map((one) => `  ${one}`),
   ];
+}
+
+/** A second run of setup makes no backup and no drill. */
+const ownCommands: Readonly<Record<string, string>> = { backup: "relight backup", drill: "relight drill restore" };
+
+/** The command that names the file for later commands. */
+function settingOf(file: string): string {
+  const shell = usersShell();
+  if (shell === "posix") return `export RELIGHT_CONFIG=${shellCommand`${file}`}`;
+  return shell === "cmd" ? `set "RELIGHT_CONFIG=${file}"` : `$env:RELIGHT_CONFIG = '${file.replaceAll("'", "''")}'`;
 }

@@ -3,6 +3,7 @@ import { stringify } from "yaml";
 import { type AgentSettings, readSettings } from "../../agent/configuration/settings.ts";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { optionWords } from "../../hints/suggested-commands.ts";
 import { expandHome } from "../../jetstream/connection/file-reference.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
@@ -18,9 +19,45 @@ export interface Answers {
   readonly server: Keys;
   readonly place: Keys;
   readonly alarms: Keys;
+  /** The system account, all accounts, the RPO and the heartbeat. */
+  readonly more?: Keys | undefined;
+  /** The place of a second copy. */
+  readonly copy?: Keys | undefined;
+  readonly webUser?: string | undefined;
 }
 
-/** The file is elsewhere than the person stands. */
+/** What setup offers beyond the three questions, as flags say it. */
+export interface Wishes {
+  readonly systemContext?: string | undefined;
+  readonly systemCreds?: string | undefined;
+  readonly allAccounts?: boolean | undefined;
+  readonly signingKeys?: string | undefined;
+  readonly rpo?: string | undefined;
+  readonly heartbeat?: string | undefined;
+  readonly copyTo?: string | undefined;
+  readonly webUser?: string | undefined;
+}
+
+const contextKey = (context: string | false | undefined): string | undefined =>
+  context ? (/\.json$/i.test(context) ? absolute(context) : context) : undefined;
+
+export const moreKeys = (wishes: Wishes): Keys => ({
+  "system context": contextKey(wishes.systemContext),
+  "system creds": absolute(wishes.systemCreds),
+  "all accounts": wishes.allAccounts,
+  "signing keys": absolute(wishes.signingKeys),
+  heartbeat: wishes.heartbeat,
+  "lose at most": wishes.rpo,
+});
+
+/** The agent runs its command in the file's directory, and a person means the one that they are in. */
+export function alarmKeys(given: Keys): Keys {
+  if (typeof given.command !== "string") return given;
+  const command = given.command.replace(/^\.\.?\/[\w./-]+(?=\s|$)/, (program) => shellCommand`${resolve(program)}`);
+  return { ...given, command };
+}
+
+/** The file is in another directory than the person. */
 export function absolute(path: string | undefined): string | undefined {
   if (path) requirePath(path, "USAGE", "a password, key or certificate");
   return path ? resolve(expandHome(path)) : undefined;
@@ -35,7 +72,7 @@ export function serverKeys(flags: ConnectionFlags): Keys {
     throw new RelightError("USAGE", `the agent's file has no key for ${other}`, { hint });
   }
   return {
-    context: context ? (/\.json$/i.test(context) ? absolute(context) : context) : undefined,
+    context: contextKey(context),
     server,
     ...(password ? { user, password, token } : { token: user ?? token }),
     creds: absolute(flags.creds),
@@ -66,15 +103,25 @@ export function placeKeys(place: string, flags: RepositoryFlags): Keys {
 
 export const hasAny = (keys: Keys): boolean => Object.values(keys).some(Boolean);
 
-/** The agent's file, in at most 25 lines. Pure. */
-export function fileText({ server, place, alarms }: Answers): string {
+export const madeBySetup = "# Made by relight setup.";
+
+/** The agent's file, in a few lines. Pure. */
+export function fileText({ server, place, alarms, more, copy, webUser }: Answers): string {
   // The file would take a dollar sign for a variable. In a command, that is left to the shell.
   const literal = (key: string, value: unknown): unknown =>
     typeof value === "string" && !key.endsWith("command")
       ? value.replace(/^\$(?=[a-z_]\w*$)|\$(?=\{)/gi, "$$$$")
       : value;
-  const keys = { ...server, ...place, "lose at most": "15m", alarms: hasAny(alarms) ? alarms : undefined };
-  return `# Made by relight setup. "relight agent example" explains all keys.\n${stringify(keys, literal, { lineWidth: 0 })}`;
+  const keys = {
+    ...server,
+    ...place,
+    ...more,
+    "lose at most": more?.["lose at most"] ?? "15m",
+    copies: copy && { offsite: copy },
+    alarms: hasAny(alarms) ? alarms : undefined,
+    page: webUser ? { "sign in": "users", allow: ["restore"] } : undefined,
+  };
+  return `${madeBySetup} "relight agent example" explains all keys.\n${stringify(keys, literal, { lineWidth: 0 })}`;
 }
 
 /** Reads the answers as the agent will, so that what is tried is what is written. Throws USAGE. */

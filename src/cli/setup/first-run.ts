@@ -1,10 +1,13 @@
-import { userOf } from "../../agent/agent-logins.ts";
-import type { AgentSettings } from "../../agent/configuration/settings.ts";
-import { missingReceiver, sendTestAlarm, type Tried, tryAll } from "../../agent/try-receivers.ts";
+import { agentLogins, userOf } from "../../agent/agent-logins.ts";
+import type { AgentSettings, RepositorySettings } from "../../agent/configuration/settings.ts";
+import { openCopy } from "../../agent/copies.ts";
+import { type Tried, tryAll } from "../../agent/try-receivers.ts";
 import { backupToRepository } from "../../backup/repository/backup-to-repository.ts";
 import { drillRestore } from "../../drill/restore/drill-restore.ts";
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
+import { connectSite } from "../../jetstream/accounts/connect-accounts.ts";
 import { logIn } from "../../jetstream/accounts/log-in.ts";
+import { copySite } from "../../maintenance/copy/copy-sites.ts";
 import { failureOf } from "../../maintenance/overview/alarm.ts";
 import { reportOf } from "../../maintenance/overview/facts.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -17,6 +20,7 @@ import { siteOfServers } from "../connect-site.ts";
 import { printSiteNotices } from "../output/site-notices.ts";
 import type { CommandContext } from "../perform-command.ts";
 import { tool } from "../version.ts";
+import { isCluster } from "./offer-system.ts";
 
 type SetupContext = CommandContext<Tried>;
 
@@ -28,7 +32,7 @@ interface BackedUp {
   readonly entries: readonly StreamEntry[];
 }
 
-/** Backs up, restores in a drill, and sends a test alarm. Throws only CANCELLED. */
+/** Backs up, restores in a drill, and makes the second copy. Throws only CANCELLED. */
 export async function* firstRun(context: SetupContext, settings: AgentSettings): AsyncGenerator<Tried> {
   const done: BackedUp[] = [];
   yield* await tryAll(context, [["backup", () => backUp(context, settings, (one) => done.push(one))]]);
@@ -36,11 +40,26 @@ export async function* firstRun(context: SetupContext, settings: AgentSettings):
     const warning = "Check that this is the right account. The agent backs up and drills the streams that come later.";
     if (one.entries.length === 0) yield { what: "drill", text: "there is no stream yet", warning, error: undefined };
     else yield* await tryAll(context, [["drill", () => drill(context, one)]]);
+    for (const { repository } of settings.copies)
+      yield* await tryAll(context, [["copy", () => copy(context, one, repository)]]);
+    if (!settings.site && (await isCluster(context, settings).catch(ignoring()))) {
+      const warning = `To be told of a lost server, and to recover from one, the agent needs \`system context\` in ${settings.file}`;
+      yield {
+        what: "cluster",
+        text: "nobody watches it without a user of the system account",
+        warning,
+        error: undefined,
+      };
+    }
   }
-  const missing = missingReceiver(settings);
-  if (missing.length > 0) return yield* missing;
-  const page = (await agentHost.preparePage(settings)).address(settings.listen.port);
-  for (const one of await sendTestAlarm(context, settings, page)) yield { ...one, what: `test alarm to ${one.what}` };
+}
+
+async function copy({ signal }: SetupContext, { repository }: BackedUp, place: RepositorySettings): Promise<string> {
+  const whole = await openCopy(repository, place, agentHost.openRepository);
+  const { results } = await copySite(repository, whole, { tool, signal });
+  const failed = results.filter(({ status }) => status === "failed").length;
+  if (failed > 0) throw new RelightError("REPOSITORY_DAMAGED", `${countText(failed, "snapshot")} could not be copied`);
+  return `${countText(results.length, "snapshot")} copied to ${whole.store.address}`;
 }
 
 async function backUp(
@@ -49,13 +68,15 @@ async function backUp(
   onDone: (done: BackedUp) => void,
 ): Promise<string> {
   const { signal, use } = context;
-  const sessions = await Array.fromAsync(settings.accounts, async (one) =>
-    use(await logIn({ signal }, { settings: userOf(one).settings() })),
-  );
+  const sessions = settings.site?.allAccounts
+    ? use(await connectSite({ signal }, agentLogins(settings)))
+    : await Array.fromAsync(settings.accounts, async (one) =>
+        use(await logIn({ signal }, { settings: userOf(one).settings() })),
+      );
   const whole = await agentHost.openRepository(settings.repository);
   const { repository, notices } = await siteOfServers({ signal }, whole, sessions, { site: settings.siteName });
   printSiteNotices(notices);
-  const { results, losses } = await backupToRepository(repository, sessions, {
+  const { results, losses, failedAccounts } = await backupToRepository(repository, sessions, {
     tool,
     signal,
     allowEmpty: true,
@@ -63,6 +84,7 @@ async function backUp(
     exclude: settings.targets.exclude,
     onRead: (done, total) => context.showProgress().update({ label: "streams", phase: "reading", done, total }),
   });
+  if (failedAccounts[0]) throw failedAccounts[0].error;
   const entries = results.map((one) => {
     if (one.status === "failed") throw one.error;
     return one.entry;
@@ -103,11 +125,21 @@ async function drill({ signal }: SetupContext, { repository, entries }: BackedUp
       const attempts = request.streams.map((stream) => ({ stream, at, count: 0, failure: failureOf(error) }));
       await reportOf(repository, "drill-attempts", { attempts }).catch(ignoring());
     }
-    throw error;
+    throw isRelightError(error, "SERVER_NOT_FOUND") ? noServer(error) : error;
   });
   if (!passed)
     throw new RelightError("RESTORE_MISMATCH", "not everything came back", {
       hint: "See what differs: relight drill restore",
     });
   return `${chosen.length} of ${countText(entries.length, "stream")} restored into a nats-server ${serverVersion}, and all came back`;
+}
+
+/** What pip and Go have said helps nobody who has just begun. */
+function noServer(cause: RelightError): RelightError {
+  const server = ["nats-server", cause.context.wanted].filter(Boolean).join(" ");
+  return new RelightError("SERVER_NOT_FOUND", `a drill needs a ${server} on this host, and none could be downloaded`, {
+    cause,
+    context: cause.context,
+    hint: "Copy that program from one of your servers, or from https://github.com/nats-io/nats-server/releases, into a directory of PATH.",
+  });
 }

@@ -4,6 +4,7 @@ import { basename, dirname, join } from "node:path";
 import { type AgentSettings, loadSettings } from "../../agent/configuration/settings.ts";
 import { identifyConfigured } from "../../agent/configured-site.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
+import { trySystem } from "../../agent/try-system.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
@@ -12,16 +13,34 @@ import { hasBackups } from "../../repository/sites/site-list.ts";
 import { doubtAbout } from "../../repository/sites/site-questions.ts";
 import type { EventContext } from "../../system/context.ts";
 import { writePrivate } from "../../system/files/write-private.ts";
+import { userLine } from "../../web/server/access/passwords.ts";
 import { agentHost } from "../agent-host.ts";
 import { type RepositoryFlags, repositoryAddress, sameHolder, storeOf } from "../options/repository-options.ts";
-import { type Answers, fileText, hasAny, type Keys, placeKeys, serverKeys, settingsOf } from "./answers.ts";
+import {
+  type Answers,
+  alarmKeys,
+  fileText,
+  hasAny,
+  type Keys,
+  moreKeys,
+  placeKeys,
+  serverKeys,
+  settingsOf,
+  type Wishes,
+} from "./answers.ts";
+import { offerAccounts, offerSystem } from "./offer-system.ts";
 import { type Questions, usualServer } from "./questions.ts";
-import { type TriedPlace, tryPlace, tryReceivers, tryServer } from "./try-answers.ts";
+import { type TriedPlace, tryCopy, tryPlace, tryReceivers, tryServer } from "./try-answers.ts";
+import { addWebUser } from "./web-user.ts";
 
 /** What flags and variables say. */
 export interface SetupRequest {
   /** The absolute path of the agent's file. */
   readonly file: string;
+  /** A flag has named that file. */
+  readonly isNamed: boolean;
+  readonly wishes: Wishes;
+  readonly testsAlarm: boolean;
   readonly connection: ConnectionFlags;
   readonly repository: RepositoryFlags;
   readonly alarms: Keys;
@@ -41,16 +60,15 @@ export async function makeConfiguration(
 ): Promise<AgentSettings> {
   const { file, dryRun } = request;
   const passwordFile = join(dirname(file), "password");
-  const { server, place, alarms, isEmpty, password } = await gather(context, { ...request, passwordFile }, questions);
-  if (dryRun) return settingsOf({ server, place, alarms }, file);
+  const { isEmpty, isCopyEmpty, password, ...given } = await gather(context, { ...request, passwordFile }, questions);
+  const { place, webUser } = given;
+  if (dryRun) return settingsOf(given, file);
   if (password !== undefined) await writePrivate(passwordFile, `${password}\n`);
-  const answers = {
-    server,
-    alarms,
-    place: password === undefined ? place : { ...place, "password file": passwordFile },
-  };
-  const { repository } = settingsOf(answers, file);
-  if (isEmpty) await Repository.init(await storeOf(repository), await sameHolder(repository));
+  const answers = { ...given, place: password === undefined ? place : { ...place, "password file": passwordFile } };
+  const { repository, copies } = settingsOf(answers, file);
+  for (const empty of [...(isEmpty ? [{ repository }] : []), ...(isCopyEmpty ? copies : [])])
+    await Repository.init(await storeOf(empty.repository), await sameHolder(repository));
+  if (webUser) context.onEvent?.({ what: "web UI", text: await addWebUser(dirname(file), webUser), error: undefined });
   const site = place.site ?? (await siteNameFor(context, settingsOf(answers, file)));
   if (!(await writePrivate(file, fileText({ ...answers, place: { ...answers.place, site } }))))
     throw new RelightError("LOCKED", `another run has just written ${file}`, { hint: "Run this again to check it." });
@@ -74,7 +92,7 @@ async function gather(
   context: SetupContext,
   { file, passwordFile, repository, ...given }: SetupRequest & { readonly passwordFile: string },
   questions: Questions | undefined,
-): Promise<Answers & TriedPlace> {
+): Promise<Answers & Omit<TriedPlace, "text"> & { readonly isCopyEmpty: boolean }> {
   /** Tries an answer at once, and asks again until one works. */
   async function settle<Result extends { readonly text: string }>(
     what: string,
@@ -98,26 +116,59 @@ async function gather(
   let connection = isNamed
     ? given.connection
     : { ...given.connection, ...(selected ? { context: selected } : { server: usualServer }) };
+  const settingsWith = (server: Keys, wishes: Wishes): AgentSettings =>
+    settingsOf({ server, place: {}, alarms: {}, more: moreKeys(wishes) }, file);
+  // No question can correct these.
+  settingsWith({ server: usualServer }, given.wishes);
+  if (given.wishes.webUser !== undefined) await userLine(given.wishes.webUser, "");
   const { server } = await settle("server", async (failure) => {
     if (questions && (failure || !isNamed)) connection = await questions.server(connection, failure);
     const server = serverKeys(connection);
-    return { server, text: await tryServer(context, settingsOf({ server, place: {}, alarms: {} }, file)) };
+    return { server, text: await tryServer(context, settingsWith(server, given.wishes)) };
   });
-  const { place, ...tried } = await settle("place", async (failure) => {
+  const { withSystem } = await settle("system account", async (failure) => {
+    const { systemContext, systemCreds, ...rest } = given.wishes;
+    const asks = questions && (failure || !(systemContext || systemCreds));
+    const asked = asks && (await offerSystem(context, settingsWith(server, {}), questions));
+    const withSystem = asked ? { ...rest, ...asked } : given.wishes;
+    const { site } = settingsWith(server, withSystem);
+    return { withSystem, text: site ? await trySystem(context, site) : "" };
+  });
+  const { wishes } = await settle("accounts", async () => {
+    const settings = settingsWith(server, withSystem);
+    const asked =
+      questions && settings.site?.allAccounts === false && (await offerAccounts(context, settings, questions));
+    const wishes = { ...withSystem, ...asked };
+    return {
+      wishes,
+      text: asked !== false && asked?.allAccounts ? await tryServer(context, settingsWith(server, wishes)) : "",
+    };
+  });
+  const more = moreKeys(wishes);
+  const { place, isEmpty, password } = await settle("place", async (failure) => {
     const address =
       questions && (failure || !repository.repository) ? await questions.place() : repositoryAddress(repository);
     const place = placeKeys(address, repository);
     const ask = questions && (() => questions.repositoryPassword());
-    return {
-      place,
-      ...(await tryPlace(settingsOf({ server, place, alarms: {} }, file), { passwordFile, ask }, given.dryRun)),
-    };
+    const settings = settingsOf({ server, place, alarms: {}, more }, file);
+    return { place, ...(await tryPlace(settings, { passwordFile, ask }, given.dryRun)) };
+  });
+  const { copy, isEmpty: isCopyEmpty } = await settle("copy", async (failure) => {
+    const address = questions && (failure || !wishes.copyTo) ? await questions.copy() : wishes.copyTo;
+    const copy = address ? placeKeys(address, {}) : undefined;
+    const settings = settingsOf({ server, place, alarms: {}, more, copy }, file);
+    return { copy, ...(await tryCopy(settings, password, given.dryRun)) };
   });
   const { alarms } = await settle("alarms", async (failure) => {
-    const alarms = questions && (failure || !hasAny(given.alarms)) ? await questions.alarms() : given.alarms;
+    const alarms = alarmKeys(questions && (failure || !hasAny(given.alarms)) ? await questions.alarms() : given.alarms);
     // An alarm command runs in the file's directory, which may not exist yet.
     const triedFile = existsSync(dirname(file)) ? file : join(tmpdir(), basename(file));
-    return { alarms, text: await tryReceivers(context, settingsOf({ server, place, alarms }, triedFile)) };
+    return { alarms, text: await tryReceivers(context, settingsOf({ server, place, alarms, more }, triedFile)) };
   });
-  return { server, place, alarms, ...tried };
+  const { webUser } = await settle("web UI", async () => {
+    const webUser = wishes.webUser ?? (await questions?.webUser());
+    if (webUser !== undefined) await userLine(webUser, "");
+    return { webUser, text: "" };
+  });
+  return { server, place, alarms, more, copy, webUser, isEmpty, isCopyEmpty, password };
 }

@@ -3,7 +3,7 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import { contextNames } from "../../jetstream/connection/nats-context.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { visibleText } from "../../text/visible-text.ts";
-import type { Keys } from "./answers.ts";
+import type { Keys, Wishes } from "./answers.ts";
 
 const required = (typed = ""): string | undefined => (typed.trim() === "" ? "This needs an answer." : undefined);
 
@@ -24,7 +24,7 @@ export class Questions {
     const contexts = contextNames(process.env).map((name) => [name, `context ${visibleText(name)}`] as const);
     const choices = [...contexts, ["", "a server by its address"] as const];
     const context =
-      contexts.length > 0 && (await this.#choose("What is to be backed up?", choices, last.context || ""));
+      contexts.length > 0 && (await this.#choose("What is to be backed up?", choices, last.context || undefined));
     if (context) return { context };
     return { ...last, context: undefined, server: await this.#type("Address of the NATS server", usualServer) };
   }
@@ -50,6 +50,46 @@ export class Questions {
     return key ? { [key]: (await this.#hide("Its address")).trim() } : {};
   }
 
+  /** `why`: what Relight gains by it. Empty if the person does not want it. */
+  async system(why: string): Promise<Wishes> {
+    const contexts = contextNames(process.env).map((name) => [`:${name}`, `context ${visibleText(name)}`] as const);
+    const choices = [...contexts, ["file", "a credentials file"], ["", "not now"]] as const;
+    const likely = contexts.find(([name]) => /sys/i.test(name))?.[0] ?? "";
+    const chosen = await this.#choose(`${why} Which is a user of the system account?`, choices, likely);
+    if (chosen === "file") return { systemCreds: await this.#type("Path of the file") };
+    return chosen ? { systemContext: chosen.slice(1) } : {};
+  }
+
+  /** `keys`: a directory that seems to have the accounts' keys. */
+  async allAccounts(count: number, keys: string | undefined): Promise<Wishes> {
+    const chosen = await this.#choose(`These servers have ${count} accounts. Back up all of them?`, [
+      ...(keys ? [["found", `yes, with the signing keys in ${visibleText(keys)}`] as const] : []),
+      ["other", "yes, with signing keys in a directory that I name"],
+      ["", "no"],
+    ]);
+    if (!chosen) return {};
+    return { allAccounts: true, signingKeys: chosen === "found" ? keys : await this.#type("Path of the directory") };
+  }
+
+  async copy(): Promise<string | undefined> {
+    const isWanted = await this.#agree("A disaster may take that place too. Keep a second copy?");
+    return isWanted ? await this.#type("Where? A directory, or s3://, azure:// or gs://") : undefined;
+  }
+
+  async webUser(): Promise<string | undefined> {
+    const isWanted = await this.#agree("Make a user who may undo accidents in the web UI?");
+    return isWanted ? await this.#type("Name of that user", "admin") : undefined;
+  }
+
+  async #agree(message: string): Promise<boolean> {
+    return Boolean(
+      await this.#choose(message, [
+        ["", "not now"],
+        ["yes", "yes"],
+      ]),
+    );
+  }
+
   async #credentials(): Promise<ConnectionFlags | undefined> {
     const kind = await this.#choose("How does Relight log in?", [
       ["creds", "with a credentials file"],
@@ -65,7 +105,14 @@ export class Questions {
 
   #choose(message: string, choices: readonly (readonly [string, string])[], first?: string): Promise<string> {
     const options = choices.map(([value, label]) => ({ value, label }));
-    return answered(select({ ...this.#common, message, options, ...(first && { initialValue: first }) }));
+    return answered(
+      select({
+        ...this.#common,
+        message,
+        options,
+        ...(first !== undefined && choices.some(([value]) => value === first) && { initialValue: first }),
+      }),
+    );
   }
 
   async #type(message: string, usual?: string): Promise<string> {

@@ -1,27 +1,56 @@
-import { realpathSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { userInfo } from "node:os";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { isSea } from "node:sea";
 import { parse, stringify } from "yaml";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { loadContext } from "../../jetstream/connection/nats-context.ts";
+import { isStoreUrl } from "../../repository/store/store-kinds.ts";
+import { ownPath } from "../../system/own-files.ts";
+import { systemConfiguration } from "../options/own-configuration.ts";
 
-/** The files beside the agent's that keep it running. */
-export const serviceFiles = (file: string): Readonly<Record<"unit" | "values" | "environment", string>> => ({
+/** The unit of the deb and the rpm. It is hardened, and reads the system's file. */
+export const packagedUnit = "/usr/lib/systemd/system/relight-agent.service";
+
+/** The files that keep an agent running. */
+export interface ServiceFiles {
+  /** Undefined outside Linux. */
+  readonly unit: string | undefined;
+  /** Lets the packaged unit write to directories of repositories. */
+  readonly paths: string;
+  readonly values: string;
+  readonly environment: string;
+}
+
+export function serviceFiles(file: string): ServiceFiles {
+  const beside = (name: string): string => join(dirname(file), name);
   // Units named relight-*.service may get the hardening of deploy/systemd, which hides home directories.
-  unit: join(dirname(file), "relight.service"),
-  values: join(dirname(file), "values.yaml"),
-  environment: join(dirname(file), "environment"),
-});
+  const unit = file === systemConfiguration && existsSync(packagedUnit) ? packagedUnit : beside("relight.service");
+  return {
+    unit: process.platform === "linux" ? unit : undefined,
+    paths: beside("paths.conf"),
+    values: beside("values.yaml"),
+    environment: beside("environment"),
+  };
+}
 
-/** They tell a service where this shell finds contexts, programs and a profile. None is a secret. */
-const keptVariables = ["PATH", "XDG_CONFIG_HOME", "NATS_SERVER", "RELIGHT_SERVER_SOURCES", "AWS_PROFILE", "AWS_REGION"];
+/** They tell a service where this shell finds contexts, programs, its state and a profile. None is a secret. */
+const keptVariables = [
+  ...["PATH", "HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_CACHE_HOME", "RELIGHT_CACHE", "NODE_EXTRA_CA_CERTS"],
+  ...["NATS_SERVER", "RELIGHT_SERVER_SOURCES", "RELIGHT_SERVER_DIRECTORY", "AWS_PROFILE", "AWS_REGION"],
+];
+
+/** This program, and its first arguments. */
+export const ownProgram = (): readonly [string, ...string[]] =>
+  isSea() ? [process.execPath] : [process.execPath, ownPath("bin/relight.js")];
+
+/** SIGHUP would end an agent that has only just started, so this waits until the agent catches that signal. */
+const reload = `/bin/sh -c 'until grep -Eq "^SigCgt:.{16}[13579bdf]" /proc/$MAINPID/status; do test -d /proc/$MAINPID || exit 1; sleep 0.1; done; kill -HUP $MAINPID'`;
 
 const inUnit = (text: string): string => JSON.stringify(text).replaceAll("%", "%%");
 
 /** A systemd unit that runs this program, as this user. */
 export function unitText(file: string): string {
-  const program = isSea() ? [process.execPath] : [process.execPath, realpathSync(process.argv[1] ?? ".")];
   return [
     "[Unit]",
     "Description=Relight agent: backups, drills and alarms for NATS JetStream",
@@ -34,8 +63,8 @@ export function unitText(file: string): string {
       process.env[name] ? `Environment=${inUnit(`${name}=${process.env[name]}`)}` : [],
     ),
     `EnvironmentFile=-${serviceFiles(file).environment.replaceAll("%", "%%")}`,
-    `ExecStart=${program.map(inUnit).join(" ")} agent --agent-config ${inUnit(file).replaceAll("$", "$$$$")}`,
-    "ExecReload=/bin/sh -c 'kill -HUP $MAINPID'",
+    `ExecStart=${ownProgram().map(inUnit).join(" ")} agent --agent-config ${inUnit(file).replaceAll("$", "$$$$")}`,
+    `ExecReload=${reload}`,
     "Restart=always",
     "RestartSec=10",
     "RestartPreventExitStatus=2",
@@ -48,21 +77,56 @@ export function unitText(file: string): string {
   ].join("\n");
 }
 
-const fileKeys = ["context", "creds", "nkey", "tls ca", "tls cert", "tls key", "password file", "identity"];
-const secretKeys = ["password", "token", "slack", "alertmanager", "webhook"];
+/** The variables that a unit sets, as far as they stand one in a line. Pure. */
+export function variablesOfUnit(text: string): Readonly<Record<string, string>> {
+  const settings = [...text.matchAll(/^Environment=(?:("(?:[^"\\]|\\["\\nt])*")|(\S+))$/gm)].map(([, quoted, plain]) =>
+    (quoted ? (JSON.parse(quoted) as string) : String(plain)).replaceAll("%%", "%"),
+  );
+  return Object.fromEntries(settings.map((one) => one.split(/=(.*)/s, 2)));
+}
+
+/** An addition to the packaged unit. Undefined if that may write to all of these places as it is. Pure. */
+export function pathsText(places: readonly string[]): string | undefined {
+  const outside = places.filter((place) => !isStoreUrl(place) && !`${place}/`.startsWith("/var/lib/relight/"));
+  // With "-", a disk that is not mounted raises an alarm instead of keeping the agent from starting.
+  const lines = outside.map((place) => `ReadWritePaths=${inUnit(`-${place}`)}\n`);
+  return outside.length > 0 ? `[Service]\n${lines.join("")}` : undefined;
+}
+
+const fileKeys = [
+  "context",
+  "creds",
+  "nkey",
+  "tls ca",
+  "tls cert",
+  "tls key",
+  "password file",
+  "identity",
+  "system context",
+  "system creds",
+  "sign in",
+];
+const secretKeys = ["password", "token", "slack", "alertmanager", "webhook", "heartbeat"];
 
 /** The chart's values for an agent's file. Files and secrets move into two Secrets, because a ConfigMap is not secret. */
-export function valuesText(configuration: string): string {
-  const [files, variables]: [string[], string[]] = [[], []];
+export function valuesText(configuration: string, directory = "."): string {
+  const [files, variables, more]: [string[], string[], string[]] = [[], [], []];
   const inPod = (key: unknown, value: unknown): unknown => {
     const name = String(key).replace(" ", "-");
     if (secretKeys.includes(name) || (name === "server" && String(value).includes("@"))) {
       variables.push(`SECRET_${name.toUpperCase()}`);
       return `$${variables.at(-1)}`;
     }
+    if (key === "signing keys") {
+      more.push(`  ${shellCommand`kubectl create secret generic relight-keys --from-file ${String(value)}`}`);
+      return undefined;
+    }
     if (!fileKeys.includes(String(key))) return value;
     const given = String([value].flat()[0]);
-    const [entry, path] = name === "context" ? ["context.json", loadContext(given, process.env).path] : [name, given];
+    const isContext = name.endsWith("context");
+    const [entry, path] = isContext
+      ? [`${name}.json`, loadContext(given, process.env).path]
+      : [name, resolve(directory, given)];
     files.push(`--from-file=${entry}=${path}`);
     return entry;
   };
@@ -72,11 +136,16 @@ export function valuesText(configuration: string): string {
     `Put these into a file "environment": ${["the variables of your store", ...variables].join(", ")}. Then:`,
     "  kubectl create secret generic relight --from-env-file=environment",
     `  ${shellCommand`kubectl create secret generic relight-files ${{ typed: files }}`}`,
+    ...more,
     "  helm install relight deploy/helm/relight -f values.yaml",
   ];
   const values = {
     image: { repository: "relight" },
-    secrets: { environment: "relight", files: "relight-files" },
+    secrets: {
+      environment: "relight",
+      files: "relight-files",
+      ...(more.length > 0 && { signingKeys: "relight-keys" }),
+    },
     configuration: text,
   };
   return notes.map((line) => `# ${line}\n`).join("") + stringify(values, { lineWidth: 0 });

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { userOf } from "../../agent/agent-logins.ts";
+import { agentLogins, userOf } from "../../agent/agent-logins.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { receiverChecks } from "../../agent/try-receivers.ts";
 import { ignoring, RelightError } from "../../errors.ts";
@@ -13,13 +13,16 @@ import { Repository } from "../../repository/repository.ts";
 import { probeStore } from "../../repository/store/probe-store.ts";
 import type { Context } from "../../system/context.ts";
 import { givenUnlock, storeOf } from "../options/repository-options.ts";
+import { placeOf } from "../options/take-from-configuration.ts";
 
-/** Makes the checks of `relight check` for the account, and describes it. Throws the first failure. */
-export async function tryServer(context: Context, { accounts }: AgentSettings): Promise<string> {
-  await using open = await OpenAccounts.open(context, { users: accounts.map(userOf) }, { purpose: "backup" });
+/** Makes the checks of `relight check` for the accounts, and describes them. Throws the first failure. */
+export async function tryServer(context: Context, settings: AgentSettings): Promise<string> {
+  const logins = settings.site?.allAccounts ? agentLogins(settings) : { users: settings.accounts.map(userOf) };
+  await using open = await OpenAccounts.open(context, logins, { purpose: "backup" });
   const checks = await Array.fromAsync(checkAccounts(context, open, { allowEmpty: true }, []));
   const failed = checks.find(({ error }) => error && error.code !== "STREAM_OFFLINE");
   if (failed) throw failed.error;
+  if (settings.site?.allAccounts) return "every account can be read";
   return checks.find(({ name }) => name === "server")?.text ?? "it answers";
 }
 
@@ -56,12 +59,30 @@ export async function tryPlace(
   const unlock = password === undefined ? await givenUnlock(repository) : { password };
   await (config ? Repository.open(store, unlock ?? {}) : Repository.refuseUsed(store));
   if (!dryRun) await probeStore(store);
-  return {
-    text: `${store.address} ${config ? "has a repository" : "is empty"}${dryRun ? "" : ", and can be written"}`,
-    isEmpty: !config,
-    password,
-  };
+  return { text: placeText(store.address, Boolean(config), dryRun), isEmpty: !config, password };
 }
+
+/** The same for the place of a second copy, which gets the repository's key. Throws USAGE too. */
+export async function tryCopy(
+  { repository, copies: [copy] }: AgentSettings,
+  password: string | undefined,
+  dryRun: boolean,
+): Promise<Pick<TriedPlace, "text" | "isEmpty">> {
+  if (!copy) return { text: "", isEmpty: false };
+  const [own, other] = [repository, copy.repository].map((one) => `${placeOf(one.repository)}/`) as [string, string];
+  if (own.startsWith(other) || other.startsWith(own))
+    throw new RelightError("USAGE", "the copy needs a place apart from the repository", { hint: "Name another one." });
+  const store = await storeOf(copy.repository);
+  const config = await Repository.readConfig(store).catch(ignoring("REPOSITORY_NOT_FOUND"));
+  if (config?.encryption === "none" && (password !== undefined || namesKey(repository))) throw notEncrypted(store);
+  const unlock = password === undefined ? await givenUnlock(repository) : { password };
+  await (config ? Repository.open(store, unlock ?? {}) : Repository.refuseUsed(store));
+  if (!dryRun) await probeStore(store);
+  return { text: placeText(store.address, Boolean(config), dryRun), isEmpty: !config };
+}
+
+const placeText = (address: string, hasRepository: boolean, dryRun: boolean): string =>
+  `${address} ${hasRepository ? "has a repository" : "is empty"}${dryRun ? "" : ", and can be written"}`;
 
 /** `existing`: the address of the repository that it has to open. */
 async function choosePassword({ passwordFile, ask }: PasswordSources, existing: string | undefined): Promise<string> {
@@ -80,4 +101,4 @@ async function choosePassword({ passwordFile, ask }: PasswordSources, existing: 
 }
 
 /** 128 bits, in groups that can be read aloud and typed on any keyboard. */
-const strongPassword = (): string => Array.from({ length: 8 }, () => randomBytes(2).toString("hex")).join("-");
+export const strongPassword = (): string => Array.from({ length: 8 }, () => randomBytes(2).toString("hex")).join("-");

@@ -1,5 +1,5 @@
 import { tmpdir } from "node:os";
-import { isRelightError, RelightError } from "../../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import { openSettingsSession } from "../../jetstream/connection/connect.ts";
 import { resolveConnectionSettings } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { parseServerVersion } from "../../jetstream/server-version.ts";
@@ -21,7 +21,7 @@ import { originNames } from "../../restore/plan/schedule.ts";
 import { findStreams, type StreamSelection } from "../../source/select-streams.ts";
 import { type Context, type EventContext, throwIfCancelled } from "../../system/context.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
-import { type FoundServer, findServer } from "../servers/find-server.ts";
+import { type FoundServer, findBundledServer, findServer } from "../servers/find-server.ts";
 import { LocalServer } from "../servers/local-server.ts";
 import { compareRestored } from "./compare-restored.ts";
 import { checkRoom, findRoom } from "./drill-room.ts";
@@ -227,8 +227,8 @@ async function openDrillSession({ signal }: Context, server: LocalServer, accoun
 }
 
 /**
- * Finds the server that the backup came from, or another patch of it where that exact one is not to be had. `wanted`:
- * this one instead. Throws USAGE, SERVER_NOT_FOUND.
+ * Finds the server that the backup came from, or else another patch of it, or else the one that came with Relight.
+ * `wanted`: this one instead. Throws USAGE, SERVER_NOT_FOUND.
  */
 async function findDrillServer(
   backedUpFrom: string | undefined,
@@ -237,11 +237,15 @@ async function findDrillServer(
 ): Promise<FoundServer> {
   const from = backedUpFrom === undefined ? undefined : parseServerVersion(backedUpFrom);
   if (wanted !== undefined || from === undefined) return await findServer({ version: wanted, onStep });
+  const minor = `${from.major}.${from.minor}`;
+  const exact = await findServer({ version: `${minor}.${from.patch}`, onStep }).catch(ignoring("SERVER_NOT_FOUND"));
   try {
-    return await findServer({ version: `${from.major}.${from.minor}.${from.patch}`, onStep });
+    return exact ?? (await findServer({ version: minor, onStep }));
   } catch (error) {
-    if (!isRelightError(error, "SERVER_NOT_FOUND")) throw error;
-    return await findServer({ version: `${from.major}.${from.minor}`, onStep });
+    const bundled = isRelightError(error, "SERVER_NOT_FOUND") && (await findBundledServer());
+    if (!bundled) throw error;
+    onStep(`this host has no nats-server ${minor}, so the drill uses ${bundled.version}`);
+    return bundled;
   }
 }
 

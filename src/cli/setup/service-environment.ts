@@ -1,0 +1,96 @@
+import { appendFile, readFile, stat } from "node:fs/promises";
+import { userInfo } from "node:os";
+import { parseEnv } from "node:util";
+import type { AgentSettings } from "../../agent/configuration/settings.ts";
+import { fileSystemFailure } from "../../system/files/file-system-error.ts";
+import { variablesOfUnit } from "./service-files.ts";
+
+export type Variables = Readonly<Record<string, string>>;
+
+/** A systemd unit, and the file with its further variables. */
+export interface Service {
+  readonly unit: string;
+  readonly environment: string;
+}
+
+/** The variables that systemd gives the agent. */
+export async function serviceVariables({ unit, environment }: Service): Promise<Variables> {
+  const textOf = (path: string): Promise<string> => readFile(path, "utf8").catch(() => "");
+  return {
+    PATH: "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+    ...variablesOfUser(),
+    ...variablesOfUnit(await textOf(unit)),
+    ...(parseEnv(await textOf(environment)) as Variables),
+  };
+}
+
+function variablesOfUser(): Variables {
+  try {
+    const { username, homedir } = userInfo();
+    return { USER: username, LOGNAME: username, HOME: homedir };
+  } catch {
+    // A container may run as a user without a name.
+    return {};
+  }
+}
+
+const always = /^(?:NODE_EXTRA_CA_CERTS|(?:https?|no)_proxy|RELIGHT_(?:SERVER_SOURCES|RELEASES_URL))$/i;
+const ofStores = { s3: /^AWS_/, azure: /^AZURE_/, gs: /^(?:GOOGLE_|GCE_|METADATA_SERVER_)/ };
+/** They end with a login, so a service that relied on them would fail only later. */
+const ofLogin = /^(?:AWS_(?:ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN|CREDENTIAL_EXPIRATION))$/;
+
+const namesIn = (text: string): string[] => [...text.matchAll(/\$\{?([A-Za-z_]\w*)/g)].map(([, name = ""]) => name);
+
+/** The variables of this shell that the agent's stores, proxy, certificates and commands are known to read. Pure. */
+export function neededVariables(
+  { repository, copies, alarms }: AgentSettings,
+  shell: NodeJS.ProcessEnv,
+): readonly string[] {
+  const places = [{ repository }, ...copies].map((one) => one.repository.repository);
+  const stores = Object.entries(ofStores).filter(([kind]) => places.some((place) => place.startsWith(`${kind}:`)));
+  const named = namesIn([repository.passwordCommand, ...commandsOf(alarms)].join(" "));
+  const isNeeded = (name: string): boolean =>
+    always.test(name) || named.includes(name) || stores.some(([, pattern]) => pattern.test(name));
+  return Object.keys(shell).filter(
+    (name) => shell[name] && isNeeded(name) && !isOfShell(name) && !(shell.AWS_SESSION_TOKEN && ofLogin.test(name)),
+  );
+}
+
+const isOfShell = (name: string): boolean => /^(?:_|PWD|OLDPWD|SHLVL|RELIGHT_ALARM)$/.test(name);
+
+const commandsOf = (alarms: AgentSettings["alarms"]): string[] =>
+  [alarms.command ?? []].flat().map(({ command }) => command);
+
+/** Adds those of the needed variables to the service's file that it lacks, and returns their names. Throws FILE_SYSTEM. */
+export async function passOnVariables(settings: AgentSettings, service: Service): Promise<readonly string[]> {
+  const given = await serviceVariables(service);
+  // systemd and Node agree on plain values and on single quotes.
+  const names = neededVariables(settings, process.env).filter(
+    (name) => !(name in given) && !/['\n]/.test(process.env[name] ?? ""),
+  );
+  const lineOf = (name: string, value = process.env[name] ?? ""): string =>
+    `${name}=${/^[\w@%+=:,./?&~-]*$/.test(value) ? value : `'${value}'`}\n`;
+  if (names.length === 0) return [];
+  await appendFile(service.environment, `\n${names.map((name) => lineOf(name)).join("")}`, {
+    mode: 0o600,
+    flush: true,
+  }).catch(fileSystemFailure(`cannot write ${service.environment}`));
+  return names;
+}
+
+/** The variables of this shell that the service lacks, and that the agent or the scripts of its commands may read. */
+export async function missingVariables(settings: AgentSettings, given: Variables): Promise<readonly string[]> {
+  const words = [settings.repository.passwordCommand ?? "", ...commandsOf(settings.alarms)].join(" ").split(/[\s'"]+/);
+  const scripts = await Promise.all(words.filter((word) => word.startsWith("/")).map(scriptText));
+  const used = new Set([...words, ...scripts].join(" ").split(/\W+/));
+  const needed = neededVariables(settings, { ...process.env, AWS_SESSION_TOKEN: undefined });
+  const ofScripts = Object.keys(process.env).filter((name) => used.has(name) && !isOfShell(name));
+  return [...new Set([...needed, ...ofScripts])].filter((name) => !(name in given));
+}
+
+/** Empty for whatever is no script. */
+async function scriptText(path: string): Promise<string> {
+  const file = await stat(path).catch(() => undefined);
+  const text = file?.isFile() && file.size < 2 ** 20 ? await readFile(path, "utf8").catch(() => "") : "";
+  return text.includes("\0") ? "" : text;
+}

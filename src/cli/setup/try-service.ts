@@ -1,0 +1,70 @@
+import { execFile } from "node:child_process";
+import { readFile } from "node:fs/promises";
+import type { AgentSettings } from "../../agent/configuration/settings.ts";
+import { missingReceiver, type Tried } from "../../agent/try-receivers.ts";
+import { type ErrorCode, RelightError } from "../../errors.ts";
+import { jsonIn } from "../../formats/json/server-json.ts";
+import type { ErrorJson } from "../../results/error-json.ts";
+import { type Context, throwIfCancelled } from "../../system/context.ts";
+import { missingVariables, type Service, serviceVariables } from "./service-environment.ts";
+import { ownProgram, packagedUnit } from "./service-files.ts";
+
+/** `service`: undefined where setup knows of none. The agent then has this shell's variables. */
+export interface AgentTrial {
+  readonly settings: AgentSettings;
+  readonly service: Service | undefined;
+}
+
+/** Makes the checks of `relight agent --check` as the service. Throws only CANCELLED. */
+export async function checkService(context: Context, trial: AgentTrial): Promise<readonly Tried[]> {
+  return [...(await runAgent(context, trial, "--check")), ...(await hiddenFiles(trial))];
+}
+
+/** Sends a test alarm as the service. Throws only CANCELLED. */
+export async function testAlarm(context: Context, trial: AgentTrial): Promise<readonly Tried[]> {
+  const missing = missingReceiver(trial.settings);
+  if (missing.length > 0) return missing;
+  return (await runAgent(context, trial, "test-alarm")).map((one) => ({ ...one, what: `test alarm to ${one.what}` }));
+}
+
+interface Summary {
+  readonly tried?: readonly (Omit<Tried, "error"> & { readonly error?: ErrorJson })[];
+  readonly error?: ErrorJson;
+}
+
+/** Node reads certificates and proxies at its start, so only a process of its own shows what a service finds. */
+async function runAgent(context: Context, { settings, service }: AgentTrial, word: string): Promise<readonly Tried[]> {
+  const variables = service && (await serviceVariables(service));
+  const [program, ...first] = ownProgram();
+  const args = [...first, "agent", word, "--agent-config", settings.file, "--json"];
+  const options = { env: variables, signal: context.signal, maxBuffer: 2 ** 26 };
+  const [failure, output] = await new Promise<[Error | null, string]>((resolve) =>
+    execFile(program, args, options, (error, stdout) => resolve([error, stdout])),
+  );
+  throwIfCancelled(context);
+  const { tried, error } = jsonIn<Summary>(output.trim().split("\n").at(-1) ?? "") ?? {};
+  const silent = { code: "INTERNAL", message: `it gave no answer: ${failure?.message}`, hint: "", context: {} };
+  const lines = tried ?? [{ what: "agent", text: (error ?? silent).message, error: error ?? silent }];
+  const missing = variables && lines.some((one) => one.error) ? await missingVariables(settings, variables) : [];
+  const lack = `The service lacks ${missing.join(", ")} of this shell. Add what it needs to ${service?.environment}`;
+  const anyLack = `The service has only the variables of its unit, and those in ${service?.environment}`;
+  return lines.map(({ error: given, ...line }) => {
+    if (!given) return { ...line, error: undefined };
+    const hint = missing.length > 0 ? lack : `${given.hint}${service ? ` ${anyLack}` : ""}`;
+    return {
+      ...line,
+      error: new RelightError(given.code as ErrorCode, given.message, { hint, context: given.context }),
+    };
+  });
+}
+
+/** The hardening of the packaged unit hides these directories, which no process outside of it notices. */
+async function hiddenFiles({ settings, service }: AgentTrial): Promise<readonly Tried[]> {
+  const text = service?.unit === packagedUnit ? await readFile(settings.file, "utf8") : "";
+  const [path] = /(?<=^[^#]*[\s"'])\/(?:home|root|tmp|var\/tmp|run\/user)\/[^\s"']*/m.exec(text) ?? [];
+  if (!path) return [];
+  const error = new RelightError("CONFIGURATION_INVALID", `the hardened service cannot see ${path}`, {
+    hint: `Move that below /etc/relight, /var/lib/relight or /srv, and correct ${settings.file}`,
+  });
+  return [{ what: "service", text: error.message, error }];
+}
