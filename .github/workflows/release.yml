@@ -39,5 +39,11 @@ jobs:
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
           docker push "$image"
           printf '\nThe image is %s\n' "$image" >> notes.md
+      - name: Publish the chart beside the image
+        run: |
+          charts="oci://ghcr.io/${GITHUB_REPOSITORY,,}/charts"
+          helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
+          helm push "tested/release/relight-chart-${GITHUB_REF_NAME#v}.tgz" "$charts"
+          printf '\nThe chart is %s/relight\n' "$charts" >> notes.md
       - name: Publish the files
         run: gh release create "$GITHUB_REF_NAME" tested/release/* --verify-tag --notes-file notes.md

@@ -32,6 +32,9 @@ jobs:
         with:
           node-version: 24
       - run: npm run release
+        env:
+          # The packages must have the official nats-server.
+          RELIGHT_SERVER_SOURCES: release
       - uses: actions/upload-artifact@v6
         with:
           name: release

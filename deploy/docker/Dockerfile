@@ -20,7 +20,7 @@ RUN apt-get update \
 COPY --from=build /image/usr/local /usr/local
 # It holds the ledgers of clusters, the notes of unfinished restores, and downloaded servers.
 ENV HOME=/var/lib/relight
-# With this file, `docker exec relight relight undo ORDERS` needs no flags. Without it, commands use their flags.
+# With this file, `docker exec relight relight undo ORDERS` needs no flags. Without it, the file of `relight setup` counts.
 ENV RELIGHT_CONFIG=/etc/relight/relight.yaml
 # Drills take these when they cannot download the very patch that a backup came from.
 ENV RELIGHT_SERVER_DIRECTORY=/usr/local/lib/relight/nats-server

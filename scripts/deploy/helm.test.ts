@@ -7,6 +7,7 @@ import { describe, it } from "node:test";
 import { parse, parseAllDocuments } from "yaml";
 import { readSettings } from "../../src/agent/configuration/settings.ts";
 import { valuesText } from "../../src/cli/setup/service-files.ts";
+import { version } from "../../src/cli/version.ts";
 import { ExitCode } from "../../src/errors.ts";
 import { pathWithKubernetes } from "../../test/support/kubernetes/find-programs.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
@@ -31,7 +32,7 @@ const helm = (args: readonly string[], values: object = {}) =>
 
 const inBucket = "server: nats://nats:4222\nrepository: s3://bucket/nats\n";
 const template = (values: object, from = chart) =>
-  helm(["template", "night", from, "--values", "-"], { configuration: inBucket, ...values });
+  helm(["template", "night", from, "--values", "-"], { configuration: inBucket, checkBeforeUpgrade: false, ...values });
 
 function render(values: object = {}, from = chart): readonly Resource[] {
   const { status, stdout, stderr } = template(values, from);
@@ -58,6 +59,12 @@ function assertRefused(values: object, sentence: RegExp): void {
 
 if (isLong && process.platform === "linux") process.env.PATH = pathWithKubernetes();
 const skip = helm(["version"]).status !== 0 && "helm is not installed: npm run test:full gets it";
+
+it("the chart and its README have the version of the package", () => {
+  const { version: chartVersion, appVersion } = parse(readFileSync(join(chart, "Chart.yaml"), "utf8"));
+  const [, named] = /name: relight, version: ([\d.]+)/.exec(readFileSync(join(chart, "README.md"), "utf8")) ?? [];
+  assert.deepEqual([chartVersion, appVersion, named], [version, version, version]);
+});
 
 describe("the Helm chart", { skip }, () => {
   it("has no faults that helm finds", () => {
@@ -157,6 +164,15 @@ describe("the Helm chart", { skip }, () => {
     assert.match(textOf("Job", values), /"helm.sh\/hook":"pre-install".*"args":\["init","--if-missing"\]/);
     assert.doesNotMatch(textOf("Job", { ...values, mode: "restore" }), /"init"/);
     assertRefused({ init: true }, /needs a password/);
+  });
+
+  it("checks a new configuration before an upgrade replaces the agents", () => {
+    const values = { checkBeforeUpgrade: true, affinity: { podAntiAffinity: { a: 1 }, nodeAffinity: { b: 1 } } };
+    const job = textOf("Job", values);
+    assert.match(job, /"helm.sh\/hook":"pre-upgrade".*"nodeAffinity".*"podAffinity".*"args":\["agent","--check"\]/);
+    assert.doesNotMatch(job, /podAntiAffinity/);
+    // Whoever stops the agents may do so because nothing works.
+    assert.equal(textOf("Job", { ...values, replicas: 0 }), "[]");
   });
 
   it("gives agents and jobs a workload identity", () => {

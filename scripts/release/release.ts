@@ -8,6 +8,7 @@ import { version } from "../../src/cli/version.ts";
 import { inScratch, runProgram } from "../../src/drill/servers/run-program.ts";
 import { formatBytes } from "../../src/text/text.ts";
 import { buildBinaries, writeChecksums } from "../binary/build-binaries.ts";
+import { buildPackages } from "../binary/build-packages.ts";
 import { ownTarget, programSuffix, targets } from "../binary/node-programs.ts";
 import { root } from "../project-root.ts";
 import { tryMainJob } from "./main-job.ts";
@@ -26,6 +27,10 @@ async function step(title: string, work: () => Promise<unknown>): Promise<void> 
 async function build(): Promise<void> {
   await rm(output, { recursive: true, force: true });
   await step("building the four programs", () => buildBinaries(output, targets));
+  for (const arch of ["x64", "arm64"] as const) {
+    const request = { arch, program: join(output, `relight-linux-${arch}`), output };
+    await step(`packing the deb and the rpm for ${arch}`, () => buildPackages(request));
+  }
   await step("packing the npm package", () => run("npm", ["pack", "--pack-destination", output]));
   const chart = join(output, `relight-chart-${version}.tgz`);
   await step("packing the chart", () => run("tar", ["-czf", chart, "relight"], join(root, "deploy", "helm")));

@@ -29,17 +29,23 @@ const withPasswords: Users = { prod: {}, sys: { user: "sys", password: "sys" } }
 const pasted = new Set<string>();
 
 /** A person with the contexts `prod` and `sys`. Only the guide's absolute paths are changed, to be in `home`. */
-async function readerAt(home: string, url: string, webhook: string, users: Users = withPasswords): Promise<Follow> {
+async function readerAt(
+  home: string,
+  url: string,
+  webhook: string,
+  users: Users = withPasswords,
+  more = {},
+): Promise<Follow> {
   const contexts = join(home, ".config", "nats", "context");
   await mkdir(contexts, { recursive: true });
   await writeFile(join(contexts, "prod.json"), JSON.stringify({ url, ...users.prod }));
   await writeFile(join(contexts, "sys.json"), JSON.stringify({ url, ...users.sys }));
-  const variables = { XDG_CONFIG_HOME: join(home, ".config"), SLACK_WEBHOOK: webhook };
+  const variables = { XDG_CONFIG_HOME: join(home, ".config"), SLACK_WEBHOOK: webhook, ...more };
   let exported = "";
   return async (chapter, heading, code = 0) => {
     const blocks = commandsBelow(`guide/${chapter}.md`, heading);
     for (const block of blocks) pasted.add(block);
-    const commands = blocks.join("").replace(/ \/(backups|offsite|usr\/local\/bin)\//g, ` ${home}/$1/`);
+    const commands = blocks.join("").replace(/ \/(usr\/local\/bin)\//g, ` ${home}/$1/`);
     const run = await pasteIntoShell(home, `set -e; exec 2>&1; sudo() { "$@"; }\n${exported}${commands}`, variables);
     exported += commands.match(/^export .*\n/gm)?.join("") ?? "";
     if (process.env.RELIGHT_SHOW_OUTPUT) console.log(commands + run.stdout);
@@ -73,7 +79,6 @@ describe("the guide", { concurrency: true }, () => {
     assert.match(await follow("protect", "Install"), /relight-linux-x64: OK/);
     await follow("protect", "Set up");
     assert.match(await follow("protect", "See that you are safe"), /Everything came back.*safe/s);
-    await follow("protect", "Keep a copy");
 
     await purgeStream(nc, "ORDERS");
     await publishOne(nc, { subject: (await session.api.streamInfo("ORDERS")).config.subjects?.[0] ?? "" });
@@ -145,7 +150,6 @@ describe("the guide", { concurrency: true }, () => {
       await isGreen();
     };
 
-    await follow("protect", "Set up");
     await follow("protect", "In a cluster");
     await using agent = await startAgent();
     await follow("protect", "See that you are safe");

@@ -90,6 +90,16 @@ describe("installing and upgrading the Helm chart", needsKubernetes, () => {
     const { address } = await namespace.pod("relight-0", /backed up/);
     assert.equal((await fetch(`http://${address}:9000/healthz`)).status, 200);
 
+    const agent = namespace.pods("relight-0");
+    namespace.write("slip.yaml", {
+      configuration: `server: ${nats.server.url}\nrepository: /backups/nats\ndril: false\n`,
+    });
+    const slip = namespace.start(`helm upgrade relight ${chart} --reuse-values -f slip.yaml`);
+    assert.equal(await slip.ended, 1);
+    assert.match(slip.output, /dril/);
+    assert.deepEqual(namespace.pods("relight-0"), agent);
+    assert.equal((await fetch(`http://${address}:9000/healthz`)).status, 200);
+
     const refused = namespace.start(`helm upgrade relight ${chart} --reuse-values --set shards=2`);
     assert.equal(await refused.ended, 1);
     assert.match(refused.output, /All shards mount the claim backups, but it is ReadWriteOnce/);

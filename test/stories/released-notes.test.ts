@@ -7,7 +7,7 @@ import { killedSampleFile, killedSamples } from "../support/kills/killed-samples
 import { layOutStage } from "../support/kills/saved-stage.ts";
 import { StageHost } from "../support/kills/stage-host.ts";
 
-describe("work that bd56c26f left unfinished when it was killed", { concurrency: 3 }, () => {
+describe("work that a release left unfinished when it was killed", { concurrency: 3 }, () => {
   for (const [name, { notes, sameHost }] of Object.entries(killedSamples).reverse()) {
     it(`${name}: the same command finishes it on ${sameHost ? "that" : "a new"} host`, async () => {
       await using sample = await layOutStage(killedSampleFile(name));

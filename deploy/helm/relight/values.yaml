@@ -10,6 +10,10 @@ shards: 1
 # hide a lost repository. Argo CD skips this step, because it cannot tell an install from a sync.
 init: false
 
+# `helm upgrade` first runs `relight agent --check` with the new values, and leaves the agents as they are if that fails.
+# Switch it off to upgrade while NATS is down, or if the upgrade itself makes a secret or a claim. Argo CD skips this step.
+checkBeforeUpgrade: true
+
 # In place of "relight" in names and labels, of the whole name of the objects, and of the namespace of the release.
 nameOverride: ""
 fullnameOverride: ""

@@ -8,7 +8,10 @@ export const goSource: ServerSource = {
   title: "go install",
   // Later ones need Go 1.27, and not every Go may fetch a newer one.
   lastPatches: { "2.15": "2.15.3" },
-  fetch: (version, target, env) => goInstall(`github.com/nats-io/nats-server/v2@v${version}`, binaryName, target, env),
+  fetch: async (version, target, env, other) => {
+    if (other) throw new Error("it builds only for this machine");
+    await goInstall(`github.com/nats-io/nats-server/v2@v${version}`, binaryName, target, env);
+  },
 };
 
 let lastBuild: Promise<unknown> = Promise.resolve();

@@ -14,9 +14,9 @@ const processors: Readonly<Record<string, string>> = { x64: "amd64", arm: "arm7"
 export const releaseSource: ServerSource = {
   name: "release",
   title: "the official release archive",
-  fetch: async (version, target, env) => {
+  fetch: async (version, target, env, other) => {
     const base = `${(env.RELIGHT_RELEASES_URL || officialReleases).replace(/\/+$/, "")}/v${version}`;
-    const file = releaseArchive(version);
+    const file = releaseArchive(version, other?.platform, other?.arch);
     // The small file comes first, so that a missing network is noticed soon.
     const sums = await download(`${base}/SHA256SUMS`, 10_000);
     const expected = sums

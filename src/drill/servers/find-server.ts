@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { access, constants, readdir } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 import { RelightError } from "../../errors.ts";
@@ -84,9 +85,20 @@ async function findInstalled({ wanted, env, tried, onStep }: Search): Promise<Fo
   return undefined;
 }
 
-/** The directory has the layout of the cache, but Relight only reads it. The container image has one. */
-async function findInDirectory({ wanted, env, tried }: Search): Promise<FoundServer | undefined> {
-  const directory = env.RELIGHT_SERVER_DIRECTORY;
+/** Where the deb and the rpm have their server. */
+export const packagedServers = "/usr/lib/relight/nats-server";
+
+/** The newest server that came with the package or the image, whatever its version. */
+export const findBundledServer = (env = process.env): Promise<FoundServer | undefined> =>
+  findInDirectory({ wanted: undefined, env, tried: [] });
+
+/** The directory has the layout of the cache, but Relight only reads it. */
+async function findInDirectory({
+  wanted,
+  env,
+  tried,
+}: Pick<Search, "wanted" | "env" | "tried">): Promise<FoundServer | undefined> {
+  const directory = env.RELIGHT_SERVER_DIRECTORY ?? (existsSync(packagedServers) && packagedServers);
   if (!directory) return undefined;
   const versions = (await readdir(directory).catch(() => [])).sort(newestFirst);
   const fitting = versions.filter((version) => versionFits(version, wanted));
@@ -160,7 +172,7 @@ interface Offer {
 }
 
 /** Every source with the exact version, then older patches if they are acceptable too. */
-function offers(sources: readonly ServerSource[], exact: string, wanted: string | undefined): readonly Offer[] {
+export function offers(sources: readonly ServerSource[], exact: string, wanted: string | undefined): readonly Offer[] {
   const older = sources.flatMap((source) =>
     Object.values(source.lastPatches ?? {})
       .filter((version) => version !== exact && versionFits(version, wanted))
@@ -198,7 +210,7 @@ export async function isExecutable(path: string): Promise<boolean> {
 const allSources: readonly ServerSource[] = [releaseSource, goSource, pypiSource];
 
 /** The sources that $RELIGHT_SERVER_SOURCES names ("go,pypi" or "none"), in that order. Default: all. */
-function serverSources(env: NodeJS.ProcessEnv): readonly ServerSource[] {
+export function serverSources(env: NodeJS.ProcessEnv): readonly ServerSource[] {
   const names = env.RELIGHT_SERVER_SOURCES?.split(",").map((name) => name.trim());
   if (!names?.some(Boolean)) return allSources;
   if (names.join() === "none") return [];

@@ -69,8 +69,14 @@ export interface ServerSource {
   readonly title: string;
   /** For minor versions whose newest patch this source may lack: the last one that it surely has. */
   readonly lastPatches?: Readonly<Record<string, string>>;
-  /** Writes the binary to `target`. */
-  fetch(version: string, target: string, env: NodeJS.ProcessEnv): Promise<void>;
+  /** Writes the binary to `target`. `other`: it is for that machine instead of this one. */
+  fetch(version: string, target: string, env: NodeJS.ProcessEnv, other?: Machine): Promise<void>;
+}
+
+/** With the names that Node has for them. */
+export interface Machine {
+  readonly platform: "linux" | "win32";
+  readonly arch: "x64" | "arm64";
 }
 
 /** The binary's file name on this platform. */

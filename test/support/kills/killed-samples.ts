@@ -1,7 +1,7 @@
 import { releasedSample } from "../released-samples.ts";
 import type { JobName, Source } from "./jobs.ts";
 
-/** A job that bd56c26f did not finish, because it was killed. */
+/** A job that a release did not finish, because it was killed: bd56c26f, or 0e67dc98 if its name begins with 1.0.0. */
 export interface KilledSample {
   readonly job: JobName;
   readonly source: Source;
@@ -86,6 +86,10 @@ export const killedSamples: Readonly<Record<string, KilledSample>> = {
     // The finished stream must be one in files, or it would not be in the sample.
     adapt: (command) => oneByOne(`${command} --first JOBS`),
   },
+  "1.0.0-restore": { job: "restore", source: "repository", kill: ["before", restores, 3], notes: [], adapt: oneByOne },
+  "1.0.0-undo": { job: "undo", source: "repository", kill: ["after", deletes], notes: [] },
+  "1.0.0-append": { job: "append", source: "repository", kill: ["after", /^orders/i, 3], notes: [] },
+  "1.0.0-replace": { job: "replace", source: "directory", kill: ["after", deletes], notes: [], sameHost: true },
   "recovery-with-ledger": {
     job: "recovery",
     source: "directory",

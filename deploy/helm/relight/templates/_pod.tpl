@@ -1,5 +1,5 @@
 {{- /*
-The template of all pods. Takes `root` and `component`, and for the pod that makes the repository also `arguments` and
+The template of all pods. Takes `root` and `component`, and for the pods of hooks also `arguments` and
 `configMap`.
 */}}
 {{- define "relight.pod" -}}
