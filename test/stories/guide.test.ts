@@ -14,11 +14,13 @@ import { jsRequest } from "../support/js-request.ts";
 import { publishAll, publishOne } from "../support/publish.ts";
 import { readStream } from "../support/read-stream.ts";
 import { pasteIntoShell } from "../support/relight-process.ts";
+import { s3Credentials } from "../support/s3-credentials.ts";
 import { addStream } from "../support/site/fill-site.ts";
 import { paste, runbookBlocks } from "../support/site/runbook.ts";
 import { TestSite } from "../support/site/test-site.ts";
 import { StoryServer } from "../support/story-server.ts";
 import { purgeStream } from "../support/stream-setup.ts";
+import { UnrulyS3 } from "../support/unruly-s3.ts";
 
 const chapters = ["protect", "purge", "lost-server", "damaged-backup"] as const;
 type Follow = (chapter: (typeof chapters)[number], heading: string, code?: number) => Promise<string>;
@@ -106,6 +108,19 @@ describe("the guide", { concurrency: true }, () => {
     await follow("damaged-backup", "If you have a copy");
     assertSameStream(audit, await readStream(nc, "AUDIT"));
     assert.match(await follow("damaged-backup", "If the server still has the messages"), /Everything came back/);
+  });
+
+  it("protects a server with a repository on S3, whose keys the service gets", async () => {
+    await using story = await StoryServer.start("2.15");
+    await using hooks = await startHooks();
+    await using s3 = await UnrulyS3.start();
+    await story.fill("ORDERS", 1);
+    const { AWS_ACCESS_KEY_ID: KEY_ID, AWS_SECRET_ACCESS_KEY: KEY } = s3Credentials;
+    const variables = { KEY_ID, KEY, AWS_ENDPOINT_URL: s3.endpoint };
+    const follow = await readerAt(story.directory, story.server.url, hooks.url, withPasswords, variables);
+    const said = await follow("protect", "On S3");
+    assert.match(said, /it gets .*AWS_SECRET_ACCESS_KEY.*passes its checks with its own variables/s);
+    assert.ok(!said.includes(KEY) && [...s3.objects.keys()].some((key) => key.includes("snapshots/")));
   });
 
   it("leads one cluster through all five chapters beside its agent, and each bad day ends green", async () => {

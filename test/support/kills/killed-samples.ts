@@ -86,10 +86,16 @@ export const killedSamples: Readonly<Record<string, KilledSample>> = {
     // The finished stream must be one in files, or it would not be in the sample.
     adapt: (command) => oneByOne(`${command} --first JOBS`),
   },
-  "1.0.0-restore": { job: "restore", source: "repository", kill: ["before", restores, 3], notes: [], adapt: oneByOne },
-  "1.0.0-undo": { job: "undo", source: "repository", kill: ["after", deletes], notes: [] },
-  "1.0.0-append": { job: "append", source: "repository", kill: ["after", /^orders/i, 3], notes: [] },
-  "1.0.0-replace": { job: "replace", source: "directory", kill: ["after", deletes], notes: [], sameHost: true },
+  "1.0.0-restore": {
+    job: "restore",
+    source: "repository",
+    kill: ["before", restores, 3],
+    notes: ["repository/restores/*-running", underWay],
+    adapt: oneByOne,
+  },
+  "1.0.0-undo": { job: "undo", source: "repository", kill: ["after", deletes], notes: [mergeNote, underWay] },
+  "1.0.0-append": { job: "append", source: "repository", kill: ["after", /^ORDERS\./, 3], notes: [underWay] },
+  "1.0.0-replace": { job: "replace", source: "directory", kill: ["after", deletes], notes: bringBack, sameHost: true },
   "recovery-with-ledger": {
     job: "recovery",
     source: "directory",
