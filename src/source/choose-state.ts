@@ -18,6 +18,7 @@ import { existedAt } from "./bases-at.ts";
 import { followedAt } from "./followed-moments.ts";
 import type { StreamState } from "./stream-state.ts";
 import { withRecreated } from "./with-recreated.ts";
+import { withRollbacks } from "./with-rollbacks.ts";
 
 export type { StreamState };
 
@@ -35,8 +36,10 @@ export interface Moment {
 /** Throws SNAPSHOT_NOT_FOUND. */
 export async function statesOf(repository: Repository, moment: Moment): Promise<ReadonlyMap<string, StreamState>> {
   const { snapshot, at = timeIn(snapshot), withSafety } = moment;
-  const states = at ? [...(await statesAt(repository, at, moment))] : await statesOfSnapshot(repository, moment);
+  const found = at ? [...(await statesAt(repository, at, moment))] : await statesOfSnapshot(repository, moment);
   const reports = await listReports(repository);
+  const search = { reports, statesAt: (time: Date) => statesAt(repository, time, moment) };
+  const states = at ? await withRollbacks(repository, found, search) : found;
   const differencesOf = await readDifferences(repository, reports);
   const isLastBackup = snapshot === "latest" && !at && !withSafety;
   return new Map(

@@ -11,6 +11,8 @@ export interface StreamState {
   readonly until?: Date | undefined;
   /** Set if no backup is older than `until` by the server's clock: how late the oldest one has seen the stream. */
   readonly seenUntil?: string | undefined;
+  /** Set if a restore at this time came between the last backup and the moment. A warning says what the state is then. */
+  readonly restoredAt?: string | undefined;
   /** New messages must come after this sequence, because the backup of a copy has seen it. */
   readonly continuesAfter?: number | undefined;
   /** A mass deletion has followed this backup of a bucket, up to this sequence. A merge takes those deletions back. */

@@ -43,6 +43,26 @@ describe("a moment", () => {
     });
   }
 
+  for (const flag of ["snapshot", "time"]) {
+    it(`RP-41: after a rollback to a ${flag} has none of the values that it took back`, async () => {
+      const stream = `KV_back_${flag}`;
+      const bucket = await RawBucket.create(stage.nc, `back_${flag}`, { max_msgs_per_subject: 1 });
+      await bucket.putAll({ a: "1", b: "1" });
+      const [snapshot = ""] = /\d{8}T\S+(?=:)/.exec(await stage.expect(0, "backup", stream)) ?? [];
+      const first = await moment();
+      await bucket.putAll({ a: "2", b: "2", c: "2" });
+      await stage.expect(0, "backup", stream);
+      const second = await moment();
+      await stage.expect(0, "restore", flag === "time" ? first : snapshot, stream, "--if-exists", "replace", "--yes");
+      const time = await moment();
+      await bucket.put("a", "bad");
+      assert.match(await stage.expect(0, "cat", time, stream, "b"), /^1.*a restore replaced it/s);
+      assert.match(await stage.expect(0, "cat", second, stream, "b"), /^2/);
+      await stage.expect(0, "undo", stream, "--at", time, "--yes");
+      assert.deepEqual(await bucket.values(), { a: "1", b: "1" });
+    });
+  }
+
   it("in a new KV bucket whose first sequences are gone warns of keys that may be the old bucket's", async () => {
     await (await RawBucket.create(stage.nc, "unclear")).put("old", "1");
     await stage.expect(0, "backup", "KV_unclear");

@@ -71,6 +71,7 @@ export async function planBucket(
   const warnings = [
     ...keys.warnings,
     ...creationWarnings(ages, keys),
+    ...sources.flatMap((one) => (one instanceof RepositorySource && one.state.restoredAt && one.state.warnings) || []),
     ...(action === "merge" ? await conditionWarnings(session, keys) : []),
     ...(followsOrigin ? [`it is a mirror, and copies what comes back in "${config.mirror?.name}"`] : []),
     ...(changesSettings(choices) ? ["a live bucket keeps its settings"] : []),
@@ -103,7 +104,7 @@ export async function planBucket(
 /** "replaced": the bucket began afresh between the backup and the moment. "unclear": it may have. */
 type Age = "current" | "replaced" | "unclear";
 
-/** A restore, and an update on an older server, change the time of creation too. Only reused sequences are proof. */
+/** Some restores, and an update on an older server, change the time of creation too. Only reused sequences are proof. */
 function ageOf({ config, facts }: BackupDescription, live: StreamInfo, to: Date): Age {
   const { messages, first_seq: first, first_ts: firstTime } = live.state;
   const createdMs = Date.parse(live.created);
@@ -130,7 +131,8 @@ function creationWarnings(ages: readonly Age[], { info, writes, live }: Prepared
 async function aroundMoment(source: BackupSource, to: Date): Promise<readonly BucketBackup[]> {
   if (!(source instanceof RepositorySource)) return [{ source }];
   const { repository } = source;
-  const { entry, next, until, seenUntil } = source.state;
+  const { entry, next, until, seenUntil, restoredAt } = source.state;
+  if (restoredAt) return [{ source, takenAt: new Date(+to - 1).toISOString() }];
   // The state has told the backups apart by the server's clock, and their own times are the store's.
   const before = until && entry.takenAt >= to.toISOString() ? new Date(+to - 1).toISOString() : entry.takenAt;
   const around = await Array.fromAsync([entry, ...(next ? [next] : [])], async (one): Promise<BucketBackup> => {

@@ -93,7 +93,13 @@ export const killedSamples: Readonly<Record<string, KilledSample>> = {
     notes: ["repository/restores/*-running", underWay],
     adapt: oneByOne,
   },
-  "1.0.0-undo": { job: "undo", source: "repository", kill: ["after", deletes], notes: [mergeNote, underWay] },
+  "1.0.0-undo": {
+    job: "undo",
+    source: "repository",
+    kill: ["before", opens],
+    since: deletes,
+    notes: [mergeNote, underWay],
+  },
   "1.0.0-append": { job: "append", source: "repository", kill: ["after", /^ORDERS\./, 3], notes: [underWay] },
   "1.0.0-replace": { job: "replace", source: "directory", kill: ["after", deletes], notes: bringBack, sameHost: true },
   "recovery-with-ledger": {
