@@ -87,13 +87,13 @@ export async function trySettings(
   if (patterns.length > 0) attempts.push(["stream names", async () => tryNames(patterns, named)]);
   if (exclude.length > 0) {
     // This never fails, because a stream that is left out may not exist yet.
-    const leftOut = countText(found.filter(streamMatcher(targets.exclude)).length, "stream");
-    attempts.push(["exclude", async () => [`leaves out ${leftOut}`, ...nearMisses(exclude, named)].join("; ")]);
+    const excluded = countText(found.filter(streamMatcher(targets.exclude)).length, "stream");
+    attempts.push(["exclude", async () => [`leaves out ${excluded}`, ...nearMisses(exclude, named)].join("; ")]);
   }
-  if (site && !site.allAccounts) {
-    const what = site.systemCreds ? "system creds" : "system context";
-    attempts.push([what, async () => (await trySystem(context, site)) + leftOutText(seen, targets, found)]);
-  }
+  const system = site?.systemCreds ? "system creds" : "system context";
+  const leftOut = leftOutText(seen, targets, found);
+  if (site && !site.allAccounts) attempts.push([system, async () => (await trySystem(context, site)) + leftOut]);
+  const warning = "Back up all accounts, or exclude the others on purpose, each as in 'SHOP/*'.";
   const preparing = host.preparePage(settings);
   attempts.push(
     ...receiverChecks(context, settings, (await preparing.catch(() => undefined))?.address(listen.port) ?? ""),
@@ -106,7 +106,7 @@ export async function trySettings(
     ...ofAccounts,
     ...ofSite,
     ...warned,
-    ...(await tryAll(context, attempts)),
+    ...(await tryAll(context, attempts)).map((one) => (one.what === system && leftOut ? { ...one, warning } : one)),
     ...(await tryDrills(settings, source)),
     ...missingReceiver(settings),
   ];

@@ -36,6 +36,8 @@ describe("relight setup", () => {
 
     assert.equal((await json(0, ...setup)).changed, false);
     await json(2, ...setup, "-r", story.path("other"));
+    await json(2, ...setup, "--slack", `${hooks.url}/other`);
+    await json(2, ...setup, "-s", story.server.url.replace("//", "//other:secret@"));
     assert.deepEqual([files(), testAlarms(), readdirSync(story.path("backups/snapshots")).length], [written, 1, 1]);
 
     await purgeStream(story.nc, "ORDERS", {});
@@ -54,19 +56,28 @@ describe("relight setup", () => {
     writeFileSync(story.path("page"), '#!/bin/sh\ntest -n "$PAGER_KEY" && echo "$1" >> "$HOME/paged"\n', {
       mode: 0o755,
     });
+    writeFileSync(story.path("secret"), "#!/bin/sh\necho password\n", { mode: 0o755 });
     const variables = { PAGER_KEY: "secret-key", TEAM: "on call", RELIGHT_SERVER_SOURCES: "none" };
     const setup = (more: string, others = {}) =>
       pasteIntoShell(story.directory, `relight setup --yes ${more} 2>&1`, { ...variables, ...others });
-    const flags = `-s ${story.server.url} -r backups --alarm-command './page "$TEAM"'`;
+    const flags = `-s ${story.server.url} -r backups --password-command ./secret --alarm-command './page "$TEAM"'`;
     assert.match((await setup(`${flags} --dry-run`)).stdout, /Would write/);
     const { code, stdout } = await setup(flags, { RELIGHT_CACHE: story.path("empty"), PATH: "/bin:/usr/bin" });
     assert.notEqual(code, 0);
     assert.match(stdout, /FAILED {2}drill: a drill needs a nats-server 2.15 on this host.*\n +Copy that program/);
-    assert.match(stdout, /FAILED {2}test alarm.*\n +The service lacks PAGER_KEY of this shell.*setup --test-alarm/s);
+    assert.match(
+      stdout,
+      /FAILED {2}test alarm.*\n +The service lacks PAGER_KEY of this shell.*again:\n +relight setup/s,
+    );
     assert.doesNotMatch(stdout, /secret-key/);
     appendFileSync(story.path("relight/environment"), "PAGER_KEY=secret-key\n");
-    assert.equal((await setup("--test-alarm")).code, 0);
-    assert.equal(readFileSync(story.path("paged"), "utf8"), "on call\n");
+    // A run that has failed is repeated whole.
+    assert.match(
+      (await setup("", { TEAM: "new" })).stdout,
+      /1 of 1 stream restored.*its own values of TEAM.*need no flags/s,
+    );
+    for (const flag of ["", "--test-alarm"]) assert.equal((await setup(flag)).code, 0);
+    assert.equal(readFileSync(story.path("paged"), "utf8"), "on call\non call\n");
   });
 
   it("sets up all accounts, a second copy, a heartbeat and a user of the web UI", async () => {
@@ -86,7 +97,7 @@ describe("relight setup", () => {
       "--heartbeat",
       `${hooks.url}/beat`,
     ];
-    const all = [...setup, ...accounts, ...receivers, "--web-user", "alice", "--rpo", "5s"];
+    const all = [...setup, ...accounts, ...receivers, "--web-user", "alice", "--rpo", "5s", "--exclude", "TMP_*"];
     assert.match(
       JSON.stringify((await json(0, ...all)).tried),
       /2 streams, 10 messages.*2 of 2 streams.*1 snapshot copied/,
@@ -94,7 +105,9 @@ describe("relight setup", () => {
     assert.equal(hooks.calls.filter(({ body }) => body.includes("this is a test")).length, 2);
     const listed = await runRelight(at(""), ["ls", "latest", "-r", copy, "--password-file", at("elsewhere/password")]);
     assert.match(listed.stdout + listed.stderr, /ENTRIES.*ORDERS|ORDERS.*ENTRIES/s);
-    const [users, password] = ["users", "web-password"].map((name) => readFileSync(at(`elsewhere/${name}`), "utf8"));
+    const [users, password] = ["users", "password-of-alice"].map((name) =>
+      readFileSync(at(`elsewhere/${name}`), "utf8"),
+    );
     assert.ok(await isPassword(String(password).trim(), readUsers(String(users), "users").get("alice")));
     assert.match(readFileSync(file, "utf8"), /^lose at most: 5s$.*allow:\s+- restore/ms);
     assert.equal((await json(0, ...all)).changed, false);

@@ -8,13 +8,13 @@ import { layOutStage } from "../support/kills/saved-stage.ts";
 import { StageHost } from "../support/kills/stage-host.ts";
 
 describe("work that a release left unfinished when it was killed", { concurrency: 3 }, () => {
-  for (const [name, { notes, sameHost }] of Object.entries(killedSamples).reverse()) {
+  for (const [name, { notes, sameHost, hasRealClock }] of Object.entries(killedSamples).reverse()) {
     it(`${name}: the same command finishes it on ${sameHost ? "that" : "a new"} host`, async () => {
       await using sample = await layOutStage(killedSampleFile(name));
       const { stage, task, soonAfter } = sample;
       for (const note of notes) assert.notDeepEqual(globSync(stage.path(note)), [], note);
       const home = sameHost ? "first" : "second";
-      const host = new StageHost(stage, home, soonAfter);
+      const host = new StageHost(stage, home, hasRealClock ? {} : soonAfter);
       for (const command of [task.command, ...(task.others ?? [])]) await host.succeed(command);
       await judgeTask(stage, task);
       // A note that stays would tell the next command that the stream is missing. A dead host keeps its own.

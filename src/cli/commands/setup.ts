@@ -38,6 +38,7 @@ export function registerSetup(parent: Command): void {
     .addOption(flagOption("agentConfig", "the file to write (default: ~/.config/relight/relight.yaml)"));
   addFlags(command, ["testAlarm", "heartbeat", "rpo", "copyTo", "webUser"]);
   addFlags(command, ["systemContext", "systemCreds", "allAccounts", "signingKeys"], "A cluster, and all accounts:");
+  command.addOption(flagOption("exclude", "do not back up these streams; 'SHOP/*' is a whole account"));
   addRepositoryOptions(command)
     .addOption(dryRunOption("try the answers; write nothing"))
     .addOption(progressOption())

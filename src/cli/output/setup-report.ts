@@ -2,7 +2,6 @@ import { existsSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
-import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { usersShell } from "../../hints/windows-shells.ts";
 import { isStoreUrl } from "../../repository/store/store-kinds.ts";
@@ -80,13 +79,9 @@ function outcome(
   { isNew, tried, settings: { file }, files: { unit } }: FinishedSetup,
   isFound: boolean,
 ): readonly string[] {
-  const failed = tried
-    .filter(({ error }) => error)
-    .map(({ what }) => ownCommands[what] ?? `relight setup ${Flag.testAlarm}`);
-  const [words, commands] =
-    failed.length > 0
-      ? ["Something above has FAILED. Fix it, and then try again:", [...new Set(failed)]]
-      : ["Commands now need no flags:", ["relight status", "relight undo <stream>"]];
+  const [words, commands] = tried.some(({ error }) => error)
+    ? ["Something above has FAILED. Fix it, and then try again:", ["relight setup"]]
+    : ["Commands now need no flags:", ["relight status", "relight undo <stream>"]];
   const asUser = unit && dirname(unit) !== dirname(file) ? "sudo -u relight " : "";
   const all = [...(isFound ? [] : [settingOf(file)]), ...commands.map((one) => asUser + one)];
   return [
@@ -95,9 +90,6 @@ function outcome(
     ...all.map((one) => `  ${one}`),
   ];
 }
-
-/** A second run of setup makes no backup and no drill. */
-const ownCommands: Readonly<Record<string, string>> = { backup: "relight backup", drill: "relight drill restore" };
 
 /** The command that names the file for later commands. */
 function settingOf(file: string): string {

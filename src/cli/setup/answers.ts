@@ -32,6 +32,7 @@ export interface Wishes {
   readonly systemCreds?: string | undefined;
   readonly allAccounts?: boolean | undefined;
   readonly signingKeys?: string | undefined;
+  readonly exclude?: readonly string[] | undefined;
   readonly rpo?: string | undefined;
   readonly heartbeat?: string | undefined;
   readonly copyTo?: string | undefined;
@@ -46,16 +47,17 @@ export const moreKeys = (wishes: Wishes): Keys => ({
   "system creds": absolute(wishes.systemCreds),
   "all accounts": wishes.allAccounts,
   "signing keys": absolute(wishes.signingKeys),
+  exclude: wishes.exclude?.length ? wishes.exclude : undefined,
   heartbeat: wishes.heartbeat,
   "lose at most": wishes.rpo,
 });
 
-/** The agent runs its command in the file's directory, and a person means the one that they are in. */
-export function alarmKeys(given: Keys): Keys {
-  if (typeof given.command !== "string") return given;
-  const command = given.command.replace(/^\.\.?\/[\w./-]+(?=\s|$)/, (program) => shellCommand`${resolve(program)}`);
-  return { ...given, command };
-}
+/** The agent runs commands in other directories than the one that a person is in. */
+const placed = (command: string | undefined): string | undefined =>
+  command?.replace(/^\.\.?\/[\w./-]+(?=\s|$)/, (program) => shellCommand`${resolve(program)}`);
+
+export const alarmKeys = (given: Keys): Keys =>
+  typeof given.command === "string" ? { ...given, command: placed(given.command) } : given;
 
 /** The file is in another directory than the person. */
 export function absolute(path: string | undefined): string | undefined {
@@ -85,25 +87,27 @@ export function serverKeys(flags: ConnectionFlags): Keys {
   };
 }
 
-/** Settings from variables go into the file too, because a service does not have this shell's. */
-export function placeKeys(place: string, flags: RepositoryFlags): Keys {
+/** A place with the settings of its store. Those from variables go into the file too, so that commands find them. */
+export function storeKeys(place: string, flags: RepositoryFlags): Keys {
   const own = storeOptions.filter(({ key, words }) => key && !key.onlyForCopies && place.startsWith(`${words[0]}:`));
   const settings = own.map(({ name, words, variables = [] }) => {
     return [words.join(" "), flags[name] ?? variables.map((variable) => process.env[variable]).findLast(Boolean)];
   });
+  return { repository: isStoreUrl(place) ? place : absolute(place), ...Object.fromEntries(settings) };
+}
+
+/** The repository's place, key and site. */
+export function placeKeys(place: string, flags: RepositoryFlags): Keys {
   return {
-    repository: isStoreUrl(place) ? place : absolute(place),
-    ...Object.fromEntries(settings),
+    ...storeKeys(place, flags),
     "password file": absolute(flags.passwordFile),
-    "password command": flags.passwordCommand,
+    "password command": placed(flags.passwordCommand),
     identity: flags.identity?.flatMap((path) => absolute(path) ?? []),
     site: typeof flags.site === "string" ? flags.site : undefined,
   };
 }
 
 export const hasAny = (keys: Keys): boolean => Object.values(keys).some(Boolean);
-
-export const madeBySetup = "# Made by relight setup.";
 
 /** The agent's file, in a few lines. Pure. */
 export function fileText({ server, place, alarms, more, copy, webUser }: Answers): string {
@@ -121,7 +125,7 @@ export function fileText({ server, place, alarms, more, copy, webUser }: Answers
     alarms: hasAny(alarms) ? alarms : undefined,
     page: webUser ? { "sign in": "users", allow: ["restore"] } : undefined,
   };
-  return `${madeBySetup} "relight agent example" explains all keys.\n${stringify(keys, literal, { lineWidth: 0 })}`;
+  return `# Made by relight setup. "relight agent example" explains all keys.\n${stringify(keys, literal, { lineWidth: 0 })}`;
 }
 
 /** Reads the answers as the agent will, so that what is tried is what is written. Throws USAGE. */

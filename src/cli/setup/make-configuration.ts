@@ -26,10 +26,12 @@ import {
   placeKeys,
   serverKeys,
   settingsOf,
+  storeKeys,
   type Wishes,
 } from "./answers.ts";
 import { offerAccounts, offerSystem } from "./offer-system.ts";
 import { type Questions, usualServer } from "./questions.ts";
+import { serviceFiles } from "./service-files.ts";
 import { type TriedPlace, tryCopy, tryPlace, tryReceivers, tryServer } from "./try-answers.ts";
 import { addWebUser } from "./web-user.ts";
 
@@ -70,6 +72,7 @@ export async function makeConfiguration(
     await Repository.init(await storeOf(empty.repository), await sameHolder(repository));
   if (webUser) context.onEvent?.({ what: "web UI", text: await addWebUser(dirname(file), webUser), error: undefined });
   const site = place.site ?? (await siteNameFor(context, settingsOf(answers, file)));
+  await writePrivate(serviceFiles(file).unfinished, "relight setup has not succeeded yet. Run it again.\n");
   if (!(await writePrivate(file, fileText({ ...answers, place: { ...answers.place, site } }))))
     throw new RelightError("LOCKED", `another run has just written ${file}`, { hint: "Run this again to check it." });
   context.onEvent?.({ what: "file", text: file, error: undefined });
@@ -155,7 +158,7 @@ async function gather(
   });
   const { copy, isEmpty: isCopyEmpty } = await settle("copy", async (failure) => {
     const address = questions && (failure || !wishes.copyTo) ? await questions.copy() : wishes.copyTo;
-    const copy = address ? placeKeys(address, {}) : undefined;
+    const copy = address ? storeKeys(address, repository) : undefined;
     const settings = settingsOf({ server, place, alarms: {}, more, copy }, file);
     return { copy, ...(await tryCopy(settings, password, given.dryRun)) };
   });

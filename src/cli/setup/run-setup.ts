@@ -1,23 +1,17 @@
-import { existsSync, readFileSync } from "node:fs";
-import { readFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
-import { openConfigured } from "../../agent/agent-host.ts";
-import { withoutUsers } from "../../agent/configuration/accounts.ts";
+import { existsSync } from "node:fs";
+import { readFile, rm } from "node:fs/promises";
+import { dirname } from "node:path";
 import { type AgentSettings, loadSettings } from "../../agent/configuration/settings.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
 import { RelightError } from "../../errors.ts";
-import { Flag } from "../../hints/flag.ts";
-import { hasBackups, readSites } from "../../repository/sites/site-list.ts";
 import { isStoreUrl } from "../../repository/store/store-kinds.ts";
 import { writePrivate } from "../../system/files/write-private.ts";
-import { agentHost } from "../agent-host.ts";
-import { placeOf } from "../options/take-from-configuration.ts";
 import type { FinishedSetup } from "../output/setup-report.ts";
 import type { CommandContext } from "../perform-command.ts";
-import { madeBySetup, serverKeys } from "./answers.ts";
 import { firstRun } from "./first-run.ts";
 import { makeConfiguration, type SetupRequest } from "./make-configuration.ts";
 import { Questions } from "./questions.ts";
+import { refuseOtherAnswers } from "./refuse-other-answers.ts";
 import { passOnVariables } from "./service-environment.ts";
 import { packagedUnit, pathsText, type ServiceFiles, serviceFiles, unitText, valuesText } from "./service-files.ts";
 import { type AgentTrial, checkService, testAlarm } from "./try-service.ts";
@@ -38,8 +32,7 @@ export async function runSetup(
   if (!isNew) refuseOtherAnswers(request, settings);
   if (request.dryRun) return { isNew, settings, tried: [], files: {} };
   const text = await readFile(file, "utf8");
-  // The first run may have been stopped before its backup.
-  const isFirst = isNew || (text.startsWith(madeBySetup) && !(await hasBackup(settings)));
+  const isFirst = existsSync(files.unfinished);
   if (isFirst) await writeServiceFiles(settings, files, text);
   const service = unit && existsSync(unit) ? { unit, environment } : undefined;
   const tried: Tried[] = [];
@@ -47,6 +40,7 @@ export async function runSetup(
     tried.push(one);
     context.onEvent(one);
   }
+  if (!tried.some(({ error }) => error)) await rm(files.unfinished, { force: true });
   const there = Object.entries(files).filter(([, path]) => path && existsSync(path));
   return { isNew: isFirst, settings, tried, files: Object.fromEntries(there) };
 }
@@ -88,9 +82,13 @@ async function* trials(
   }
   yield* firstRun(context, settings);
   if (service) {
-    const names = await passOnVariables(settings, service);
-    const text = `it gets ${names.join(", ")} of this shell, through ${service.environment}`;
-    if (names.length > 0) yield { what: "service", text, error: undefined };
+    const { added, differing } = await passOnVariables(settings, service);
+    const text = `it gets ${added.join(", ")} of this shell, through ${service.environment}`;
+    if (added.length > 0) yield { what: "service", text, error: undefined };
+    if (differing.length > 0) {
+      const warning = `If this shell has the right ones, correct ${service.environment} or the unit, and restart the agent.`;
+      yield { what: "service", text: `it keeps its own values of ${differing.join(", ")}`, warning, error: undefined };
+    }
     const checks = await checkService(context, trial);
     const failed = checks.filter(({ error }) => error);
     // What the system account sees includes the accounts that are left out.
@@ -101,42 +99,3 @@ async function* trials(
   }
   yield* await testAlarm(context, trial);
 }
-
-/** Throws if the repository is gone: to make it anew would hide that. */
-async function hasBackup({ repository }: AgentSettings): Promise<boolean> {
-  const whole = await openConfigured(agentHost, repository);
-  const sites = await readSites(whole);
-  return (await Promise.all(sites.map((site) => hasBackups(whole, site)))).includes(true);
-}
-
-/** Success would tell somebody that a second server is protected, or that a receiver gets alarms. */
-function refuseOtherAnswers(
-  { file, connection, repository, alarms, wishes }: SetupRequest,
-  settings: AgentSettings,
-): void {
-  const { context, server, user, creds } = serverKeys(connection);
-  const connections = [settings.site?.connection, ...settings.accounts.map((one) => one.connection)];
-  const isAmong = (name: "context" | "server" | "user" | "creds", given: unknown): boolean =>
-    !given || connections.some((one) => withoutUsers(String(one?.[name])) === withoutUsers(String(given)));
-  const lacks = Object.entries({
-    server: isAmong("context", context) && isAmong("server", server),
-    user: isAmong("user", user) && isAmong("creds", creds),
-    repository: !repository.repository || placeOf(repository.repository) === placeOf(settings.repository.repository),
-    "receiver of alarms": Object.entries(alarms).every(([key, given]) => !given || Reflect.get(settings.alarms, key)),
-    "system account": !(wishes.systemContext || wishes.systemCreds) || settings.site !== undefined,
-    "way into all accounts": !(wishes.allAccounts || wishes.signingKeys) || settings.site?.allAccounts,
-    copy:
-      !wishes.copyTo ||
-      settings.copies.some((one) => placeOf(one.repository.repository) === placeOf(wishes.copyTo ?? "")),
-    heartbeat: !wishes.heartbeat || settings.heartbeat !== undefined,
-    RPO: !wishes.rpo || textOf(file).split("\n").includes(`lose at most: ${wishes.rpo}`),
-    "user of the web UI":
-      !wishes.webUser || `\n${textOf(join(dirname(file), "users"))}`.includes(`\n${wishes.webUser}:`),
-  }).find(([, isThere]) => !isThere);
-  if (!lacks) return;
-  throw new RelightError("USAGE", `${file} does not name this ${lacks[0]}; nothing was changed`, {
-    hint: `Edit that file, or remove it and run setup again, which keeps the password and the backups. For a second agent, name a file in another directory with ${Flag.agentConfig}.`,
-  });
-}
-
-const textOf = (path: string): string => (existsSync(path) ? readFileSync(path, "utf8") : "");

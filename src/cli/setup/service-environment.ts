@@ -61,21 +61,27 @@ const isOfShell = (name: string): boolean => /^(?:_|PWD|OLDPWD|SHLVL|RELIGHT_ALA
 const commandsOf = (alarms: AgentSettings["alarms"]): string[] =>
   [alarms.command ?? []].flat().map(({ command }) => command);
 
-/** Adds those of the needed variables to the service's file that it lacks, and returns their names. Throws FILE_SYSTEM. */
-export async function passOnVariables(settings: AgentSettings, service: Service): Promise<readonly string[]> {
+/**
+ * Adds those of the needed variables to the service's file that it lacks. It changes none, because a service may have
+ * keys of its own. Returns names. Throws FILE_SYSTEM.
+ */
+export async function passOnVariables(
+  settings: AgentSettings,
+  service: Service,
+): Promise<Readonly<Record<"added" | "differing", readonly string[]>>> {
   const given = await serviceVariables(service);
+  const needed = neededVariables(settings, process.env);
+  const differing = needed.filter((name) => name in given && given[name] !== process.env[name]);
   // systemd and Node agree on plain values and on single quotes.
-  const names = neededVariables(settings, process.env).filter(
-    (name) => !(name in given) && !/['\n]/.test(process.env[name] ?? ""),
-  );
+  const names = needed.filter((name) => !(name in given) && !/['\n]/.test(process.env[name] ?? ""));
   const lineOf = (name: string, value = process.env[name] ?? ""): string =>
     `${name}=${/^[\w@%+=:,./?&~-]*$/.test(value) ? value : `'${value}'`}\n`;
-  if (names.length === 0) return [];
+  if (names.length === 0) return { added: [], differing };
   await appendFile(service.environment, `\n${names.map((name) => lineOf(name)).join("")}`, {
     mode: 0o600,
     flush: true,
   }).catch(fileSystemFailure(`cannot write ${service.environment}`));
-  return names;
+  return { added: names, differing };
 }
 
 /** The variables of this shell that the service lacks, and that the agent or the scripts of its commands may read. */

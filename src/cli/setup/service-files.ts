@@ -20,6 +20,8 @@ export interface ServiceFiles {
   readonly paths: string;
   readonly values: string;
   readonly environment: string;
+  /** While it exists, setup repeats its first run. */
+  readonly unfinished: string;
 }
 
 export function serviceFiles(file: string): ServiceFiles {
@@ -31,6 +33,7 @@ export function serviceFiles(file: string): ServiceFiles {
     paths: beside("paths.conf"),
     values: beside("values.yaml"),
     environment: beside("environment"),
+    unfinished: `${file}.unfinished`,
   };
 }
 

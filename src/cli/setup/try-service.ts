@@ -37,7 +37,7 @@ async function runAgent(context: Context, { settings, service }: AgentTrial, wor
   const variables = service && (await serviceVariables(service));
   const [program, ...first] = ownProgram();
   const args = [...first, "agent", word, "--agent-config", settings.file, "--json"];
-  const options = { env: variables, signal: context.signal, maxBuffer: 2 ** 26 };
+  const options = { env: variables, cwd: service && "/", signal: context.signal, maxBuffer: 2 ** 26 };
   const [failure, output] = await new Promise<[Error | null, string]>((resolve) =>
     execFile(program, args, options, (error, stdout) => resolve([error, stdout])),
   );

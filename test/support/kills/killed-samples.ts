@@ -13,6 +13,8 @@ export interface KilledSample {
   readonly notes: readonly string[];
   /** Only the host that was killed has the notes. */
   readonly sameHost?: true;
+  /** Its server has a new port, so only the times of its messages show the site. A clock that is set back spoils those. */
+  readonly hasRealClock?: true;
   readonly adapt?: (command: string) => string;
 }
 
@@ -100,7 +102,13 @@ export const killedSamples: Readonly<Record<string, KilledSample>> = {
     since: deletes,
     notes: [mergeNote, underWay],
   },
-  "1.0.0-append": { job: "append", source: "repository", kill: ["after", /^ORDERS\./, 3], notes: [underWay] },
+  "1.0.0-append": {
+    job: "append",
+    source: "repository",
+    kill: ["after", /^ORDERS\./, 3],
+    notes: [underWay],
+    hasRealClock: true,
+  },
   "1.0.0-replace": { job: "replace", source: "directory", kill: ["after", deletes], notes: bringBack, sameHost: true },
   "recovery-with-ledger": {
     job: "recovery",

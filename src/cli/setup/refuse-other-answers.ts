@@ -1,0 +1,72 @@
+import { existsSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { withoutUsers } from "../../agent/configuration/accounts.ts";
+import type { AgentSettings } from "../../agent/configuration/settings.ts";
+import { RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
+import { placeOf } from "../options/take-from-configuration.ts";
+import { alarmKeys, moreKeys, serverKeys, settingsOf } from "./answers.ts";
+import type { SetupRequest } from "./make-configuration.ts";
+import { usualServer } from "./questions.ts";
+
+/**
+ * Throws USAGE if a later run has an answer that the file lacks. Success would tell somebody that a second server or
+ * account is protected, or that a new receiver gets alarms.
+ */
+export function refuseOtherAnswers(request: SetupRequest, settings: AgentSettings): void {
+  const { file } = request;
+  const answers = { ...ofConnection(request, settings), ...ofOthers(request, settings) };
+  const [lacking] = Object.entries(answers).find(([, isThere]) => !isThere) ?? [];
+  if (!lacking) return;
+  throw new RelightError("USAGE", `${file} does not name this ${lacking}; nothing was changed`, {
+    hint: `Edit that file, or remove it and run setup again, which keeps the password and the backups. For a second agent, name a file in another directory with ${Flag.agentConfig}.`,
+  });
+}
+
+/** Whether the file has each answer, by its name. */
+type Answered = Readonly<Record<string, boolean>>;
+
+function ofConnection({ connection }: SetupRequest, settings: AgentSettings): Answered {
+  const given = serverKeys(connection);
+  const known = [settings.site?.connection, ...settings.accounts.map((one) => one.connection)];
+  const has = (
+    name: "context" | "server" | "user" | "token" | "creds" | "nkey",
+    form = (text: string) => text,
+  ): boolean => !given[name] || known.some((one) => form(String(one?.[name])) === form(String(given[name])));
+  const hasUserInUrl = !given.server || userIn(String(given.server)) === "" || has("server", userIn);
+  return {
+    server: has("context") && has("server", withoutUsers),
+    user: hasUserInUrl && has("user") && has("token") && has("creds") && has("nkey"),
+  };
+}
+
+/** The user or the token in an address. */
+const userIn = (server: string): string => /^(?:\w+:\/\/)?([^:@]*)[^@]*@/.exec(server)?.[1] ?? "";
+
+function ofOthers({ file, repository, alarms, wishes }: SetupRequest, settings: AgentSettings): Answered {
+  // The agent's own reading makes both sides comparable.
+  const more = moreKeys({ heartbeat: wishes.heartbeat, exclude: wishes.exclude, rpo: wishes.rpo });
+  const wanted = settingsOf({ server: { server: usualServer }, place: {}, alarms: alarmKeys(alarms), more }, file);
+  const isAmong = (some: unknown, all: unknown): boolean =>
+    [some ?? []].flat().every((one) => [all].flat().some((other) => isDeepStrictEqual(one, other)));
+  const isPlace = (given: string | undefined, { repository: known }: { readonly repository: string }): boolean =>
+    !given || placeOf(given) === placeOf(known);
+  const { "system context": context, "system creds": creds, "signing keys": keys } = moreKeys(wishes);
+  const { site, copies } = settings;
+  const users = join(dirname(file), "users");
+  return {
+    repository: isPlace(repository.repository, settings.repository),
+    "receiver of alarms": Object.entries(wanted.alarms).every(([key, one]) =>
+      isAmong(one, Reflect.get(settings.alarms, key)),
+    ),
+    "system account": isAmong(context, site?.systemContext) && isAmong(creds, site?.systemCreds),
+    "way into all accounts": isAmong(wishes.allAccounts, site?.allAccounts) && isAmong(keys, site?.signingKeys),
+    copy: !wishes.copyTo || copies.some((one) => isPlace(wishes.copyTo, one.repository)),
+    heartbeat: isAmong(wanted.heartbeat, settings.heartbeat),
+    exclusion: isAmong(wanted.targets.exclude, settings.targets.exclude),
+    RPO: !wishes.rpo || wanted.targets.loseAtMostMs === settings.targets.loseAtMostMs,
+    "user of the web UI":
+      !wishes.webUser || (existsSync(users) && `\n${readFileSync(users, "utf8")}`.includes(`\n${wishes.webUser}:`)),
+  };
+}
