@@ -120,7 +120,7 @@ describe("relight undo of buckets and object stores", () => {
     await purgeStream(nc, "KV_plain");
     await (await RawBucket.create(nc, "conf")).put("b", "new");
     const { created } = await admin.api.streamInfo(kv.stream);
-    assert.match(await run(2, "undo", "KV_plain", "--key", "a"), /no bucket/);
+    assert.match(await run(2, "undo", "KV_plain", "--key", "a"), /neither a KV bucket/);
     await run(0, "undo", "OBJ_files", "--key", "*.pdf");
     assert.deepEqual([await store.contents(), await store.orphans()], [{ "b.pdf": "old b.pdf" }, []]);
 

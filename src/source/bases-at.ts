@@ -22,7 +22,7 @@ export interface Bases {
 
 const atOnce = 16;
 /** Whole seconds and slow links explain a smaller difference between the clocks. */
-const noticedMs = 5_000;
+export const noticedMs = 5_000;
 let scanner: SegmentReader | undefined;
 
 /**
@@ -102,7 +102,7 @@ interface Search {
 }
 
 /** By how much the store's clock was ahead of the server's at a backup; 0 if that is not known. */
-const aheadMsOf = ({ takenAt, serverTime = takenAt }: StreamRecord): number =>
+export const aheadMsOf = ({ takenAt, serverTime = takenAt }: StreamRecord): number =>
   Date.parse(takenAt) - Date.parse(serverTime);
 
 /** Streams share a search if its time has whole seconds. */

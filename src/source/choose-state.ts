@@ -18,7 +18,7 @@ import { existedAt } from "./bases-at.ts";
 import { followedAt } from "./followed-moments.ts";
 import type { StreamState } from "./stream-state.ts";
 import { withRecreated } from "./with-recreated.ts";
-import { withRollbacks } from "./with-rollbacks.ts";
+import { withRestores } from "./with-restores.ts";
 
 export type { StreamState };
 
@@ -39,7 +39,7 @@ export async function statesOf(repository: Repository, moment: Moment): Promise<
   const found = at ? [...(await statesAt(repository, at, moment))] : await statesOfSnapshot(repository, moment);
   const reports = await listReports(repository);
   const search = { reports, statesAt: (time: Date) => statesAt(repository, time, moment) };
-  const states = at ? await withRollbacks(repository, found, search) : found;
+  const states = at ? await withRestores(repository, found, { ...search, at }) : found;
   const differencesOf = await readDifferences(repository, reports);
   const isLastBackup = snapshot === "latest" && !at && !withSafety;
   return new Map(

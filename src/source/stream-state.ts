@@ -1,5 +1,6 @@
 import type { StreamConfig } from "../jetstream/api-types.ts";
 import type { Difference } from "../repository/reports/differences.ts";
+import type { RestoredState } from "../repository/restores/restore-records.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 
 /** A stream as it was at one moment. */
@@ -11,8 +12,14 @@ export interface StreamState {
   readonly until?: Date | undefined;
   /** Set if no backup is older than `until` by the server's clock: how late the oldest one has seen the stream. */
   readonly seenUntil?: string | undefined;
-  /** Set if a restore at this time came between the last backup and the moment. A warning says what the state is then. */
-  readonly restoredAt?: string | undefined;
+  /** Set if a restore came between the last backup and the moment: what it left. */
+  readonly restored?: Pick<RestoredState, "messages" | "lastSequence"> | undefined;
+  /** That restore has brought something else than the last backup. A warning says what the state is then. */
+  readonly hasGoneBack?: true | undefined;
+  /** If `entry` is the first backup since that restore: the state that the restore was probably made from. */
+  readonly restoredFrom?: StreamState | undefined;
+  /** The first restore after the moment, by the store's clock. What the stream has since then shows nothing of the moment. */
+  readonly nextRestoreAt?: string | undefined;
   /** New messages must come after this sequence, because the backup of a copy has seen it. */
   readonly continuesAfter?: number | undefined;
   /** A mass deletion has followed this backup of a bucket, up to this sequence. A merge takes those deletions back. */

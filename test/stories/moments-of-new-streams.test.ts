@@ -60,8 +60,24 @@ describe("a moment", () => {
       assert.match(await stage.expect(0, "cat", second, stream, "b"), /^2/);
       await stage.expect(0, "undo", stream, "--at", time, "--yes");
       assert.deepEqual(await bucket.values(), { a: "1", b: "1" });
+      // What a later restore brings has old times, and was not there at the moment all the same.
+      await stage.expect(0, "restore", second, stream, "--if-exists", "replace", "--yes");
+      await stage.expect(0, "undo", stream, "--at", time, "--yes");
+      assert.deepEqual(await bucket.values(), { a: "1", b: "1" });
     });
   }
+
+  it("after the undo of a deletion counts no skipped revision as a write, and warns of keys that were left out", async () => {
+    const bucket = await RawBucket.create(stage.nc, "undone");
+    await bucket.putAll({ a: "1", b: "1" });
+    await stage.expect(0, "backup", "KV_undone");
+    await jsRequest(stage.nc, "STREAM.DELETE.KV_undone");
+    await stage.expect(0, "undo", "undone", "--key", "a", "--yes");
+    const time = await moment();
+    await bucket.put("later", "1");
+    const plan = await stage.expect(0, "undo", "undone", "--at", time, "--dry-run");
+    assert.match(plan, /1 key is deleted.*with 1 message, .*whatever that restore left out/s);
+  });
 
   it("in a new KV bucket whose first sequences are gone warns of keys that may be the old bucket's", async () => {
     await (await RawBucket.create(stage.nc, "unclear")).put("old", "1");

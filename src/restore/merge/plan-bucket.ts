@@ -1,6 +1,7 @@
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import type { Session } from "../../jetstream/session.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, streamSource } from "../../source/repository-source.ts";
 import { shortNameList, timeText } from "../../text/text.ts";
@@ -46,7 +47,11 @@ export async function planBucket(
   const isOwn = ({ source }: BucketBackup, at: number): boolean =>
     source instanceof RepositorySource || isAmong(described[at]?.created ?? "", [live?.created ?? ""]);
   const isForeign = options.fromSite !== undefined || !given.every(isOwn);
-  const ages = described.map((backup) => (to && live && !isForeign ? ageOf(backup, live, to) : "current"));
+  const states = sources.flatMap((one) => (one instanceof RepositorySource ? one.state : []));
+  const isRestored = states.some(({ restored }) => restored);
+  const ages = described.map((backup) =>
+    to && live && !isForeign && !isRestored ? ageOf(backup, live, to) : "current",
+  );
   const backups = given.filter((_, at) => ages[at] !== "replaced");
   const totalBytes = described.reduce((most, { storedBytes }) => Math.max(most, storedBytes), 0);
   const onRead = (bytes: number): void => onEvent?.({ kind: "checking", stream, bytes, totalBytes });
@@ -59,6 +64,7 @@ export async function planBucket(
     ...wanted,
     streams,
     isForeign,
+    isRestoredSince: states.some(({ nextRestoreAt }) => nextRestoreAt),
     liftMaxAge,
     signal,
     onRead,
@@ -71,7 +77,7 @@ export async function planBucket(
   const warnings = [
     ...keys.warnings,
     ...creationWarnings(ages, keys),
-    ...sources.flatMap((one) => (one instanceof RepositorySource && one.state.restoredAt && one.state.warnings) || []),
+    ...states.flatMap(({ hasGoneBack, warnings = [] }) => (hasGoneBack ? warnings : [])),
     ...(action === "merge" ? await conditionWarnings(session, keys) : []),
     ...(followsOrigin ? [`it is a mirror, and copies what comes back in "${config.mirror?.name}"`] : []),
     ...(changesSettings(choices) ? ["a live bucket keeps its settings"] : []),
@@ -131,18 +137,31 @@ function creationWarnings(ages: readonly Age[], { info, writes, live }: Prepared
 async function aroundMoment(source: BackupSource, to: Date): Promise<readonly BucketBackup[]> {
   if (!(source instanceof RepositorySource)) return [{ source }];
   const { repository } = source;
-  const { entry, next, until, seenUntil, restoredAt } = source.state;
-  if (restoredAt) return [{ source, takenAt: new Date(+to - 1).toISOString() }];
+  const { entry, next, until, seenUntil, hasGoneBack, restored, restoredFrom, nextRestoreAt } = source.state;
+  const restoredThrough = restored?.lastSequence;
+  const ofRestore = { restoredThrough, takenAt: new Date(+to - 1).toISOString() };
+  if (hasGoneBack) return [{ source, ...ofRestore }];
+  const isEvidence = (one: StreamEntry): boolean => !(nextRestoreAt && one.takenAt > nextRestoreAt);
+  const brought = restoredFrom && new RepositorySource(repository, restoredFrom);
+  // A restore with a filter has brought less.
+  if (brought && (await brought.describe()).facts.messages === restored?.messages) {
+    const later = isEvidence(entry) ? [{ source: new RepositorySource(repository, { entry }) }] : [];
+    return [{ source: brought, ...ofRestore }, ...later];
+  }
   // The state has told the backups apart by the server's clock, and their own times are the store's.
   const before = until && entry.takenAt >= to.toISOString() ? new Date(+to - 1).toISOString() : entry.takenAt;
-  const around = await Array.fromAsync([entry, ...(next ? [next] : [])], async (one): Promise<BucketBackup> => {
-    const { exactThrough, state } = await repository.readRecord(one.record);
-    return {
-      source: new RepositorySource(repository, { entry: one }),
-      takenAt: one === entry && seenUntil === undefined ? before : undefined,
-      subjects: exactThrough === undefined ? undefined : state.num_subjects,
-    };
-  });
+  const around = await Array.fromAsync(
+    [entry, ...(next && isEvidence(next) ? [next] : [])],
+    async (one): Promise<BucketBackup> => {
+      const { exactThrough, state } = await repository.readRecord(one.record);
+      return {
+        source: new RepositorySource(repository, { entry: one }),
+        takenAt: one === entry && seenUntil === undefined ? before : undefined,
+        restoredThrough: one === entry && !seenUntil ? restoredThrough : undefined,
+        subjects: exactThrough === undefined ? undefined : state.num_subjects,
+      };
+    },
+  );
   if (!entry.record.followed && !next?.record.followed) return around;
   // A follower also has the values that came and went between two states.
   const { warnings } = await streamSource(repository, source.state);

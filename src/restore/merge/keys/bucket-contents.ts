@@ -17,6 +17,8 @@ export interface BucketOrigin {
   readonly takenAt: string | undefined;
   /** Set if it was read while keys were overwritten, and so may lack some: how many subjects the server counted. */
   readonly subjects?: number | undefined;
+  /** Set if it was restored before the moment: the last sequence after that, which may follow a gap. */
+  readonly restoredThrough?: number | undefined;
   /** It lacks no write from before the moment. */
   readonly isOfMoment?: true | undefined;
 }

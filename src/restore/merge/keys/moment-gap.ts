@@ -11,14 +11,22 @@ export interface MomentGap {
 }
 
 /** Undefined if every write before the moment is known. `backups`: oldest first. Pure. */
-export function momentGap(backups: readonly BucketContents[], live: BucketContents, to: Date): MomentGap | undefined {
+export function momentGap(
+  backups: readonly BucketContents[],
+  live: BucketContents,
+  to: Date,
+  isRestoredSince = false,
+): MomentGap | undefined {
   if (backups.some(({ origin }) => origin.isOfMoment)) return undefined;
   const isOlder = (time: string | undefined): boolean => time !== undefined && Date.parse(time) <= to.getTime();
   // A backup with a later message lacks what that has replaced.
   const before = backups.findLast((one) => isOlder(one.origin.takenAt) && !Number.isFinite(one.firstLater));
   // Sequences compare only within one stream, and the bucket may have been created again.
   const { created } = (before ?? backups[0] ?? live).origin;
-  const isSame = ({ origin }: BucketContents): boolean => !created || isAmong(origin.created ?? created, [created]);
+  const isRestoredBefore = before?.origin.restoredThrough !== undefined;
+  const isSame = (one: BucketContents): boolean =>
+    !(one === live && isRestoredSince) &&
+    (!created || isRestoredBefore || isAmong(one.origin.created ?? created, [created]));
   const same = [...backups, live].filter(isSame);
   const since = before?.origin.takenAt && `after the backup of ${timeText(before.origin.takenAt)}`;
   const firstLater = Math.min(...same.map((one) => one.firstLater));
@@ -43,5 +51,5 @@ export function momentGap(backups: readonly BucketContents[], live: BucketConten
 
 /** The sequence up to which a backup has the last write of each key. */
 function wholeThrough({ origin, subjects }: BucketContents): number {
-  return subjects < (origin.subjects ?? 0) ? 0 : origin.lastSequence;
+  return subjects < (origin.subjects ?? 0) ? 0 : (origin.restoredThrough ?? origin.lastSequence);
 }

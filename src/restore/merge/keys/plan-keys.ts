@@ -29,6 +29,8 @@ export interface KeysSituation {
   readonly mirrors?: readonly BucketContents[] | undefined;
   /** The backups may be of another installation, whose later values are no successors of the live ones. */
   readonly isForeign?: boolean | undefined;
+  /** A restore has built the bucket anew after the moment, so its history shows nothing of that time. */
+  readonly isRestoredSince?: boolean | undefined;
   readonly selection: KeySelection;
   /** The keys that the contents leave out, because they need no write. */
   readonly settled?: Pick<KeysPlan, "unchanged" | "newer"> | undefined;
@@ -64,7 +66,7 @@ export const nanosecondsOf = (time: Date): bigint => BigInt(time.getTime()) * 1_
 /** Pure. */
 export function planKeys(situation: KeysSituation): PlannedKeys {
   const { kind, info, live, backups, mirrors = [], to, selection } = situation;
-  const gap = to && momentGap(backups, live, to);
+  const gap = to && momentGap(backups, live, to, situation.isRestoredSince);
   const olds = oldEntries(to ? [...backups, live] : [...backups, ...mirrors], situation);
   for (const [key, old] of olds) {
     // The live history may have a later value than the backups.

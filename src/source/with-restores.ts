@@ -1,0 +1,91 @@
+import type { ReportName } from "../repository/reports/reports.ts";
+import type { Repository } from "../repository/repository.ts";
+import {
+  onlyPublishes,
+  type RestoreRecord,
+  readRestores,
+  restoresSince,
+} from "../repository/restores/restore-records.ts";
+import { isOutOfReach, isUnreadable } from "../repository/snapshots/latest-entries.ts";
+import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
+import type { StreamRecord } from "../repository/snapshots/stream-record.ts";
+import { countText, timeText } from "../text/text.ts";
+import { aheadMsOf, noticedMs } from "./bases-at.ts";
+import type { StreamState } from "./stream-state.ts";
+
+type States = readonly (readonly [string, StreamState])[];
+type StatesAt = (at: Date) => Promise<ReadonlyMap<string, StreamState>>;
+
+interface Search {
+  readonly at: Date;
+  readonly reports: readonly ReportName[];
+  readonly statesAt: StatesAt;
+}
+
+/**
+ * Adds the recorded restores that have built a stream anew since its backup. If one has taken it back before the moment,
+ * the stream no longer had what that backup shows, and the backup of that restore takes its place. Throws the
+ * repository's read errors.
+ */
+export async function withRestores(repository: Repository, states: States, search: Search): Promise<States> {
+  const { at, reports } = search;
+  const looks = await Array.fromAsync(states, ([, state]) => lastLook(repository, state));
+  const since = restoresSince(await readRestores(repository, { after: looks, reports }));
+  const asked = new Map<number, ReturnType<StatesAt>>();
+  const statesAt = (ms: number): ReturnType<StatesAt> =>
+    asked.get(ms) ?? (asked.set(ms, search.statesAt(new Date(ms))).get(ms) as ReturnType<StatesAt>);
+  return await Array.fromAsync(states, async ([key, state], index): Promise<States[number]> => {
+    const { entry, until, seenUntil } = state;
+    const look = looks[index] ?? entry;
+    const restores = since(look).filter((one) => !one.isElsewhere && !onlyPublishes(one) && one.at > look.takenAt);
+    const record = restores.length > 0 && (await repository.readRecord(entry.record).catch(unlessUnreadable));
+    if (!record) return [key, state];
+    // The record of a restore has the store's time, and the moment the server's.
+    const aheadMs = Math.abs(aheadMsOf(record)) > noticedMs ? aheadMsOf(record) : 0;
+    const isBefore = (one: RestoreRecord): boolean => Date.parse(one.at) - aheadMs <= at.getTime();
+    const last = until ? restores.findLast(isBefore) : undefined;
+    const around = {
+      restored: last?.after,
+      nextRestoreAt: restores.find((one) => !isBefore(one))?.at,
+    };
+    if (!last || !(seenUntil || hasGoneBack(last, state, record))) return [key, { ...state, ...around }];
+    const { backups, after } = last;
+    const ms = backups.length === 1 ? Date.parse(backups[0] ?? "") : Date.parse(after.lastTime) + 1;
+    const brought = isOfOther(last) ? undefined : (await statesAt(ms)).get(key);
+    if (seenUntil) return [key, { ...state, ...around, restoredFrom: brought }];
+    const what = brought
+      ? "its backup, with whatever that restore left out, and without later messages"
+      : "what it had before, and not at that time";
+    const warning = `a restore replaced it at ${timeText(last.at)} with ${countText(after.messages, "message")}, and no backup shows that: this is ${what}`;
+    const found = brought ?? state;
+    return [key, { ...found, ...around, hasGoneBack: true, warnings: [...(found.warnings ?? []), warning] }];
+  });
+}
+
+/** The restores after this are of interest. The first backup since a restore shows a moment only together with that. */
+async function lastLook(repository: Repository, { entry, seenUntil }: StreamState): Promise<StreamEntry> {
+  const record = seenUntil ? await repository.readRecord(entry.record).catch(unlessUnreadable) : undefined;
+  const [{ restoredAt, takenAt = entry.takenAt } = {}] = record?.before ?? [];
+  return restoredAt ? { ...entry, takenAt } : entry;
+}
+
+/** Whoever reads the stream reports that. */
+function unlessUnreadable(error: unknown): undefined {
+  if (isUnreadable(error) || isOutOfReach(error)) return undefined;
+  throw error;
+}
+
+const isOfOther = ({ copyOf, fromSite, fromAccount }: RestoreRecord): boolean =>
+  Boolean(copyOf || fromSite || fromAccount);
+
+/** Whether a restore has brought something else than all of the state's backup. Pure. */
+function hasGoneBack(restore: RestoreRecord, { entry }: StreamState, record: StreamRecord): boolean {
+  const { action, backups, after } = restore;
+  if (after.messages < entry.messages) return true;
+  if (action === "merge") return false;
+  if (isOfOther(restore)) return true;
+  if (backups.includes(entry.takenAt) || backups.includes(record.takenAt)) return false;
+  const isOlder =
+    after.lastSequence < entry.lastSequence || Date.parse(after.lastTime) < Date.parse(record.state.last_ts);
+  return isOlder || backups.some((one) => one < record.takenAt);
+}
