@@ -16,7 +16,9 @@ export async function trySystem(context: Context, site: SiteSettings): Promise<s
   try {
     const view = await probeAsSystem(connection, { signal: context.signal });
     if (isKnown(view)) return `sees ${countText(view.servers.length, "server")}`;
-    throw new RelightError("PERMISSION_DENIED", "its user sees no servers: it does not belong to the system account");
+    throw new RelightError("PERMISSION_DENIED", "its user sees no servers: it does not belong to the system account", {
+      hint: "Name a user of the account that the servers' configuration calls system_account.",
+    });
   } finally {
     await connection.close();
   }

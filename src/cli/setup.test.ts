@@ -36,6 +36,7 @@ describe("relight setup", () => {
 
     assert.equal((await json(0, ...setup)).changed, false);
     await json(2, ...setup, "-r", story.path("other"));
+    await json(2, ...setup, "--js-domain", "edge");
     await json(2, ...setup, "--slack", `${hooks.url}/other`);
     await json(2, ...setup, "-s", story.server.url.replace("//", "//other:secret@"));
     assert.deepEqual([files(), testAlarms(), readdirSync(story.path("backups/snapshots")).length], [written, 1, 1]);
@@ -70,20 +71,23 @@ describe("relight setup", () => {
       /FAILED {2}test alarm.*\n +The service lacks PAGER_KEY of this shell.*again:\n +relight setup/s,
     );
     assert.doesNotMatch(stdout, /secret-key/);
+    writeFileSync(story.path("page"), '#!/bin/sh\ntest -z "$PAGER_KEY" || echo "$1" >> "$HOME/paged"\n');
+    // A run that has failed is repeated whole, and renews the unit.
+    const again = (await setup("", { TEAM: "new" })).stdout;
+    assert.match(again, /1 of 1 stream restored.*its own values of TEAM.*NOTE +service: it lacks PAGER_KEY/s);
+    assert.doesNotMatch(again, /no nats-server|FAILED/);
     appendFileSync(story.path("relight/environment"), "PAGER_KEY=secret-key\n");
-    // A run that has failed is repeated whole.
-    assert.match(
-      (await setup("", { TEAM: "new" })).stdout,
-      /1 of 1 stream restored.*its own values of TEAM.*need no flags/s,
-    );
     for (const flag of ["", "--test-alarm"]) assert.equal((await setup(flag)).code, 0);
-    assert.equal(readFileSync(story.path("paged"), "utf8"), "on call\non call\n");
+    assert.equal(readFileSync(story.path("paged"), "utf8"), "on call\n");
+    const unit = story.path("relight/relight.service");
+    writeFileSync(unit, readFileSync(unit, "utf8").replace(/^ExecStart="/m, "$&/gone"));
+    assert.match((await setup("")).stdout, /FAILED +service: its unit starts \/gone/);
   });
 
   it("sets up all accounts, a second copy, a heartbeat and a user of the web UI", async () => {
-    await using site = await TestSite.start({ version: "2.15", size: 1, accounts: ["SHOP", "BANK"] });
+    await using site = await TestSite.start({ version: "2.15", size: 1, accounts: ["SHOP", "BANK", "TEST"] });
     await using hooks = await startHooks();
-    for (const stream of ["SHOP/ORDERS", "BANK/ENTRIES"] as const) await addStream(site, stream, 5);
+    for (const stream of ["SHOP/ORDERS", "BANK/ENTRIES", "TEST/JUNK"] as const) await addStream(site, stream, 5);
     const at = (name: string): string => join(site.directory, "home", name);
     const json = checkedJson(at(""), () => "repository");
     const [file, copy] = [at("elsewhere/agent.yaml"), at("offsite")];
@@ -97,7 +101,7 @@ describe("relight setup", () => {
       "--heartbeat",
       `${hooks.url}/beat`,
     ];
-    const all = [...setup, ...accounts, ...receivers, "--web-user", "alice", "--rpo", "5s", "--exclude", "TMP_*"];
+    const all = [...setup, ...accounts, ...receivers, "--web-user", "alice", "--rpo", "5s", "--exclude", "TEST/*"];
     assert.match(
       JSON.stringify((await json(0, ...all)).tried),
       /2 streams, 10 messages.*2 of 2 streams.*1 snapshot copied/,

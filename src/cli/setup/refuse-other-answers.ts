@@ -5,8 +5,9 @@ import { withoutUsers } from "../../agent/configuration/accounts.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
+import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { placeOf } from "../options/take-from-configuration.ts";
-import { alarmKeys, moreKeys, serverKeys, settingsOf } from "./answers.ts";
+import { absolute, alarmKeys, moreKeys, serverKeys, settingsOf } from "./answers.ts";
 import type { SetupRequest } from "./make-configuration.ts";
 import { usualServer } from "./questions.ts";
 
@@ -27,17 +28,20 @@ export function refuseOtherAnswers(request: SetupRequest, settings: AgentSetting
 /** Whether the file has each answer, by its name. */
 type Answered = Readonly<Record<string, boolean>>;
 
-function ofConnection({ connection }: SetupRequest, settings: AgentSettings): Answered {
+function ofConnection({ file, connection }: SetupRequest, settings: AgentSettings): Answered {
   const given = serverKeys(connection);
+  const isNamed = Boolean(given.context || given.server);
+  const server = isNamed ? given : { ...given, server: usualServer };
+  const wanted: ConnectionFlags = settingsOf({ server, place: {}, alarms: {} }, file).accounts[0]?.connection ?? {};
   const known = [settings.site?.connection, ...settings.accounts.map((one) => one.connection)];
-  const has = (
-    name: "context" | "server" | "user" | "token" | "creds" | "nkey",
-    form = (text: string) => text,
-  ): boolean => !given[name] || known.some((one) => form(String(one?.[name])) === form(String(given[name])));
-  const hasUserInUrl = !given.server || userIn(String(given.server)) === "" || has("server", userIn);
+  const has = (name: keyof ConnectionFlags, form = (text: string) => text): boolean =>
+    !wanted[name] || known.some((one) => form(String(one?.[name])) === form(String(wanted[name])));
+  const hasUserInUrl = userIn(wanted.server ?? "") === "" || has("server", userIn);
   return {
-    server: has("context") && has("server", withoutUsers),
-    user: hasUserInUrl && has("user") && has("token") && has("creds") && has("nkey"),
+    server: !isNamed || (has("context") && has("server", withoutUsers)),
+    user: hasUserInUrl && (["user", "token", "creds", "nkey", "tlscert"] as const).every((name) => has(name)),
+    domain: has("jsDomain"),
+    "certificate authority": has("tlsca"),
   };
 }
 
@@ -57,6 +61,8 @@ function ofOthers({ file, repository, alarms, wishes }: SetupRequest, settings: 
   const users = join(dirname(file), "users");
   return {
     repository: isPlace(repository.repository, settings.repository),
+    site: typeof repository.site !== "string" || repository.site === settings.siteName,
+    "password file": isAmong(absolute(repository.passwordFile), settings.repository.passwordFile),
     "receiver of alarms": Object.entries(wanted.alarms).every(([key, one]) =>
       isAmong(one, Reflect.get(settings.alarms, key)),
     ),

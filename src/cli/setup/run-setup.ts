@@ -1,11 +1,13 @@
 import { existsSync } from "node:fs";
-import { readFile, rm } from "node:fs/promises";
+import { readFile, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { type AgentSettings, loadSettings } from "../../agent/configuration/settings.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
 import { RelightError } from "../../errors.ts";
 import { isStoreUrl } from "../../repository/store/store-kinds.ts";
+import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { writePrivate } from "../../system/files/write-private.ts";
+import { shortHash } from "../../system/process-mark.ts";
 import type { FinishedSetup } from "../output/setup-report.ts";
 import type { CommandContext } from "../perform-command.ts";
 import { firstRun } from "./first-run.ts";
@@ -59,15 +61,22 @@ function refuseAtStart({ file, isNamed }: SetupRequest, asks: boolean): void {
   }
 }
 
-/** Overwrites none. */
+/** They follow from the answers and from this shell, so those of an earlier run may be outdated. */
 async function writeServiceFiles(settings: AgentSettings, files: ServiceFiles, configuration: string): Promise<void> {
   const { unit, paths, values } = files;
   const places = [settings, ...settings.copies].map(({ repository }) => repository.repository);
-  const addition = unit === packagedUnit && pathsText(places);
-  if (addition) await writePrivate(paths, addition);
-  if (unit && unit !== packagedUnit) await writePrivate(unit, unitText(settings.file));
+  await renew(paths, unit === packagedUnit ? pathsText(places) : undefined);
+  if (unit && unit !== packagedUnit) await renew(unit, unitText(settings.file));
   // Pods cannot reach a directory of this host.
-  if (places.every(isStoreUrl)) await writePrivate(values, valuesText(configuration, dirname(settings.file)));
+  if (places.every(isStoreUrl)) await renew(values, valuesText(configuration, dirname(settings.file)));
+}
+
+/** A file with another content is kept under another name, because somebody may have edited it. */
+async function renew(path: string, text: string | undefined): Promise<void> {
+  const old = await readFile(path, "utf8").catch(() => undefined);
+  if (old !== undefined && old !== text)
+    await rename(path, `${path}.${shortHash(old)}.old`).catch(fileSystemFailure(`cannot rename ${path}`));
+  if (text !== undefined) await writePrivate(path, text);
 }
 
 async function* trials(
@@ -91,9 +100,9 @@ async function* trials(
     }
     const checks = await checkService(context, trial);
     const failed = checks.filter(({ error }) => error);
-    // What the system account sees includes the accounts that are left out.
-    yield* checks.filter(({ what, error }) => what.startsWith("system") && !error);
-    yield* failed.map((one) => (one.what === "service" ? one : { ...one, what: `service, ${one.what}` }));
+    // The test alarm tells of a missing receiver.
+    const told = checks.filter(({ what, error, warning }) => error || (warning && what !== "alarms"));
+    yield* told.map((one) => (one.what === "service" ? one : { ...one, what: `service, ${one.what}` }));
     if (failed.length === 0)
       yield { what: "service", text: "it passes its checks with its own variables", error: undefined };
   }

@@ -1,5 +1,6 @@
 import { appendFile, readFile, stat } from "node:fs/promises";
 import { userInfo } from "node:os";
+import { join } from "node:path";
 import { parseEnv } from "node:util";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
@@ -56,7 +57,7 @@ export function neededVariables(
   );
 }
 
-const isOfShell = (name: string): boolean => /^(?:_|PWD|OLDPWD|SHLVL|RELIGHT_ALARM)$/.test(name);
+const isOfShell = (name: string): boolean => /^(?:_|PWD|OLDPWD|SHLVL|TERM|RELIGHT_ALARM)$/.test(name);
 
 const commandsOf = (alarms: AgentSettings["alarms"]): string[] =>
   [alarms.command ?? []].flat().map(({ command }) => command);
@@ -86,12 +87,20 @@ export async function passOnVariables(
 
 /** The variables of this shell that the service lacks, and that the agent or the scripts of its commands may read. */
 export async function missingVariables(settings: AgentSettings, given: Variables): Promise<readonly string[]> {
-  const words = [settings.repository.passwordCommand ?? "", ...commandsOf(settings.alarms)].join(" ").split(/[\s'"]+/);
-  const scripts = await Promise.all(words.filter((word) => word.startsWith("/")).map(scriptText));
-  const used = new Set([...words, ...scripts].join(" ").split(/\W+/));
   const needed = neededVariables(settings, { ...process.env, AWS_SESSION_TOKEN: undefined });
-  const ofScripts = Object.keys(process.env).filter((name) => used.has(name) && !isOfShell(name));
-  return [...new Set([...needed, ...ofScripts])].filter((name) => !(name in given));
+  return [...new Set([...needed.filter((name) => !(name in given)), ...(await unknownToScripts(settings, given))])];
+}
+
+/** Those of them whose names stand in a command or in its script. That is no proof that they are read. */
+export async function unknownToScripts(settings: AgentSettings, given: Variables): Promise<readonly string[]> {
+  const commands = [settings.repository.passwordCommand ?? [], commandsOf(settings.alarms)].flat();
+  const paths = commands.flatMap((command) => {
+    const words = command.split(/[\s'"]+/).map((word) => word.replace(/^~(?=\/)/, given.HOME ?? "~"));
+    return [...words, ...(given.PATH ?? "").split(":").map((directory) => join(directory, words[0] ?? ""))];
+  });
+  const scripts = await Promise.all(paths.filter((path) => path.startsWith("/")).map(scriptText));
+  const used = new Set([...commands, ...scripts].join(" ").split(/\W+/));
+  return Object.keys(process.env).filter((name) => used.has(name) && !isOfShell(name) && !(name in given));
 }
 
 /** Empty for whatever is no script. */

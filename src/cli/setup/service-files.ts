@@ -50,6 +50,10 @@ export const ownProgram = (): readonly [string, ...string[]] =>
 /** SIGHUP would end an agent that has only just started, so this waits until the agent catches that signal. */
 const reload = `/bin/sh -c 'until grep -Eq "^SigCgt:.{16}[13579bdf]" /proc/$MAINPID/status; do test -d /proc/$MAINPID || exit 1; sleep 0.1; done; kill -HUP $MAINPID'`;
 
+/** A service starts in another directory. */
+const placedValue = (value: string): string =>
+  value.replace(/(?<=^|:)\.\.?(?:\/[^:]*)?(?=:|$)/g, (path) => resolve(path));
+
 const inUnit = (text: string): string => JSON.stringify(text).replaceAll("%", "%%");
 
 /** A systemd unit that runs this program, as this user. */
@@ -63,7 +67,7 @@ export function unitText(file: string): string {
     "[Service]",
     `User=${process.getuid?.() ?? userInfo().username}`,
     ...keptVariables.flatMap((name) =>
-      process.env[name] ? `Environment=${inUnit(`${name}=${process.env[name]}`)}` : [],
+      process.env[name] ? `Environment=${inUnit(`${name}=${placedValue(process.env[name])}`)}` : [],
     ),
     `EnvironmentFile=-${serviceFiles(file).environment.replaceAll("%", "%%")}`,
     `ExecStart=${ownProgram().map(inUnit).join(" ")} agent --agent-config ${inUnit(file).replaceAll("$", "$$$$")}`,

@@ -2,11 +2,13 @@ import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { agentLogins, userOf } from "../../agent/agent-logins.ts";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
+import { withIdentities } from "../../agent/named-targets.ts";
 import { receiverChecks } from "../../agent/try-receivers.ts";
 import { ignoring, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { OpenAccounts } from "../../jetstream/accounts/open-accounts.ts";
 import { checkAccounts } from "../../maintenance/check/check-accounts.ts";
+import { coveredAccounts, siteFactsOf } from "../../maintenance/overview/site-facts.ts";
 import { namesKey, notEncrypted } from "../../repository/not-encrypted.ts";
 import { seenPassword } from "../../repository/packs/seen-password.ts";
 import { Repository } from "../../repository/repository.ts";
@@ -18,9 +20,24 @@ import { placeOf } from "../options/take-from-configuration.ts";
 /** Makes the checks of `relight check` for the accounts, and describes them. Throws the first failure. */
 export async function tryServer(context: Context, settings: AgentSettings): Promise<string> {
   const logins = settings.site?.allAccounts ? agentLogins(settings) : { users: settings.accounts.map(userOf) };
-  await using open = await OpenAccounts.open(context, logins, { purpose: "backup" });
+  await using open = await OpenAccounts.open(context, logins, {
+    purpose: "backup",
+    choose: (survey) => {
+      const site = siteFactsOf(survey);
+      return coveredAccounts(site, withIdentities(settings.targets, site));
+    },
+  });
   const checks = await Array.fromAsync(checkAccounts(context, open, { allowEmpty: true }, []));
   const failed = checks.find(({ error }) => error && error.code !== "STREAM_OFFLINE");
+  if (failed?.error && settings.site?.allAccounts) {
+    const hint = `Add its signing key to the directory of ${Flag.signingKeys}, or leave the account out with ${Flag.exclude}.`;
+    const { code, message } = failed.error;
+    const text = `account ${open.site?.names.inText(failed.account ?? "")}: ${message}`;
+    throw new RelightError(code, text, {
+      cause: failed.error,
+      hint: code === "NO_CREDENTIALS" ? hint : failed.error.hint,
+    });
+  }
   if (failed) throw failed.error;
   if (settings.site?.allAccounts) return "every account can be read";
   return checks.find(({ name }) => name === "server")?.text ?? "it answers";

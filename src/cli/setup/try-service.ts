@@ -1,12 +1,14 @@
 import { execFile } from "node:child_process";
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { missingReceiver, type Tried } from "../../agent/try-receivers.ts";
 import { type ErrorCode, RelightError } from "../../errors.ts";
 import { jsonIn } from "../../formats/json/server-json.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { ErrorJson } from "../../results/error-json.ts";
 import { type Context, throwIfCancelled } from "../../system/context.ts";
-import { missingVariables, type Service, serviceVariables } from "./service-environment.ts";
+import { missingVariables, type Service, serviceVariables, unknownToScripts } from "./service-environment.ts";
 import { ownProgram, packagedUnit } from "./service-files.ts";
 
 /** `service`: undefined where setup knows of none. The agent then has this shell's variables. */
@@ -17,14 +19,31 @@ export interface AgentTrial {
 
 /** Makes the checks of `relight agent --check` as the service. Throws only CANCELLED. */
 export async function checkService(context: Context, trial: AgentTrial): Promise<readonly Tried[]> {
-  return [...(await runAgent(context, trial, "--check")), ...(await hiddenFiles(trial))];
+  return [
+    ...(await runAgent(context, trial, Flag.check)),
+    ...(await hiddenFiles(trial)),
+    ...(await movedProgram(trial)),
+  ];
 }
 
 /** Sends a test alarm as the service. Throws only CANCELLED. */
 export async function testAlarm(context: Context, trial: AgentTrial): Promise<readonly Tried[]> {
   const missing = missingReceiver(trial.settings);
   if (missing.length > 0) return missing;
-  return (await runAgent(context, trial, "test-alarm")).map((one) => ({ ...one, what: `test alarm to ${one.what}` }));
+  const { settings, service } = trial;
+  const tried = (await runAgent(context, trial, "test-alarm")).map((one) => ({
+    ...one,
+    what: `test alarm to ${one.what}`,
+  }));
+  // A script may end with 0 although it has reached nobody.
+  const lacking =
+    service && !tried.some(({ error }) => error)
+      ? await unknownToScripts(settings, await serviceVariables(service))
+      : [];
+  if (lacking.length === 0) return tried;
+  const text = `it lacks ${lacking.join(", ")} of this shell, which a script of its commands names`;
+  const warning = `Unless the alarm has arrived, add that to ${service?.environment}, and run: relight setup ${Flag.testAlarm}`;
+  return [...tried, { what: "service", text, warning, error: undefined }];
 }
 
 interface Summary {
@@ -36,7 +55,7 @@ interface Summary {
 async function runAgent(context: Context, { settings, service }: AgentTrial, word: string): Promise<readonly Tried[]> {
   const variables = service && (await serviceVariables(service));
   const [program, ...first] = ownProgram();
-  const args = [...first, "agent", word, "--agent-config", settings.file, "--json"];
+  const args = [...first, "agent", word, Flag.agentConfig, settings.file, Flag.json];
   const options = { env: variables, cwd: service && "/", signal: context.signal, maxBuffer: 2 ** 26 };
   const [failure, output] = await new Promise<[Error | null, string]>((resolve) =>
     execFile(program, args, options, (error, stdout) => resolve([error, stdout])),
@@ -65,6 +84,18 @@ async function hiddenFiles({ settings, service }: AgentTrial): Promise<readonly 
   if (!path) return [];
   const error = new RelightError("CONFIGURATION_INVALID", `the hardened service cannot see ${path}`, {
     hint: `Move that below /etc/relight, /var/lib/relight or /srv, and correct ${settings.file}`,
+  });
+  return [{ what: "service", text: error.message, error }];
+}
+
+/** The trials start this program, and the unit the one that setup was run with at first. */
+async function movedProgram({ service }: AgentTrial): Promise<readonly Tried[]> {
+  const text = service ? await readFile(service.unit, "utf8").catch(() => "") : "";
+  const words = /^ExecStart=(.*) agent /m.exec(text)?.[1]?.match(/(?<=")\/[^"\\%]*(?=")/g) ?? [];
+  const gone = words.find((path) => !existsSync(path));
+  if (!gone) return [];
+  const error = new RelightError("CONFIGURATION_INVALID", `its unit starts ${gone}, which is gone`, {
+    hint: `Correct ExecStart in ${service?.unit}, and in its copy below /etc/systemd/system.`,
   });
   return [{ what: "service", text: error.message, error }];
 }
