@@ -43,7 +43,7 @@ export function confirmUpdate(yes: boolean, signal: AbortSignal): NonNullable<Up
 export async function confirmMerge(plans: readonly RestorePlan[], signal: AbortSignal): Promise<boolean> {
   if (plans.every(({ merge }) => merge?.found === "missing")) return true;
   if (process.stdin.isTTY) return await confirm([], signal);
-  throw new RelightError("USAGE", "a merge asks first, and there is no terminal; nothing was changed", {
+  throw new RelightError("USAGE", "this command asks first, and there is no terminal; nothing was changed", {
     hint: `Run it again with ${Flag.yes}.`,
   });
 }

@@ -55,7 +55,7 @@ describe("relight undo", () => {
     await json(0, "undo", "ORDERS", "--yes", ...flags);
     assert.deepEqual([await scene.texts(), (await json(0, "undo", ...flags)).accidents], [texts, []]);
     const { stdout } = await run("restore", "latest", "ORDERS", "--as", "COPY", "--dry-run", ...flags);
-    assert.match(stdout, /30 messages[\s\S]*from before the merge of .* --if-exists merge gets that too/);
+    assert.match(stdout, /30 messages[\s\S]*from before the undo or merge of .* --if-exists merge gets that too/);
   });
 
   it("says which limit to raise if the stream has no room for what it has lost", async () => {

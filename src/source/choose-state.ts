@@ -58,7 +58,7 @@ async function warnOfMerges(repository: Repository, states: States, reports: rea
   return states.map(([key, state]) => {
     const merge = inEffect(since(state.entry)).findLast(({ action, safety }) => action === "merge" && safety);
     if (!merge) return [key, state];
-    const warning = `this backup is from before the merge of ${timeText(merge.at)}, and may lack what that kept or brought back; ${Flag.ifExists} merge gets that too`;
+    const warning = `this backup is from before the undo or merge of ${timeText(merge.at)}, and may lack what that kept or brought back; ${Flag.ifExists} merge gets that too`;
     return [key, { ...state, warnings: [...(state.warnings ?? []), warning] }];
   });
 }

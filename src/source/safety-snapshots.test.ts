@@ -138,7 +138,7 @@ describe("RP-97: a safety snapshot", () => {
     const warnings = async (): Promise<string> =>
       String((await statesOf(scene.repository, { snapshot: "latest" })).get("$G/UNDONE")?.warnings ?? "");
     assert.equal(await count(scene), 30);
-    assert.match(await warnings(), /from before the merge of .* --if-exists merge gets that too/);
+    assert.match(await warnings(), /from before the undo or merge of .* --if-exists merge gets that too/);
     await scene.session.api.deleteStream(scene.name);
     mergeOf(await scene.mergeLatest());
     assert.deepEqual(await scene.texts(), texts);

@@ -13,7 +13,7 @@ export interface StreamState {
   /** Set if no backup is older than `until` by the server's clock: how late the oldest one has seen the stream. */
   readonly seenUntil?: string | undefined;
   /** Set if a restore came between the last backup and the moment: what it left. */
-  readonly restored?: Pick<RestoredState, "messages" | "lastSequence"> | undefined;
+  readonly restored?: Pick<RestoredState, "created" | "messages" | "lastSequence"> | undefined;
   /** That restore has brought something else than the last backup. A warning says what the state is then. */
   readonly hasGoneBack?: true | undefined;
   /** If `entry` is the first backup since that restore: the state that the restore was probably made from. */

@@ -79,6 +79,14 @@ describe("a moment", () => {
     assert.match(plan, /1 key is deleted.*with 1 message, .*whatever that restore left out/s);
   });
 
+  it("after a backup warns that purged keys may have been gone by then", async () => {
+    await (await RawBucket.create(stage.nc, "emptied")).put("key", "1");
+    await stage.expect(0, "backup", "KV_emptied");
+    await purgeStream(stage.nc, "KV_emptied");
+    const plan = await stage.expect(0, "undo", "emptied", "--at", await moment(), "--dry-run");
+    assert.match(plan, /1 of the values were purged .* may have been gone at that time/);
+  });
+
   it("in a new KV bucket whose first sequences are gone warns of keys that may be the old bucket's", async () => {
     await (await RawBucket.create(stage.nc, "unclear")).put("old", "1");
     await stage.expect(0, "backup", "KV_unclear");

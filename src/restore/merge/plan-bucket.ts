@@ -48,7 +48,9 @@ export async function planBucket(
     source instanceof RepositorySource || isAmong(described[at]?.created ?? "", [live?.created ?? ""]);
   const isForeign = options.fromSite !== undefined || !given.every(isOwn);
   const states = sources.flatMap((one) => (one instanceof RepositorySource ? one.state : []));
-  const isRestored = states.some(({ restored }) => restored);
+  const isRestored = states.some(
+    ({ restored }) => Date.parse(restored?.created ?? "") >= Date.parse(live?.created ?? ""),
+  );
   const ages = described.map((backup) =>
     to && live && !isForeign && !isRestored ? ageOf(backup, live, to) : "current",
   );

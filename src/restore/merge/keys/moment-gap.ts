@@ -33,7 +33,7 @@ export function momentGap(
   if (since && !isSame(live) && !Number.isFinite(firstLater)) {
     return {
       isBeforeBackups: false,
-      warning: `the bucket was created again; what was written ${since} may be missing`,
+      warning: `the bucket was ${isRestoredSince ? "restored later" : "created again"}; what was written ${since} may be missing`,
     };
   }
   const first = (before ? wholeThrough(before) : 0) + 1;

@@ -108,7 +108,9 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
     const deletion = deletionOf(marker, situation);
     return marker && old && deletion ? { marker, value: old.entry, after: deletion.after } : [];
   });
-  const doubts = to ? [] : deletionDoubts(revivals, [...backups, live], entryWord(kind));
+  const doubts = to
+    ? purgeDoubts(writes, situation, to)
+    : deletionDoubts(revivals, [...backups, live], entryWord(kind));
   const warnings = refusals.length > 0 ? [] : [...(gap ? [gap.warning] : []), ...doubts, ...keysWarnings(checked)];
   return { plan, warnings, refusals, writes };
 }
@@ -119,6 +121,23 @@ function valuesOnlyIn(mirrors: readonly BucketContents[], live: BucketContents):
   return new Set(
     entries.flatMap(({ name, fingerprint }) => (fingerprint === undefined || live.newest.has(name) ? [] : name)),
   );
+}
+
+/** A purge leaves no trace of its time, so the keys that it took may have been gone at the moment already. Pure. */
+function purgeDoubts(writes: readonly KeyWrite[], { backups, live }: KeysSituation, to: Date): string[] {
+  const isInDoubt = ({ old }: KeyWrite): boolean => {
+    if (!old || old.from === live || old.from.origin.isOfMoment) return false;
+    const { entry, from } = old;
+    const [next = live] = backups.slice(backups.indexOf(from) + 1);
+    const isOlder = Date.parse(from.origin.takenAt ?? "") < to.getTime();
+    return isOlder && !next.newest.has(entry.name);
+  };
+  const { length } = writes.filter(isInDoubt);
+  return length > 0
+    ? [
+        `${length} of the values were purged or deleted after their backup, and nothing shows when; they may have been gone at that time`,
+      ]
+    : [];
 }
 
 /** Any write that nobody knows may have given a key its value, so none is deleted. */
