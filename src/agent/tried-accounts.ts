@@ -31,7 +31,9 @@ export function triedUser(label: string, checks: readonly CheckResult[], isCover
       ? "Correct `streams` and `exclude`."
       : "Check the credentials: they may belong to another account.";
   const message = `account ${listed.account} has ${streams}, and none is backed up`;
-  return [failure(label, new RelightError("NO_STREAMS", message, { hint }))];
+  return [
+    failure(label, new RelightError("NO_STREAMS", message, { hint, context: { streams: listed.streams.length } })),
+  ];
 }
 
 const noWayIn =

@@ -49,6 +49,13 @@ describe("relight setup", () => {
     assert.match(String(written["relight.yaml"]), /^site: \S+$/m);
     await using other = await StoryServer.start("2.15");
     assert.equal((await json(0, "backup", "--allow-empty", "-s", other.server.url)).new_site, true);
+
+    // A second agent, here of an account without streams, gets a unit and a port of its own.
+    const second = ["-s", other.server.url, "-r", story.path("other"), "--agent-config", story.path("second/a.yaml")];
+    const { code, stdout } = await runRelight(story.directory, ["setup", "--yes", ...second]);
+    assert.equal(code, 0, stdout);
+    assert.match(stdout, /sudo cp \S+ \/etc\/systemd\/system\/(relight_\w+.service)\n.*--now \1/);
+    assert.match(readFileSync(story.path("second/a.yaml"), "utf8"), /^listen: 127.0.0.1:(?!8420)/m);
   });
 
   it("sends the test alarm with the service's variables, and names those that it lacks", async () => {
@@ -101,7 +108,19 @@ describe("relight setup", () => {
       "--heartbeat",
       `${hooks.url}/beat`,
     ];
-    const all = [...setup, ...accounts, ...receivers, "--web-user", "alice", "--rpo", "5s", "--exclude", "TEST/*"];
+    const all = [
+      ...setup,
+      ...accounts,
+      ...receivers,
+      "--web-user",
+      "alice",
+      "--rpo",
+      "5s",
+      "--listen",
+      "127.0.0.1:0",
+      "--exclude",
+      "TEST/*",
+    ];
     assert.match(
       JSON.stringify((await json(0, ...all)).tried),
       /2 streams, 10 messages.*2 of 2 streams.*1 snapshot copied/,

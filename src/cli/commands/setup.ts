@@ -38,6 +38,7 @@ export function registerSetup(parent: Command): void {
     .addOption(flagOption("agentConfig", "the file to write (default: ~/.config/relight/relight.yaml)"));
   addFlags(command, ["testAlarm", "heartbeat", "rpo", "copyTo", "webUser"]);
   addFlags(command, ["systemContext", "systemCreds", "allAccounts", "signingKeys"], "A cluster, and all accounts:");
+  command.addOption(flagOption("listen", "where the agent's web UI is (default: 127.0.0.1:8420)").default(undefined));
   command.addOption(flagOption("exclude", "do not back up these streams; 'SHOP/*' is a whole account"));
   addRepositoryOptions(command)
     .addOption(dryRunOption("try the answers; write nothing"))

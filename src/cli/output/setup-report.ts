@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { basename, dirname } from "node:path";
+import { dirname } from "node:path";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
@@ -16,6 +16,8 @@ export interface FinishedSetup {
   readonly tried: readonly Tried[];
   /** The paths of those that exist: the systemd unit, an addition to it, and the chart's values. */
   readonly files: Readonly<Partial<Record<"unit" | "paths" | "values", string>>>;
+  /** What systemd is to call the unit. */
+  readonly serviceName: string;
 }
 
 /** `usualFile`: the file that commands find by themselves. */
@@ -52,17 +54,20 @@ function toKeep({ settings: { file, repository } }: FinishedSetup): readonly str
   ];
 }
 
-function toRun({ settings: { file }, files: { unit, paths, values } }: FinishedSetup): readonly string[] {
+function toRun({
+  settings: { file },
+  files: { unit, paths, values },
+  serviceName: name,
+}: FinishedSetup): readonly string[] {
   const need = "Further backups and all alarms need the agent.";
   const agent = `  ${shellCommand`relight agent --agent-config ${file}`}`;
   const chart = values ? [`For Kubernetes, the values of the Helm chart are in ${values}`] : [];
   if (!unit) return [`${need} Keep this running:`, agent, ...chart];
-  const name = basename(unit);
   const isBeside = dirname(unit) === dirname(file);
   const addition = `/etc/systemd/system/${name}.d/paths.conf`;
   return [
     `${need} To start it with systemd:`,
-    ...(isBeside ? [`  ${shellCommand`sudo cp ${unit} /etc/systemd/system/`}`] : []),
+    ...(isBeside ? [`  ${shellCommand`sudo cp ${unit} /etc/systemd/system/${name}`}`] : []),
     ...(paths
       ? [
           `  ${shellCommand`sudo install -D -m 644 ${paths} ${{ typed: [addition] }}`}`,

@@ -33,6 +33,7 @@ export interface Wishes {
   readonly allAccounts?: boolean | undefined;
   readonly signingKeys?: string | undefined;
   readonly exclude?: readonly string[] | undefined;
+  readonly listen?: string | undefined;
   readonly rpo?: string | undefined;
   readonly heartbeat?: string | undefined;
   readonly copyTo?: string | undefined;
@@ -48,6 +49,7 @@ export const moreKeys = (wishes: Wishes): Keys => ({
   "all accounts": wishes.allAccounts,
   "signing keys": absolute(wishes.signingKeys),
   exclude: wishes.exclude?.length ? wishes.exclude : undefined,
+  listen: wishes.listen,
   heartbeat: wishes.heartbeat,
   "lose at most": wishes.rpo,
 });

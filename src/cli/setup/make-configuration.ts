@@ -6,6 +6,7 @@ import { identifyConfigured } from "../../agent/configured-site.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
 import { trySystem } from "../../agent/try-system.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { Repository } from "../../repository/repository.ts";
@@ -31,7 +32,7 @@ import {
 } from "./answers.ts";
 import { offerAccounts, offerSystem } from "./offer-system.ts";
 import { type Questions, usualServer } from "./questions.ts";
-import { serviceFiles } from "./service-files.ts";
+import { secondAddress, serviceFiles } from "./service-files.ts";
 import { type TriedPlace, tryCopy, tryPlace, tryReceivers, tryServer } from "./try-answers.ts";
 import { addWebUser } from "./web-user.ts";
 
@@ -64,6 +65,15 @@ export async function makeConfiguration(
   const passwordFile = join(dirname(file), "password");
   const { isEmpty, isCopyEmpty, password, ...given } = await gather(context, { ...request, passwordFile }, questions);
   const { place, webUser } = given;
+  if (isEmpty && given.copy && !isCopyEmpty) {
+    const warning = `If the repository was lost, restore from the copy first: ${shellCommand`relight snapshots -r ${String(given.copy.repository)}`}`;
+    context.onEvent?.({
+      what: "copy",
+      text: "it may have backups that the new repository lacks",
+      warning,
+      error: undefined,
+    });
+  }
   if (dryRun) return settingsOf(given, file);
   if (password !== undefined) await writePrivate(passwordFile, `${password}\n`);
   const answers = { ...given, place: password === undefined ? place : { ...place, "password file": passwordFile } };
@@ -147,7 +157,7 @@ async function gather(
       text: asked !== false && asked?.allAccounts ? await tryServer(context, settingsWith(server, wishes)) : "",
     };
   });
-  const more = moreKeys(wishes);
+  const more = moreKeys({ ...wishes, listen: wishes.listen ?? secondAddress(file) });
   const { place, isEmpty, password } = await settle("place", async (failure) => {
     const address =
       questions && (failure || !repository.repository) ? await questions.place() : repositoryAddress(repository);

@@ -6,8 +6,9 @@ import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
+import { storeOptions } from "../../repository/store/store-kinds.ts";
 import { placeOf } from "../options/take-from-configuration.ts";
-import { absolute, alarmKeys, moreKeys, serverKeys, settingsOf } from "./answers.ts";
+import { absolute, alarmKeys, moreKeys, placeKeys, serverKeys, settingsOf } from "./answers.ts";
 import type { SetupRequest } from "./make-configuration.ts";
 import { usualServer } from "./questions.ts";
 
@@ -50,7 +51,12 @@ const userIn = (server: string): string => /^(?:\w+:\/\/)?([^:@]*)[^@]*@/.exec(s
 
 function ofOthers({ file, repository, alarms, wishes }: SetupRequest, settings: AgentSettings): Answered {
   // The agent's own reading makes both sides comparable.
-  const more = moreKeys({ heartbeat: wishes.heartbeat, exclude: wishes.exclude, rpo: wishes.rpo });
+  const more = moreKeys({
+    heartbeat: wishes.heartbeat,
+    exclude: wishes.exclude,
+    rpo: wishes.rpo,
+    listen: wishes.listen,
+  });
   const wanted = settingsOf({ server: { server: usualServer }, place: {}, alarms: alarmKeys(alarms), more }, file);
   const isAmong = (some: unknown, all: unknown): boolean =>
     [some ?? []].flat().every((one) => [all].flat().some((other) => isDeepStrictEqual(one, other)));
@@ -62,6 +68,14 @@ function ofOthers({ file, repository, alarms, wishes }: SetupRequest, settings: 
   return {
     repository: isPlace(repository.repository, settings.repository),
     site: typeof repository.site !== "string" || repository.site === settings.siteName,
+    "setting of the store": storeOptions.every(({ name }) =>
+      isAmong(
+        repository[name],
+        [settings, ...copies].map((one) => one.repository[name]),
+      ),
+    ),
+    "password command": isAmong(placeKeys(".", repository)["password command"], settings.repository.passwordCommand),
+    "address of the web UI": !wishes.listen || isDeepStrictEqual(wanted.listen, settings.listen),
     "password file": isAmong(absolute(repository.passwordFile), settings.repository.passwordFile),
     "receiver of alarms": Object.entries(wanted.alarms).every(([key, one]) =>
       isAmong(one, Reflect.get(settings.alarms, key)),

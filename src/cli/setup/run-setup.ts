@@ -15,7 +15,15 @@ import { makeConfiguration, type SetupRequest } from "./make-configuration.ts";
 import { Questions } from "./questions.ts";
 import { refuseOtherAnswers } from "./refuse-other-answers.ts";
 import { passOnVariables } from "./service-environment.ts";
-import { packagedUnit, pathsText, type ServiceFiles, serviceFiles, unitText, valuesText } from "./service-files.ts";
+import {
+  packagedUnit,
+  pathsText,
+  type ServiceFiles,
+  serviceFiles,
+  serviceName,
+  unitText,
+  valuesText,
+} from "./service-files.ts";
 import { type AgentTrial, checkService, testAlarm } from "./try-service.ts";
 
 /** Sets Relight up. If the agent's file is there, it only checks that. Throws what an answer's trial throws. */
@@ -32,7 +40,7 @@ export async function runSetup(
   const questions = asks ? new Questions(context.signal) : undefined;
   const settings = await (isNew ? makeConfiguration(context, request, questions) : loadSettings(file));
   if (!isNew) refuseOtherAnswers(request, settings);
-  if (request.dryRun) return { isNew, settings, tried: [], files: {} };
+  if (request.dryRun) return { isNew, settings, tried: [], files: {}, serviceName: serviceName(file) };
   const text = await readFile(file, "utf8");
   const isFirst = existsSync(files.unfinished);
   if (isFirst) await writeServiceFiles(settings, files, text);
@@ -44,7 +52,7 @@ export async function runSetup(
   }
   if (!tried.some(({ error }) => error)) await rm(files.unfinished, { force: true });
   const there = Object.entries(files).filter(([, path]) => path && existsSync(path));
-  return { isNew: isFirst, settings, tried, files: Object.fromEntries(there) };
+  return { isNew: isFirst, settings, tried, files: Object.fromEntries(there), serviceName: serviceName(file) };
 }
 
 function refuseAtStart({ file, isNamed }: SetupRequest, asks: boolean): void {
@@ -98,7 +106,10 @@ async function* trials(
       const warning = `If this shell has the right ones, correct ${service.environment} or the unit, and restart the agent.`;
       yield { what: "service", text: `it keeps its own values of ${differing.join(", ")}`, warning, error: undefined };
     }
-    const checks = await checkService(context, trial);
+    // The first run has said that there is no stream yet.
+    const checks = (await checkService(context, trial)).filter(
+      ({ error }) => !(error?.code === "NO_STREAMS" && error.context.streams === 0),
+    );
     const failed = checks.filter(({ error }) => error);
     // The test alarm tells of a missing receiver.
     const told = checks.filter(({ what, error, warning }) => error || (warning && what !== "alarms"));

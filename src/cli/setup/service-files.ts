@@ -1,13 +1,15 @@
-import { existsSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
 import { userInfo } from "node:os";
-import { dirname, join, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { isSea } from "node:sea";
 import { parse, stringify } from "yaml";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { loadContext } from "../../jetstream/connection/nats-context.ts";
 import { isStoreUrl } from "../../repository/store/store-kinds.ts";
 import { ownPath } from "../../system/own-files.ts";
-import { systemConfiguration } from "../options/own-configuration.ts";
+import { shortHash } from "../../system/process-mark.ts";
+import { ownConfiguration, systemConfiguration } from "../options/own-configuration.ts";
 
 /** The unit of the deb and the rpm. It is hardened, and reads the system's file. */
 export const packagedUnit = "/usr/lib/systemd/system/relight-agent.service";
@@ -27,7 +29,7 @@ export interface ServiceFiles {
 export function serviceFiles(file: string): ServiceFiles {
   const beside = (name: string): string => join(dirname(file), name);
   // Units named relight-*.service may get the hardening of deploy/systemd, which hides home directories.
-  const unit = file === systemConfiguration && existsSync(packagedUnit) ? packagedUnit : beside("relight.service");
+  const unit = file === systemConfiguration && existsSync(packagedUnit) ? packagedUnit : beside(usualName);
   return {
     unit: process.platform === "linux" ? unit : undefined,
     paths: beside("paths.conf"),
@@ -35,6 +37,37 @@ export function serviceFiles(file: string): ServiceFiles {
     environment: beside("environment"),
     unfinished: `${file}.unfinished`,
   };
+}
+
+const usualName = "relight.service";
+
+/** The name under which the unit is to be installed. A second agent of this host must not replace the first. */
+export function serviceName(file: string): string {
+  if (serviceFiles(file).unit === packagedUnit) return basename(packagedUnit);
+  const installed = join("/etc/systemd/system", usualName);
+  const isSecond = existsSync(installed)
+    ? !startOf(installed).includes(file)
+    : [ownConfiguration(), systemConfiguration].some((other) => other !== file && existsSync(other));
+  return isSecond ? `relight_${shortHash(file)}.service` : usualName;
+}
+
+/** A second agent cannot have the usual port either. Undefined for the first. */
+export function secondAddress(file: string): string | undefined {
+  if ([usualName, basename(packagedUnit)].includes(serviceName(file))) return undefined;
+  return `127.0.0.1:${8430 + (Number.parseInt(shortHash(file), 16) % 450)}`;
+}
+
+/** `cp` keeps the mode of a unit, so only root may be able to read it. systemd tells everybody what it starts. */
+function startOf(unit: string): string {
+  try {
+    return readFileSync(unit, "utf8");
+  } catch {
+    const { stdout } = spawnSync("systemctl", ["show", "-P", "ExecStart", usualName], {
+      encoding: "utf8",
+      timeout: 10_000,
+    });
+    return stdout ?? "";
+  }
 }
 
 /** They tell a service where this shell finds contexts, programs, its state and a profile. None is a secret. */
@@ -124,6 +157,8 @@ export function valuesText(configuration: string, directory = "."): string {
       variables.push(`SECRET_${name.toUpperCase()}`);
       return `$${variables.at(-1)}`;
     }
+    // The chart sets its own.
+    if (key === "listen") return undefined;
     if (key === "signing keys") {
       more.push(`  ${shellCommand`kubectl create secret generic relight-keys --from-file ${String(value)}`}`);
       return undefined;
@@ -140,6 +175,9 @@ export function valuesText(configuration: string, directory = "."): string {
   const text = stringify(parse(configuration, inPod), { lineWidth: 0 });
   const notes = [
     "Values for the chart in deploy/helm/relight. Name your image, and a server that pods can reach.",
+    ...(/^ *(?:password )?command:/m.test(text)
+      ? ["The commands below are this host's. Replace them, unless the image has their programs."]
+      : []),
     `Put these into a file "environment": ${["the variables of your store", ...variables].join(", ")}. Then:`,
     "  kubectl create secret generic relight --from-env-file=environment",
     `  ${shellCommand`kubectl create secret generic relight-files ${{ typed: files }}`}`,

@@ -42,7 +42,7 @@ export async function testAlarm(context: Context, trial: AgentTrial): Promise<re
       : [];
   if (lacking.length === 0) return tried;
   const text = `it lacks ${lacking.join(", ")} of this shell, which a script of its commands names`;
-  const warning = `Unless the alarm has arrived, add that to ${service?.environment}, and run: relight setup ${Flag.testAlarm}`;
+  const warning = `Unless the alarm has arrived, add that to ${service?.environment}, and run: relight setup --test-alarm`;
   return [...tried, { what: "service", text, warning, error: undefined }];
 }
 
@@ -65,8 +65,10 @@ async function runAgent(context: Context, { settings, service }: AgentTrial, wor
   const silent = { code: "INTERNAL", message: `it gave no answer: ${failure?.message}`, hint: "", context: {} };
   const lines = tried ?? [{ what: "agent", text: (error ?? silent).message, error: error ?? silent }];
   const missing = variables && lines.some((one) => one.error) ? await missingVariables(settings, variables) : [];
-  const lack = `The service lacks ${missing.join(", ")} of this shell. Add what it needs to ${service?.environment}`;
-  const anyLack = `The service has only the variables of its unit, and those in ${service?.environment}`;
+  const keys =
+    missing.includes("AWS_ACCESS_KEY_ID") && process.env.AWS_SESSION_TOKEN ? ", whose AWS keys will expire" : "";
+  const lack = `The service lacks ${missing.join(", ")} of this shell${keys}. Add what it needs to ${service?.environment}`;
+  const anyLack = `The service starts in /, with only the variables of its unit and of ${service?.environment}`;
   return lines.map(({ error: given, ...line }) => {
     if (!given) return { ...line, error: undefined };
     const hint = missing.length > 0 ? lack : `${given.hint}${service ? ` ${anyLack}` : ""}`;
