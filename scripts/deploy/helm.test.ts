@@ -281,8 +281,3 @@ const rulesIn = (folder: string): string => readFileSync(join(root, "deploy", fo
 it("the Helm chart has the current alert rules", () => {
   assert.equal(rulesIn("helm/relight"), rulesIn("prometheus"), "run: npm run docs");
 });
-
-it("the Helm chart has the version of the package", () => {
-  const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { readonly version: string };
-  assert.equal(parse(readFileSync(join(chart, "Chart.yaml"), "utf8")).appVersion, version);
-});

@@ -5,7 +5,7 @@ import { zipMember } from "./zip-member.ts";
 
 const timeoutMs = 600_000;
 const wheelPlatforms = {
-  linux: { x64: "manylinux2014_x86_64", arm64: "manylinux2014_aarch64" },
+  linux: { x64: "manylinux_2_28_x86_64", arm64: "manylinux_2_28_aarch64" },
   win32: { x64: "win_amd64", arm64: "win_arm64" },
 };
 
