@@ -48,7 +48,11 @@ export async function withRestores(repository: Repository, states: States, searc
       restored: last?.after,
       nextRestoreAt: restores.find((one) => !isBefore(one))?.at,
     };
-    if (!last || !(seenUntil || hasGoneBack(last, state, record))) return [key, { ...state, ...around }];
+    if (!last) return [key, { ...state, ...around }];
+    if (!seenUntil && !hasGoneBack(last, state, record)) {
+      const warnings = [...(state.warnings ?? []), ...leftOutWarnings(last, state, record)];
+      return [key, { ...state, ...around, warnings }];
+    }
     const { backups, after } = last;
     const ms = backups.length === 1 ? Date.parse(backups[0] ?? "") : Date.parse(after.lastTime) + 1;
     const brought = isOfOther(last) ? undefined : (await statesAt(ms)).get(key);
@@ -78,14 +82,22 @@ function unlessUnreadable(error: unknown): undefined {
 const isOfOther = ({ copyOf, fromSite, fromAccount }: RestoreRecord): boolean =>
   Boolean(copyOf || fromSite || fromAccount);
 
-/** Whether a restore has brought something else than all of the state's backup. Pure. */
+/** Whether a restore has brought an earlier state than the backup's, or that of another stream. A merge drops nothing. Pure. */
 function hasGoneBack(restore: RestoreRecord, { entry }: StreamState, record: StreamRecord): boolean {
   const { action, backups, after } = restore;
-  if (after.messages < entry.messages) return true;
-  if (action === "merge") return false;
-  if (isOfOther(restore)) return true;
-  if (backups.includes(entry.takenAt) || backups.includes(record.takenAt)) return false;
-  const isOlder =
-    after.lastSequence < entry.lastSequence || Date.parse(after.lastTime) < Date.parse(record.state.last_ts);
-  return isOlder || backups.some((one) => one < record.takenAt);
+  if (action === "merge" || backups.includes(entry.takenAt) || backups.includes(record.takenAt)) return false;
+  const endsEarlier = after.messages > 0 && Date.parse(after.lastTime) < Date.parse(record.state.last_ts);
+  const isOlder = endsEarlier || after.lastSequence < entry.lastSequence || backups.some((one) => one < record.takenAt);
+  return isOlder || isOfOther(restore);
+}
+
+/** A restore with a filter. Where messages expire, their number shows nothing. Pure. */
+function leftOutWarnings(
+  { at, after }: RestoreRecord,
+  { entry, next }: StreamState,
+  { config }: StreamRecord,
+): string[] {
+  if (next || after.messages >= entry.messages || config.max_age || config.allow_msg_ttl) return [];
+  const kept = countText(after.messages, "message");
+  return [`the restore of ${timeText(at)} left it with ${kept}; this also has whatever that restore left out`];
 }

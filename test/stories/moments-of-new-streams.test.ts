@@ -76,7 +76,7 @@ describe("a moment", () => {
     const time = await moment();
     await bucket.put("later", "1");
     const plan = await stage.expect(0, "undo", "undone", "--at", time, "--dry-run");
-    assert.match(plan, /1 key is deleted.*with 1 message, .*whatever that restore left out/s);
+    assert.match(plan, /1 key is deleted.*with 1 message; .*whatever that restore left out/s);
   });
 
   it("after a backup warns that purged keys may have been gone by then", async () => {
@@ -85,6 +85,22 @@ describe("a moment", () => {
     await purgeStream(stage.nc, "KV_emptied");
     const plan = await stage.expect(0, "undo", "emptied", "--at", await moment(), "--dry-run");
     assert.match(plan, /1 of the values were purged .* may have been gone at that time/);
+  });
+
+  it("after a restore in which messages have expired takes the later ones from the next backup", async () => {
+    const bucket = await RawBucket.create(stage.nc, "aging", { max_msgs_per_subject: 1, allow_msg_ttl: true });
+    await bucket.put("key", "old");
+    await bucket.put("brief", "1", { "Nats-TTL": "3s" });
+    await stage.expect(0, "backup", "KV_aging");
+    await eventually(async () => assert.equal(await bucket.entry("brief"), undefined));
+    await jsRequest(stage.nc, "STREAM.DELETE.KV_aging");
+    await stage.expect(0, "restore", "latest", "KV_aging");
+    await bucket.put("key", "good");
+    const time = await moment();
+    await stage.expect(0, "backup", "KV_aging");
+    await bucket.put("key", "bad");
+    await stage.expect(0, "undo", "aging", "--at", time, "--yes");
+    assert.deepEqual(await bucket.values(), { key: "good" });
   });
 
   it("in a new KV bucket whose first sequences are gone warns of keys that may be the old bucket's", async () => {

@@ -79,7 +79,7 @@ export async function planBucket(
   const warnings = [
     ...keys.warnings,
     ...creationWarnings(ages, keys),
-    ...states.flatMap(({ hasGoneBack, warnings = [] }) => (hasGoneBack ? warnings : [])),
+    ...states.flatMap(({ restored, warnings = [] }) => (restored ? warnings : [])),
     ...(action === "merge" ? await conditionWarnings(session, keys) : []),
     ...(followsOrigin ? [`it is a mirror, and copies what comes back in "${config.mirror?.name}"`] : []),
     ...(changesSettings(choices) ? ["a live bucket keeps its settings"] : []),
