@@ -166,14 +166,19 @@ function underAllNames(found: readonly Found[], site: SiteFacts | undefined): re
   );
 }
 
-async function tryPort({ host, port }: AgentSettings["listen"]): Promise<string> {
+async function tryPort(listen: AgentSettings["listen"]): Promise<string> {
+  const state = (await isPortTaken(listen)) ? "in use, which is fine if this agent is already running" : "free";
+  return `${listen.host}:${listen.port} is ${state}`;
+}
+
+/** Throws USAGE if nobody could listen there. */
+export async function isPortTaken({ host, port }: AgentSettings["listen"]): Promise<boolean> {
   const server = createServer();
   try {
     await once(server.listen(port, host), "listening");
-    return `${host}:${port} is free`;
+    return false;
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "EADDRINUSE")
-      return `${host}:${port} is in use, which is fine if this agent is already running`;
+    if ((error as NodeJS.ErrnoException).code === "EADDRINUSE") return true;
     throw new RelightError("USAGE", `cannot listen on ${host}:${port}: ${(error as Error).message}`);
   } finally {
     server.close();

@@ -50,6 +50,7 @@ describe("relight setup", () => {
     await using other = await StoryServer.start("2.15");
     assert.equal((await json(0, "backup", "--allow-empty", "-s", other.server.url)).new_site, true);
 
+    await json(2, ...setup, "--agent-config", pathOf("second.yaml"));
     // A second agent, here of an account without streams, gets a unit and a port of its own.
     const second = ["-s", other.server.url, "-r", story.path("other"), "--agent-config", story.path("second/a.yaml")];
     const { code, stdout } = await runRelight(story.directory, ["setup", "--yes", ...second]);
@@ -68,7 +69,7 @@ describe("relight setup", () => {
     const variables = { PAGER_KEY: "secret-key", TEAM: "on call", RELIGHT_SERVER_SOURCES: "none" };
     const setup = (more: string, others = {}) =>
       pasteIntoShell(story.directory, `relight setup --yes ${more} 2>&1`, { ...variables, ...others });
-    const flags = `-s ${story.server.url} -r backups --password-command ./secret --alarm-command './page "$TEAM"'`;
+    const flags = `-s ${story.server.url} --listen 127.0.0.1:${story.server.port} -r backups --password-command ./secret --alarm-command './page "$TEAM"'`;
     assert.match((await setup(`${flags} --dry-run`)).stdout, /Would write/);
     const { code, stdout } = await setup(flags, { RELIGHT_CACHE: story.path("empty"), PATH: "/bin:/usr/bin" });
     assert.notEqual(code, 0);
@@ -77,6 +78,7 @@ describe("relight setup", () => {
       stdout,
       /FAILED {2}test alarm.*\n +The service lacks PAGER_KEY of this shell.*again:\n +relight setup/s,
     );
+    assert.match(stdout, /NOTE +web UI: another program listens on/);
     assert.doesNotMatch(stdout, /secret-key/);
     writeFileSync(story.path("page"), '#!/bin/sh\ntest -z "$PAGER_KEY" || echo "$1" >> "$HOME/paged"\n');
     // A run that has failed is repeated whole, and renews the unit.

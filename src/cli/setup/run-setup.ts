@@ -3,7 +3,9 @@ import { readFile, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { type AgentSettings, loadSettings } from "../../agent/configuration/settings.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
-import { RelightError } from "../../errors.ts";
+import { isPortTaken } from "../../agent/try-settings.ts";
+import { ignoring, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { isStoreUrl } from "../../repository/store/store-kinds.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
 import { writePrivate } from "../../system/files/write-private.ts";
@@ -16,6 +18,7 @@ import { Questions } from "./questions.ts";
 import { refuseOtherAnswers } from "./refuse-other-answers.ts";
 import { passOnVariables } from "./service-environment.ts";
 import {
+  otherAgentBeside,
   packagedUnit,
   pathsText,
   type ServiceFiles,
@@ -60,6 +63,12 @@ function refuseAtStart({ file, isNamed }: SetupRequest, asks: boolean): void {
     throw new RelightError("USAGE", "the agent of this package runs as the user relight, so setup must too", {
       hint: "Run it as that user: sudo -u relight relight setup",
       context: { file },
+    });
+  }
+  const other = otherAgentBeside(file);
+  if (other) {
+    throw new RelightError("USAGE", `${other} has the unit and the variables of that directory; nothing was changed`, {
+      hint: `Name a file in another directory with ${Flag.agentConfig}.`,
     });
   }
   if (asks && !process.stdin.isTTY) {
@@ -116,6 +125,11 @@ async function* trials(
     yield* told.map((one) => (one.what === "service" ? one : { ...one, what: `service, ${one.what}` }));
     if (failed.length === 0)
       yield { what: "service", text: "it passes its checks with its own variables", error: undefined };
+  }
+  if (await isPortTaken(settings.listen).catch(ignoring())) {
+    const { host, port } = settings.listen;
+    const warning = `Unless that is this file's own agent, the agent will not start. Change \`listen\` in ${settings.file} then.`;
+    yield { what: "web UI", text: `another program listens on ${host}:${port}`, warning, error: undefined };
   }
   yield* await testAlarm(context, trial);
 }

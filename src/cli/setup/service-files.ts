@@ -51,6 +51,14 @@ export function serviceName(file: string): string {
   return isSecond ? `relight_${shortHash(file)}.service` : usualName;
 }
 
+/** Another agent's file in the same directory, for which setup has made a unit. */
+export function otherAgentBeside(file: string): string | undefined {
+  const { unit } = serviceFiles(file);
+  const text = unit && unit !== packagedUnit && existsSync(unit) ? startOf(unit) : "";
+  const other = /--agent-config "([^"]+)"/.exec(text)?.[1];
+  return other && other !== file && existsSync(other) ? other : undefined;
+}
+
 /** A second agent cannot have the usual port either. Undefined for the first. */
 export function secondAddress(file: string): string | undefined {
   if ([usualName, basename(packagedUnit)].includes(serviceName(file))) return undefined;
@@ -84,8 +92,10 @@ export const ownProgram = (): readonly [string, ...string[]] =>
 const reload = `/bin/sh -c 'until grep -Eq "^SigCgt:.{16}[13579bdf]" /proc/$MAINPID/status; do test -d /proc/$MAINPID || exit 1; sleep 0.1; done; kill -HUP $MAINPID'`;
 
 /** A service starts in another directory. */
-const placedValue = (value: string): string =>
-  value.replace(/(?<=^|:)\.\.?(?:\/[^:]*)?(?=:|$)/g, (path) => resolve(path));
+const placedValue = (name: string, value: string): string =>
+  name.startsWith("AWS_")
+    ? value
+    : value.replace(/[^:]+/g, (part) => (/^\.|^[^/].*\//.test(part) ? resolve(part) : part));
 
 const inUnit = (text: string): string => JSON.stringify(text).replaceAll("%", "%%");
 
@@ -100,7 +110,7 @@ export function unitText(file: string): string {
     "[Service]",
     `User=${process.getuid?.() ?? userInfo().username}`,
     ...keptVariables.flatMap((name) =>
-      process.env[name] ? `Environment=${inUnit(`${name}=${placedValue(process.env[name])}`)}` : [],
+      process.env[name] ? `Environment=${inUnit(`${name}=${placedValue(name, process.env[name])}`)}` : [],
     ),
     `EnvironmentFile=-${serviceFiles(file).environment.replaceAll("%", "%%")}`,
     `ExecStart=${ownProgram().map(inUnit).join(" ")} agent --agent-config ${inUnit(file).replaceAll("$", "$$$$")}`,
