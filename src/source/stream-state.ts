@@ -18,8 +18,11 @@ export interface StreamState {
   readonly hasGoneBack?: true | undefined;
   /** If `entry` is the first backup since that restore: the state that the restore was probably made from. */
   readonly restoredFrom?: StreamState | undefined;
-  /** The first restore after the moment, by the store's clock. What the stream has since then shows nothing of the moment. */
-  readonly nextRestoreAt?: string | undefined;
+  /**
+   * The first restore after the moment; `at` is by the store's clock. It may have brought messages with old times that
+   * the stream did not have at the moment. Those after `sinceMs`, by the server's clock, it did have.
+   */
+  readonly nextRestore?: { readonly at: string; readonly sinceMs: number } | undefined;
   /** New messages must come after this sequence, because the backup of a copy has seen it. */
   readonly continuesAfter?: number | undefined;
   /** A mass deletion has followed this backup of a bucket, up to this sequence. A merge takes those deletions back. */

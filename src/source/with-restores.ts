@@ -44,18 +44,18 @@ export async function withRestores(repository: Repository, states: States, searc
     const aheadMs = Math.abs(aheadMsOf(record)) > noticedMs ? aheadMsOf(record) : 0;
     const isBefore = (one: RestoreRecord): boolean => Date.parse(one.at) - aheadMs <= at.getTime();
     const last = until ? restores.findLast(isBefore) : undefined;
-    const around = {
-      restored: last?.after,
-      nextRestoreAt: restores.find((one) => !isBefore(one))?.at,
-    };
+    const shownAt = [seenUntil ? "" : entry.takenAt, last?.at ?? ""].map((time) => Date.parse(time) - aheadMs || 0);
+    const next = restores.find((one) => !isBefore(one));
+    const around = { restored: last?.after, nextRestore: next && { at: next.at, sinceMs: Math.max(...shownAt) } };
     if (!last) return [key, { ...state, ...around }];
     if (!seenUntil && !hasGoneBack(last, state, record)) {
       const warnings = [...(state.warnings ?? []), ...leftOutWarnings(last, state, record)];
       return [key, { ...state, ...around, warnings }];
     }
-    const { backups, after } = last;
-    const ms = backups.length === 1 ? Date.parse(backups[0] ?? "") : Date.parse(after.lastTime) + 1;
-    const brought = isOfOther(last) ? undefined : (await statesAt(ms)).get(key);
+    const { after } = last;
+    const brought = isOfOther(last)
+      ? undefined
+      : await broughtBy(repository, last, async (ms) => (await statesAt(ms)).get(key));
     if (seenUntil) return [key, { ...state, ...around, restoredFrom: brought }];
     const what = brought
       ? "its backup, with whatever that restore left out, and without later messages"
@@ -71,6 +71,19 @@ async function lastLook(repository: Repository, { entry, seenUntil }: StreamStat
   const record = seenUntil ? await repository.readRecord(entry.record).catch(unlessUnreadable) : undefined;
   const [{ restoredAt, takenAt = entry.takenAt } = {}] = record?.before ?? [];
   return restoredAt ? { ...entry, takenAt } : entry;
+}
+
+/** The state that a restore was made from. A restore to a time names only the backup before that time. */
+async function broughtBy(
+  repository: Repository,
+  { backups, after }: RestoreRecord,
+  stateAt: (ms: number) => Promise<StreamState | undefined>,
+): Promise<StreamState | undefined> {
+  const lastMs = Date.parse(after.lastTime);
+  const named = backups.length === 1 ? await stateAt(Date.parse(backups[0] ?? "")) : undefined;
+  const record = named && (await repository.readRecord(named.entry.record).catch(unlessUnreadable));
+  const isWhole = record && (Date.parse(record.state.last_ts) >= lastMs || record.through === after.lastSequence);
+  return isWhole ? named : await stateAt(lastMs + 1);
 }
 
 /** Whoever reads the stream reports that. */

@@ -103,6 +103,21 @@ describe("a moment", () => {
     assert.deepEqual(await bucket.values(), { key: "good" });
   });
 
+  it("after a restore to a time has all that this has brought", async () => {
+    const bucket = await RawBucket.create(stage.nc, "timed", { max_msgs_per_subject: 1 });
+    await bucket.put("host", "old");
+    await stage.expect(0, "backup", "KV_timed");
+    await bucket.putAll({ host: "good", port: "good" });
+    const first = await moment();
+    await stage.expect(0, "backup", "KV_timed");
+    await jsRequest(stage.nc, "STREAM.DELETE.KV_timed");
+    await stage.expect(0, "restore", first, "KV_timed");
+    const second = await moment();
+    await bucket.putAll({ host: "bad", port: "bad" });
+    await stage.expect(0, "undo", "timed", "--at", second, "--yes");
+    assert.deepEqual(await bucket.values(), { host: "good", port: "good" });
+  });
+
   it("in a new KV bucket whose first sequences are gone warns of keys that may be the old bucket's", async () => {
     await (await RawBucket.create(stage.nc, "unclear")).put("old", "1");
     await stage.expect(0, "backup", "KV_unclear");

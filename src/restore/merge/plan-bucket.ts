@@ -66,7 +66,7 @@ export async function planBucket(
     ...wanted,
     streams,
     isForeign,
-    isRestoredSince: states.some(({ nextRestoreAt }) => nextRestoreAt),
+    historySinceMs: states.findLast(({ nextRestore }) => nextRestore)?.nextRestore?.sinceMs,
     liftMaxAge,
     signal,
     onRead,
@@ -139,14 +139,16 @@ function creationWarnings(ages: readonly Age[], { info, writes, live }: Prepared
 async function aroundMoment(source: BackupSource, to: Date): Promise<readonly BucketBackup[]> {
   if (!(source instanceof RepositorySource)) return [{ source }];
   const { repository } = source;
-  const { entry, next, until, seenUntil, hasGoneBack, restored, restoredFrom, nextRestoreAt } = source.state;
+  const { entry, next, until, seenUntil, hasGoneBack, restored, restoredFrom, nextRestore } = source.state;
   const restoredThrough = restored?.lastSequence;
   const ofRestore = { restoredThrough, takenAt: new Date(+to - 1).toISOString() };
-  if (hasGoneBack) return [{ source, ...ofRestore }];
-  const isEvidence = (one: StreamEntry): boolean => !(nextRestoreAt && one.takenAt > nextRestoreAt);
+  // A restore with a filter has brought less than its backup has.
+  const isAsRestored = async (one: BackupSource): Promise<boolean> =>
+    (await one.describe()).facts.messages === restored?.messages;
+  if (hasGoneBack) return [{ source, ...((await isAsRestored(source)) && ofRestore) }];
+  const isEvidence = (one: StreamEntry): boolean => !(nextRestore && one.takenAt > nextRestore.at);
   const brought = restoredFrom && new RepositorySource(repository, restoredFrom);
-  // A restore with a filter has brought less.
-  if (brought && (await brought.describe()).facts.messages === restored?.messages) {
+  if (brought && (await isAsRestored(brought))) {
     const later = isEvidence(entry) ? [{ source: new RepositorySource(repository, { entry }) }] : [];
     return [{ source: brought, ...ofRestore }, ...later];
   }

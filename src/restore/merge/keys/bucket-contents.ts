@@ -19,6 +19,8 @@ export interface BucketOrigin {
   readonly subjects?: number | undefined;
   /** Set if it was restored before the moment: the last sequence after that, which may follow a gap. */
   readonly restoredThrough?: number | undefined;
+  /** Entries up to this time, in nanoseconds since 1970, count as later than the moment: a restore has brought them. */
+  readonly since?: bigint | undefined;
   /** It lacks no write from before the moment. */
   readonly isOfMoment?: true | undefined;
 }
@@ -65,7 +67,7 @@ export class BucketContents {
   /** Takes the messages in ascending order, and keeps none of their bytes. A chunk needs no payload. */
   add(passing: PassingMessage): void {
     const { sequence, time } = passing;
-    const isLater = this.#moment !== undefined && time > this.#moment;
+    const isLater = this.#moment !== undefined && (time > this.#moment || time <= (this.origin.since ?? -1n));
     this.sequences.append(sequence);
     if (isLater) this.firstLater = Math.min(this.firstLater, sequence);
     if (this.#kept?.keeps(passing, isLater) === false) {

@@ -29,7 +29,7 @@ export interface KeysSituation {
   readonly mirrors?: readonly BucketContents[] | undefined;
   /** The backups may be of another installation, whose later values are no successors of the live ones. */
   readonly isForeign?: boolean | undefined;
-  /** A restore has built the bucket anew after the moment, so its history shows nothing of that time. */
+  /** A restore has built the bucket anew after the moment, so its sequences show nothing of that time. */
   readonly isRestoredSince?: boolean | undefined;
   readonly selection: KeySelection;
   /** The keys that the contents leave out, because they need no write. */

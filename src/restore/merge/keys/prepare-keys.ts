@@ -36,7 +36,8 @@ export interface KeysOptions extends Pick<ReadOptions, "select" | "signal" | "on
   /** Mass deletions, which are taken back. Any other deletion stays. */
   readonly deletions?: KeysSituation["deletions"];
   readonly isForeign?: KeysSituation["isForeign"];
-  readonly isRestoredSince?: KeysSituation["isRestoredSince"];
+  /** Set if a restore came after the moment: only live entries after this time show what the bucket had. */
+  readonly historySinceMs?: number | undefined;
   /** The streams of the account. The bucket's mirrors among them give the values that came after the backups. */
   readonly streams?: readonly StreamInfo[] | undefined;
   /** Plan as if the bucket had no `max_age`. The caller removes it before the writes. */
@@ -84,8 +85,8 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
   const wantedMirrors = copiesAfter(after).filter((copy) => isExactMirror(copy) && (wantsLatest || answers(copy)));
   const readLive = async (name: string, { kept, after = -1n }: Pick<LiveOptions, "kept" | "after">) => {
     const info = await api.streamInfo(name);
-    // Restored entries have their old times, although they came after the moment.
-    const since = to && options.isRestoredSince && name === stream ? { moment: 0n } : {};
+    const { historySinceMs: sinceMs } = options;
+    const since = sinceMs !== undefined && name === stream ? { since: nanosecondsOf(new Date(sinceMs)) } : {};
     return [
       await readLiveContents(api, info, { ...reading, ...since, after, dedicate, kept: memory.watching(kept) }),
       info,
@@ -119,7 +120,7 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
     to,
     deletions: options.deletions,
     isForeign: options.isForeign,
-    isRestoredSince: options.isRestoredSince,
+    isRestoredSince: options.historySinceMs !== undefined,
     selection,
     settled,
     now: serverNow(info),

@@ -91,16 +91,22 @@ export interface ContentsOptions extends Pick<ReadOptions, "select" | "signal" |
 export interface LiveOptions extends ContentsOptions, Pick<CaptureOptions, "dedicate"> {
   /** Only the writes after this time, in nanoseconds since 1970. */
   readonly after?: bigint;
+  readonly since?: BucketOrigin["since"];
 }
 
 /** Reads a bucket from its leader. Throws what `captureStream` throws. */
 export async function readLiveContents(
   api: JetStreamApi,
   info: StreamInfo,
-  { kind, moment, kept, signal, dedicate, after = -1n }: LiveOptions,
+  { kind, moment, kept, signal, dedicate, since, after = -1n }: LiveOptions,
 ): Promise<BucketContents> {
   const { config, created, state, ts: takenAt } = info;
-  const contents = new BucketContents(kind, { config, created, lastSequence: state.last_seq, takenAt }, moment, kept);
+  const contents = new BucketContents(
+    kind,
+    { config, created, lastSequence: state.last_seq, takenAt, since },
+    moment,
+    kept,
+  );
   const add = (message: PassingMessage): void => {
     if (message.time > after) contents.add(message);
   };
