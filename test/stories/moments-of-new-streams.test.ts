@@ -118,6 +118,20 @@ describe("a moment", () => {
     assert.deepEqual(await bucket.values(), { host: "good", port: "good" });
   });
 
+  it("before a replacement is exact if a backup is between them", async () => {
+    const bucket = await RawBucket.create(stage.nc, "replaced");
+    await bucket.put("a", "1");
+    const first = await moment();
+    await bucket.put("b", "1");
+    await stage.expect(0, "backup", "KV_replaced");
+    const second = await moment();
+    await stage.expect(0, "backup", "KV_replaced");
+    await stage.expect(0, "restore", first, "KV_replaced", "--if-exists", "replace", "--yes");
+    await bucket.put("junk", "1");
+    assert.doesNotMatch(await stage.expect(0, "undo", "replaced", "--at", second, "--yes"), /warning/);
+    assert.deepEqual(await bucket.values(), { a: "1", b: "1" });
+  });
+
   it("in a new KV bucket whose first sequences are gone warns of keys that may be the old bucket's", async () => {
     await (await RawBucket.create(stage.nc, "unclear")).put("old", "1");
     await stage.expect(0, "backup", "KV_unclear");

@@ -149,7 +149,9 @@ async function aroundMoment(source: BackupSource, to: Date): Promise<readonly Bu
   const isEvidence = (one: StreamEntry): boolean => !(nextRestore && one.takenAt > nextRestore.at);
   const brought = restoredFrom && new RepositorySource(repository, restoredFrom);
   if (brought && (await isAsRestored(brought))) {
-    const later = isEvidence(entry) ? [{ source: new RepositorySource(repository, { entry }) }] : [];
+    const later = isEvidence(entry)
+      ? [{ source: new RepositorySource(repository, { entry }), isAfterMoment: true }]
+      : [];
     return [{ source: brought, ...ofRestore }, ...later];
   }
   // The state has told the backups apart by the server's clock, and their own times are the store's.
@@ -162,6 +164,7 @@ async function aroundMoment(source: BackupSource, to: Date): Promise<readonly Bu
         source: new RepositorySource(repository, { entry: one }),
         takenAt: one === entry && seenUntil === undefined ? before : undefined,
         restoredThrough: one === entry && !seenUntil ? restoredThrough : undefined,
+        isAfterMoment: one === next || seenUntil !== undefined,
         subjects: exactThrough === undefined ? undefined : state.num_subjects,
       };
     },

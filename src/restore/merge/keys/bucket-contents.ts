@@ -21,6 +21,8 @@ export interface BucketOrigin {
   readonly restoredThrough?: number | undefined;
   /** Entries up to this time, in nanoseconds since 1970, count as later than the moment: a restore has brought them. */
   readonly since?: bigint | undefined;
+  /** It was read after the moment, so no write from before the moment has a higher sequence. */
+  readonly isAfterMoment?: boolean | undefined;
   /** It lacks no write from before the moment. */
   readonly isOfMoment?: true | undefined;
 }

@@ -30,7 +30,8 @@ export function momentGap(
   const same = [...backups, live].filter(isSame);
   const since = before?.origin.takenAt && `after the backup of ${timeText(before.origin.takenAt)}`;
   const firstLater = Math.min(...same.map((one) => one.firstLater));
-  if (since && !isSame(live) && !Number.isFinite(firstLater)) {
+  const isSeenLater = Number.isFinite(firstLater) || same.some(({ origin }) => origin.isAfterMoment);
+  if (since && !isSame(live) && !isSeenLater) {
     return {
       isBeforeBackups: false,
       warning: `the bucket was ${isRestoredSince ? "restored later" : "created again"}; what was written ${since} may be missing`,

@@ -133,13 +133,14 @@ export interface BucketBackup {
   readonly takenAt?: string | undefined;
   readonly subjects?: BucketOrigin["subjects"];
   readonly restoredThrough?: BucketOrigin["restoredThrough"];
+  readonly isAfterMoment?: BucketOrigin["isAfterMoment"];
   /** It is the bucket exactly as it was at the wanted moment. */
   readonly isOfMoment?: true | undefined;
 }
 
 /** Reads the whole backup, so that damage shows before anything is written. Throws what the source throws. */
 export async function readBackupContents(
-  { source, takenAt, subjects, restoredThrough, isOfMoment }: BucketBackup,
+  { source, ...known }: BucketBackup,
   { kind, moment, kept, ...reading }: ContentsOptions,
 ): Promise<BucketContents> {
   const { signal } = reading;
@@ -147,8 +148,8 @@ export async function readBackupContents(
   const { facts } = (await described.archive?.verify({ signal })) ?? described;
   const origin = { config: described.config, created: described.created, lastSequence: facts.streamLastSequence };
   // The time of a backup means all of it, although the server's clock may be ahead of the store's.
-  const until = takenAt !== undefined && parseRfc3339(takenAt) === moment ? undefined : moment;
-  const contents = new BucketContents(kind, { ...origin, takenAt, subjects, restoredThrough, isOfMoment }, until, kept);
+  const until = known.takenAt !== undefined && parseRfc3339(known.takenAt) === moment ? undefined : moment;
+  const contents = new BucketContents(kind, { ...origin, takenAt: undefined, ...known }, until, kept);
   using borrowed = borrowKernels();
   await drain(
     source.read((batch) => takeRows(batch, (message) => contents.add(message)), {
