@@ -103,7 +103,7 @@ describe("relight backup --all-accounts", () => {
     const listed = await relight(0, "ls", "latest", `APP~${second.key.slice(0, 8)}/S`);
     assert.equal(listed.stdout.trim().split("\n").length, 2);
 
-    await site.wipe();
+    await site.wipeHub();
     const refused = await relight(14, "backup", "--server", site.url, "--creds", await site.credsFile("APP"));
     assert.match(refused.stderr, /Authorization Violation\n.*relight restore latest --all-accounts/);
     assert.match((await relight(16, "backup", site.flags)).stdout, /relight restore latest .*--all-accounts/);

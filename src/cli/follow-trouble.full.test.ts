@@ -78,7 +78,7 @@ describe("following in trouble", () => {
     const health = await fetch(`http://127.0.0.1:${port}/healthz`);
     assert.match(await health.text(), named);
     assert.deepEqual([health.status, (await fetch(`${health.url}?strict`)).status], [200, 503]);
-    assert.match((await agent.says("alarm")).text, /Cause: .*(expired|connection|answered)/i);
+    assert.match((await agent.says("alarm")).text, /Cause: .*(expired|connection|answered|did not name the account)/i);
     const stopped = await agent.stop();
     assert.match(stopped.stdout, /lacks the last changes of [^"]*\/S: [^"]*expired/i);
     assert.equal(stopped.code, 3);

@@ -28,8 +28,11 @@ for (const version of ["2.10", "2.14", "2.15"]) {
         await api.deleteStream("DELETED");
         const follow = async (name: string): Promise<void> => {
           const { done } = await site.restored(name);
+          // Relight does not wait for a mirror that is slow to go on. This test does.
           assert.deepEqual(
-            done.outcome.notes.filter((note) => !/keeps opt_start_seq|do not restart servers/.test(note)),
+            done.outcome.notes.filter(
+              (note) => !/keeps opt_start_seq|do not restart servers|will go on copying/.test(note),
+            ),
             [],
           );
           assert.equal(done.info.state.last_seq, 30);
