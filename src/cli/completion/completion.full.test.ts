@@ -41,7 +41,14 @@ describe("completion in a shell", () => {
   /** Runs a shell and returns its output. */
   function inShell(shell: string, ...args: string[]): string {
     const PATH = `${join(home, "bin")}${delimiter}${process.env.PATH}`;
-    const env = { PATH, HOME: home, XDG_CONFIG_HOME: home, TERM: "dumb", LANG: "C.UTF-8" };
+    const env = {
+      PATH,
+      HOME: home,
+      XDG_CONFIG_HOME: home,
+      NODE_DISABLE_COMPILE_CACHE: "1",
+      TERM: "dumb",
+      LANG: "C.UTF-8",
+    };
     const ended = spawnSync(shell, args, { env, cwd: home, encoding: "utf8", timeout: 60_000 });
     assert.deepEqual([ended.status, ended.stderr], [0, ""], ended.stdout);
     return ended.stdout;

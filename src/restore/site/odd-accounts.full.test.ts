@@ -46,7 +46,7 @@ for (const version of ["2.14", "2.15"]) {
       const { site } = story;
       await reserveQuotas(site);
       await story.backUp();
-      await site.wipe();
+      await site.wipeHub();
       await story.restore(0, "--yes");
       for (const account of ["FULL", "STRICT"]) {
         await jsRequest(await site.connect(account), "STREAM.DELETE.A_LARGE");

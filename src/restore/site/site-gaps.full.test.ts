@@ -50,7 +50,7 @@ it("keeps a copy back while another stream has its origin's name, so that a merg
   await addMirror(site, "AUDIT/COPY", "SHOP/ORDERS");
   await awaitMessages(site, "AUDIT/COPY", 5);
   await story.backUp();
-  await site.wipe();
+  await site.wipeHub();
   await site.push("SHOP");
   await addStream(site, "SHOP/ORDERS", 8);
   assert.match((await story.restore(0, "--dry-run", "--if-exists", "skip")).stdout, /AUDIT\/COPY: it may miss/);

@@ -107,10 +107,10 @@ describe("the restore of a site", () => {
     await awaitMessages(other, "AUDIT/COPY", 5);
     await awaitMessages(other, "NEW/NOTES", 1);
     assert.match((await restore(0, ...mapping)).stdout, /Back already: 3 streams/);
-    // The old accounts are gone for good, also after the next disaster.
-    await story.run(16, "backup", ...story.repository, ...other.flags);
+    // Servers of another operator are a new site, which has the new accounts after the next disaster.
+    await story.run(0, "backup", ...story.repository, ...other.flags);
     await restore(0);
-    await other.wipe();
+    await other.wipeHub();
     await restore(0);
     await awaitMessages(other, "AUDIT/COPY", 5);
   });

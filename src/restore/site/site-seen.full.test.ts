@@ -20,7 +20,7 @@ async function withLostSite(work: (story: SiteStory, report: () => Promise<unkno
   await jsRequest(await site.connect("SHOP"), "STREAM.DELETE.OLD");
   await site.deleteAccount("LEFT");
   await report();
-  await site.wipe();
+  await site.wipeHub();
   await work(story, report);
 }
 
@@ -44,7 +44,7 @@ describe("restore latest --all-accounts, after a backup has seen a part of the n
       );
       assert.deepEqual(part.pushed.toSorted(), ["AUDIT", "IDLE"]);
       await story.backUp();
-      await site.wipe();
+      await site.wipeHub();
       for (let round = 0; round < 2; round++) {
         const { pushed, remains } = await story.restoreJson(0, "--yes");
         assert.deepEqual(pushed.toSorted(), ["AUDIT", "IDLE", "SHOP"]);
@@ -55,7 +55,7 @@ describe("restore latest --all-accounts, after a backup has seen a part of the n
         for (const path of paths) await awaitMessages(site, path, 3);
         await story.restore(0, "--yes");
         await story.backUp();
-        await site.wipe();
+        await site.wipeHub();
       }
     }));
 
@@ -112,7 +112,7 @@ it("merges streams of which a server with an empty volume has kept only the name
   for (const path of paths) await addStream(site, path, 3, { placement: { tags: ["n2"] } });
   await addStream(site, "SHOP/SAFE", 3, { placement: { tags: ["n1"] } });
   await story.backUp();
-  await site.wipe();
+  await site.wipeHub();
   await story.restore(0, "--yes");
   const server = site.servers.find(({ name }) => name === "n2") ?? assert.fail();
   await server.kill();
