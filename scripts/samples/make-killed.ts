@@ -1,6 +1,8 @@
 // Makes the samples in testdata/released/killed/ that are missing. Run it by hand, with a built checkout of the
 // release:
 //   node scripts/samples/make-killed.ts <its bin/relight.js> [names]
+// Give it a host name of its own, as with `unshare -u`: an encrypted record names its host and its process, and a test on
+// that host would take whichever process has that number for the killed one.
 // It replaces no sample, because the value of a sample is its age.
 import assert from "node:assert/strict";
 import { existsSync, globSync } from "node:fs";

@@ -25,7 +25,8 @@ describe("the page in a browser", () => {
   let faults: string[];
 
   before(async () => {
-    [browser, server] = await Promise.all([openBrowser(), StandInServer.start(shop)]);
+    browser = await openBrowser();
+    server = await StandInServer.start(shop);
   });
   after(async () => {
     await browser?.close();
