@@ -7,23 +7,11 @@ import { createBrotliDecompress } from "node:zlib";
 import { type Browser, chromium } from "playwright-core";
 import { runProgram } from "../../../src/drill/servers/run-program.ts";
 import { serverCache } from "../../../src/drill/servers/server-cache.ts";
-import { retry } from "../../../src/system/until.ts";
 
 /** Opens Chromium without a window. It looks up no names, so it can only reach this machine. */
 export async function openBrowser(): Promise<Browser> {
-  const executablePath = installedBrowser() ?? (await fetchedBrowser());
-  // A new program is busy while a process that was forked during its creation has it open.
-  return await retry(
-    {},
-    { withinMs: 60_000, everyMs: 1_000 },
-    () => launch(executablePath),
-    () => true,
-  );
-}
-
-function launch(executablePath: string): Promise<Browser> {
-  return chromium.launch({
-    executablePath,
+  return await chromium.launch({
+    executablePath: installedBrowser() ?? (await fetchedBrowser()),
     env: { ...process.env, LC_ALL: "en_GB.UTF-8" },
     args: [
       ...["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-sync"],
@@ -61,7 +49,7 @@ async function fetchedBrowser(): Promise<string> {
     await pipeline(createReadStream(packed), hash);
     if (hash.digest("hex") !== chromiumHash) throw new Error(`${wanted} is not the Chromium that these tests know`);
     await pipeline(createReadStream(packed), createBrotliDecompress(), createWriteStream(part, { mode: 0o755 }));
-    // Another test file may have been quicker, and its browser may be starting.
+    // Another test file may have been quicker, and a running browser fails if its file is replaced.
     await link(part, path).catch((error: unknown) => existsSync(path) || Promise.reject(error));
     return path;
   } finally {
