@@ -118,7 +118,7 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
   if (site === undefined) return;
   const { number, name } = site.unleased.site;
   if (site.isOneOfMany) siteName = name;
-  // What a person does on the web UI needs no lease, like a command. So it also works on an agent that stands by.
+  // What a person does in the web UI needs no lease, like a command. So it also works on an agent that stands by.
   const { unleased } = site;
   const repository = untilMoved(unleased, (why) => changed.abort(why)).wrapped((inner) => guardedStore(inner, confirm));
   const { shard } = settings;

@@ -82,9 +82,14 @@ async function searchFrom(
     const differ = matters && Math.abs(aheadMs) > noticedMs;
     return { state: differ ? { ...state, warnings: [clockWarning(record)] } : state, aheadMs };
   } catch (error) {
-    if (isUnreadable(error) || isOutOfReach(error)) return undefined;
-    throw error;
+    return unlessUnreadable(error);
   }
+}
+
+/** For `catch`: undefined if a backup cannot be read. Whoever reads the stream reports that. */
+export function unlessUnreadable(error: unknown): undefined {
+  if (isUnreadable(error) || isOutOfReach(error)) return undefined;
+  throw error;
 }
 
 /** A restored stream has messages that are older than its creation time. */

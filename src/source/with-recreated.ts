@@ -1,7 +1,7 @@
 import type { Repository } from "../repository/repository.ts";
-import { isOutOfReach, isUnreadable } from "../repository/snapshots/latest-entries.ts";
 import { isOtherBranch, type StreamRecord } from "../repository/snapshots/stream-record.ts";
 import { inParallel } from "../system/in-parallel.ts";
+import { unlessUnreadable } from "./bases-at.ts";
 import type { StreamState } from "./stream-state.ts";
 
 type States = ReadonlyMap<string, StreamState>;
@@ -26,8 +26,7 @@ export async function withRecreated(repository: Repository, states: States): Pro
       if (createdMs <= Date.parse(seenAt(earlier)) || !isOtherBranch(earlier, later)) return;
       found.set(key, { entry: next, until, seenUntil: new Date(seenAt(later)).toISOString(), warnings });
     } catch (error) {
-      // Whoever reads the stream reports that.
-      if (!isUnreadable(error) && !isOutOfReach(error)) throw error;
+      unlessUnreadable(error);
     }
   });
   return found;

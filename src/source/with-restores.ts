@@ -6,11 +6,10 @@ import {
   readRestores,
   restoresSince,
 } from "../repository/restores/restore-records.ts";
-import { isOutOfReach, isUnreadable } from "../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../repository/snapshots/stream-record.ts";
 import { countText, timeText } from "../text/text.ts";
-import { aheadMsOf, noticedMs } from "./bases-at.ts";
+import { aheadMsOf, noticedMs, unlessUnreadable } from "./bases-at.ts";
 import type { StreamState } from "./stream-state.ts";
 
 type States = readonly (readonly [string, StreamState])[];
@@ -84,12 +83,6 @@ async function broughtBy(
   const record = named && (await repository.readRecord(named.entry.record).catch(unlessUnreadable));
   const isWhole = record && (Date.parse(record.state.last_ts) >= lastMs || record.through === after.lastSequence);
   return isWhole ? named : await stateAt(lastMs + 1);
-}
-
-/** Whoever reads the stream reports that. */
-function unlessUnreadable(error: unknown): undefined {
-  if (isUnreadable(error) || isOutOfReach(error)) return undefined;
-  throw error;
 }
 
 const isOfOther = ({ copyOf, fromSite, fromAccount }: RestoreRecord): boolean =>

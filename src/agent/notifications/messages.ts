@@ -43,7 +43,7 @@ const severityOf = ({ kind }: SentAlarm): "warning" | "critical" =>
 
 /** Longer messages are cut by Slack, and read by nobody. The sizes are characters, and leave room for the last lines. */
 const most = { alarms: 20, all: 3_000, text: 1_200, hint: 1_600, name: 200 };
-const askStatus = "See what to do on the web UI, or with `relight status`.";
+const askStatus = "See what to do in the web UI, or with `relight status`.";
 
 /** For an incoming webhook of Slack, and of what understands the same, such as Mattermost. It is under 4,000 characters. */
 export function slackMessage({ began, ended }: SentNews, { installation, host, page }: AlarmOrigin): object {

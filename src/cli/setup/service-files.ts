@@ -127,7 +127,7 @@ export function unitText(file: string): string {
   ].join("\n");
 }
 
-/** The variables that a unit sets, as far as they stand one in a line. Pure. */
+/** The variables that a unit sets, if each has a line of its own. Pure. */
 export function variablesOfUnit(text: string): Readonly<Record<string, string>> {
   const settings = [...text.matchAll(/^Environment=(?:("(?:[^"\\]|\\["\\nt])*")|(\S+))$/gm)].map(([, quoted, plain]) =>
     (quoted ? (JSON.parse(quoted) as string) : String(plain)).replaceAll("%%", "%"),

@@ -90,7 +90,7 @@ async function hiddenFiles({ settings, service }: AgentTrial): Promise<readonly 
   return [{ what: "service", text: error.message, error }];
 }
 
-/** The trials start this program, and the unit the one that setup was run with at first. */
+/** The checks run this program. The unit may name an earlier copy of it, which is gone. */
 async function movedProgram({ service }: AgentTrial): Promise<readonly Tried[]> {
   const text = service ? await readFile(service.unit, "utf8").catch(() => "") : "";
   const words = /^ExecStart=(.*) agent /m.exec(text)?.[1]?.match(/(?<=")\/[^"\\%]*(?=")/g) ?? [];

@@ -32,10 +32,10 @@ export async function showLife(directory: string, name: string): Promise<AsyncDi
   };
 }
 
-/** Whether the process that showed its life under this name has certainly ended. */
+/** Whether the process with this sign has ended. After a reboot, only the host's name shows that it ran on this machine. */
 export async function hasDied(directory: string, name: string): Promise<boolean> {
   try {
-    const sign = (await readdir(directory)).find((one) => one.startsWith(`${name}.`) && one.endsWith(".alive"));
+    const [sign] = await signsOf(directory, name);
     if (sign === undefined) return false;
     const [host, boot, volume] = sign.slice(name.length + 1).split(/[-.]/);
     const own = await viewOf(directory);
@@ -50,9 +50,11 @@ export async function hasDied(directory: string, name: string): Promise<boolean>
 
 /** Removes the sign of a dead process. */
 export async function removeSign(directory: string, name: string): Promise<void> {
-  const signs = (await readdir(directory)).filter((one) => one.startsWith(`${name}.`) && one.endsWith(".alive"));
-  for (const sign of signs) await rm(join(directory, sign), { force: true });
+  for (const sign of await signsOf(directory, name)) await rm(join(directory, sign), { force: true });
 }
+
+const signsOf = async (directory: string, name: string): Promise<readonly string[]> =>
+  (await readdir(directory)).filter((one) => one.startsWith(`${name}.`) && one.endsWith(".alive"));
 
 async function viewOf(directory: string): Promise<Readonly<Record<"host" | "boot" | "volume", string>>> {
   const boot = shortHash(await readFile("/proc/sys/kernel/random/boot_id", "utf8"));

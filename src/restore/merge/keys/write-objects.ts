@@ -86,7 +86,7 @@ class ObjectWrites {
     });
   }
 
-  /** Reads the backup once for all of its objects. Their chunks may be between each other. */
+  /** Reads the backup once for all of its objects. Their chunks may be interleaved. */
   async #upload(feed: MessageFeed, writes: readonly KeyWrite[]): Promise<void> {
     const waiting = Map.groupBy(writes, ({ old }) => old?.entry.object?.nuid);
     const begun = new Map<KeyWrite, Upload>();
