@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { type ScratchDirectory, scratchDirectory } from "../../src/system/files/scratch-directory.ts";
 import { RawBucket } from "../support/bucket-clients.ts";
 import { eventually } from "../support/eventually.ts";
 import { jsRequest } from "../support/js-request.ts";
@@ -9,10 +10,15 @@ import { UndoStage } from "../support/undo-stage.ts";
 
 describe("a moment", () => {
   let stage: UndoStage;
+  let safety: ScratchDirectory;
   before(async () => {
+    safety = await scratchDirectory();
     stage = await UndoStage.start({ version: "2.15" });
   });
-  after(() => stage[Symbol.asyncDispose]());
+  after(() => Promise.all([stage, safety].map((one) => one[Symbol.asyncDispose]())));
+
+  /** Without a directory, the safety backup would go into the checkout. */
+  const replacing = (): string[] => ["--if-exists", "replace", "--yes", "--safety-dir", safety.path];
 
   async function moment(): Promise<string> {
     await sleep(20);
@@ -53,7 +59,7 @@ describe("a moment", () => {
       await bucket.putAll({ a: "2", b: "2", c: "2" });
       await stage.expect(0, "backup", stream);
       const second = await moment();
-      await stage.expect(0, "restore", flag === "time" ? first : snapshot, stream, "--if-exists", "replace", "--yes");
+      await stage.expect(0, "restore", flag === "time" ? first : snapshot, stream, ...replacing());
       const time = await moment();
       await bucket.put("a", "bad");
       assert.match(await stage.expect(0, "cat", time, stream, "b"), /^1.*a restore replaced it/s);
@@ -61,7 +67,7 @@ describe("a moment", () => {
       await stage.expect(0, "undo", stream, "--at", time, "--yes");
       assert.deepEqual(await bucket.values(), { a: "1", b: "1" });
       // What a later restore brings has old times, and was not there at the moment all the same.
-      await stage.expect(0, "restore", second, stream, "--if-exists", "replace", "--yes");
+      await stage.expect(0, "restore", second, stream, ...replacing());
       await stage.expect(0, "undo", stream, "--at", time, "--yes");
       assert.deepEqual(await bucket.values(), { a: "1", b: "1" });
     });
@@ -126,7 +132,7 @@ describe("a moment", () => {
     await stage.expect(0, "backup", "KV_replaced");
     const second = await moment();
     await stage.expect(0, "backup", "KV_replaced");
-    await stage.expect(0, "restore", first, "KV_replaced", "--if-exists", "replace", "--yes");
+    await stage.expect(0, "restore", first, "KV_replaced", ...replacing());
     await bucket.put("junk", "1");
     assert.doesNotMatch(await stage.expect(0, "undo", "replaced", "--at", second, "--yes"), /warning/);
     assert.deepEqual(await bucket.values(), { a: "1", b: "1" });
