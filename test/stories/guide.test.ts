@@ -192,7 +192,8 @@ describe("the guide", { concurrency: true }, () => {
     await paste(reader, 0, ...stepsOf("6."));
     await agent.stop();
     await site.wipeHub();
-    assert.match(await paste(reader, 0, ...stepsOf("4.", "5.", "6.")), /Nothing remains to do/);
+    const restored = await paste(reader, 0, ...stepsOf("4.", "5.", "6."));
+    assert.match(restored.slice(restored.indexOf("Restored ")), /Nothing remains to do/);
     await using _restarted = await startAgent();
     await isWhole();
 

@@ -38,7 +38,7 @@ const limits: readonly Limit[] = [
   ofJetStream("duplicate_window", "max_duplicate_window", (ns) => formatSeconds(ns / 1e9)),
 ];
 
-/** Nobody chose a size that is not round. */
+/** Nobody chose a size that is not round. One in 800 of the others is round by chance, so it takes two to tell. */
 const isRound = (bytes: number): boolean => bytes % 2 ** 20 === 0 || bytes % 100_000 === 0;
 
 /**
@@ -54,7 +54,7 @@ export function loweredLimits(before: readonly SiteServer[], now: readonly SiteS
       const values = old.flatMap((one) => of(one) ?? []);
       const [was, is] = [Math.min(...values), of(server)];
       if (values.length === 0 || is === undefined || is >= was) return [];
-      if (isSpace && !isRound(is) && is > was / 2) return [];
+      if (isSpace && !(isRound(is) && isRound(was)) && is > was / 2) return [];
       return `${name} is ${text(is)}, and was ${Number.isFinite(was) ? text(was) : "unlimited"} on the old site`;
     });
     const hasTls = (one: SiteServer): boolean => settingsOf(one).tls_required === true;
