@@ -18,7 +18,7 @@ const resultOf = (passed: string[], failed: string[]): TestFileResult => ({
 it("a test that passes only at its second try is flaky, and one that fails twice has failed", async () => {
   const tries = [resultOf(["a"], ["b", "c"]), resultOf(["a", "b"], ["c"])];
   const { passed, flaky, failed } = await tryTwice(async () => tries.shift() as TestFileResult);
-  assert.deepEqual([passed, flaky, failed.map(({ name }) => name)], [["a"], ["b"], ["c"]]);
+  assert.deepEqual([passed, ...[flaky, failed].map((some) => some.map(({ name }) => name))], [["a"], ["b"], ["c"]]);
 });
 
 it("a stopped run knows its finished files, also after a torn line, and a complete one leaves nothing", (test) => {

@@ -7,7 +7,7 @@ import type { TestFileResult } from "./test-runner.ts";
 /** The result of a file after its second try, if it needed one. */
 export interface TriedFile extends TestFileResult {
   /** The tests that failed at the first try, and passed at the second. */
-  readonly flaky: readonly string[];
+  readonly flaky: TestFileResult["failed"];
 }
 
 /** Runs a file, and once more if it fails. */
@@ -19,8 +19,8 @@ export async function tryTwice(run: () => Promise<TestFileResult>): Promise<Trie
   // A file that has ended early has not run all its tests.
   const hasPassed = (name: string): boolean =>
     second.failed.length === 0 || (second.passed.includes(name) && !failedAgain.has(name));
-  const flaky = first.failed.flatMap(({ name }) => (hasPassed(name) ? name : []));
-  return { ...second, passed: second.passed.filter((name) => !flaky.includes(name)), flaky };
+  const flaky = first.failed.filter(({ name }) => hasPassed(name));
+  return { ...second, passed: second.passed.filter((name) => !flaky.some((one) => one.name === name)), flaky };
 }
 
 /** The files that a run of `npm run test:full` has finished, so that the same run of the same code can go on. */

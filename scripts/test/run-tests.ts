@@ -112,7 +112,8 @@ function report({ file, seconds, passed, skipped, failed, output, flaky }: Tried
   const path = relative(root, file).replaceAll("\\", "/");
   console.log(`${failed.length > 0 ? "FAILED" : "ok    "} ${path}: ${facts.join(", ")} (${seconds.toFixed(1)} s)`);
   if (words.length > 0) for (const name of passed) console.log(`         ${name}`);
-  for (const name of flaky) failures.push(`FLAKY  ${path}: ${name}`);
+  for (const { name, reason } of flaky) console.log(indent(`flaky: ${name}\n${indent(reason)}`));
+  for (const { name } of flaky) failures.push(`FLAKY  ${path}: ${name}`);
   for (const name of skipped) console.log(`         skipped: ${name}`);
   for (const { name, reason } of failed) console.log(indent(`failed: ${name}\n${indent(reason)}`));
   for (const { name, reason } of failed) failures.push(`FAILED ${path}: ${name}\n${indent(reason.slice(0, 600))}`);
