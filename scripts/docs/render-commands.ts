@@ -60,7 +60,8 @@ export function renderCommands(): string {
   return page(
     "Commands and flags",
     "src/cli/commands/",
-    "`relight help restore` says more about a command, and has examples.",
+    "The help of a command says more than this page, and has examples:",
+    "```sh\nrelight help restore\n```",
     ...commands.flatMap(sectionOf),
     "## Shared flags",
     flagTable(groups.get(undefined) ?? []),

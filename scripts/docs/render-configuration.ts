@@ -7,7 +7,8 @@ export const renderConfiguration = (): string =>
   page(
     "The keys of the agent's file",
     "src/agent/configuration/keys.ts",
-    "[The agent](agent.md#the-file) says how to write them. `relight agent example` prints a file with all of them.",
+    "This prints a file with all keys. [The agent](agent.md#the-file) says how to write them.",
+    "```sh\nrelight agent example\n```",
     ...sectionsOf(keys, []),
   );
 
