@@ -10,9 +10,11 @@ import { OpenAccounts } from "../../jetstream/accounts/open-accounts.ts";
 import { checkAccounts } from "../../maintenance/check/check-accounts.ts";
 import { coveredAccounts, siteFactsOf } from "../../maintenance/overview/site-facts.ts";
 import { namesKey, notEncrypted } from "../../repository/not-encrypted.ts";
+import type { Unlock } from "../../repository/packs/keys.ts";
 import { seenPassword } from "../../repository/packs/seen-password.ts";
 import { Repository } from "../../repository/repository.ts";
 import { probeStore } from "../../repository/store/probe-store.ts";
+import type { Store } from "../../repository/store/store.ts";
 import type { Context } from "../../system/context.ts";
 import { givenUnlock, storeOf } from "../options/repository-options.ts";
 import { placeOf } from "../options/take-from-configuration.ts";
@@ -74,9 +76,7 @@ export async function tryPlace(
   const needsFile = !namesKey(repository) && config?.encryption !== "none";
   const password = needsFile ? await choosePassword(sources, config && store.address) : undefined;
   const unlock = password === undefined ? await givenUnlock(repository) : { password };
-  await (config ? Repository.open(store, unlock ?? {}) : Repository.refuseUsed(store));
-  if (!dryRun) await probeStore(store);
-  return { text: placeText(store.address, Boolean(config), dryRun), isEmpty: !config, password };
+  return { ...(await tryStore(store, Boolean(config), unlock, dryRun)), password };
 }
 
 /** The same for the place of a second copy, which gets the repository's key. Throws USAGE too. */
@@ -93,13 +93,20 @@ export async function tryCopy(
   const config = await Repository.readConfig(store).catch(ignoring("REPOSITORY_NOT_FOUND"));
   if (config?.encryption === "none" && (password !== undefined || namesKey(repository))) throw notEncrypted(store);
   const unlock = password === undefined ? await givenUnlock(repository) : { password };
-  await (config ? Repository.open(store, unlock ?? {}) : Repository.refuseUsed(store));
-  if (!dryRun) await probeStore(store);
-  return { text: placeText(store.address, Boolean(config), dryRun), isEmpty: !config };
+  return await tryStore(store, Boolean(config), unlock, dryRun);
 }
 
-const placeText = (address: string, hasRepository: boolean, dryRun: boolean): string =>
-  `${address} ${hasRepository ? "has a repository" : "is empty"}${dryRun ? "" : ", and can be written"}`;
+async function tryStore(
+  store: Store,
+  hasRepository: boolean,
+  unlock: Unlock | undefined,
+  dryRun: boolean,
+): Promise<Pick<TriedPlace, "text" | "isEmpty">> {
+  await (hasRepository ? Repository.open(store, unlock ?? {}) : Repository.refuseUsed(store));
+  if (!dryRun) await probeStore(store);
+  const text = `${store.address} ${hasRepository ? "has a repository" : "is empty"}${dryRun ? "" : ", and can be written"}`;
+  return { text, isEmpty: !hasRepository };
+}
 
 /** `existing`: the address of the repository that it has to open. */
 async function choosePassword({ passwordFile, ask }: PasswordSources, existing: string | undefined): Promise<string> {
