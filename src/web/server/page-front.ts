@@ -103,6 +103,7 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   NOT_ALLOWED: 403,
   LOCKED: 409,
   PLAN_OUTDATED: 409,
+  RESTORE_REFUSED: 409,
   SITE_MISMATCH: 409,
 };
 
