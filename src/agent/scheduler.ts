@@ -123,7 +123,9 @@ export class Scheduler implements AgentWork {
     const whole = settings.shard ? undefined : new RepositoryWork(this.#context, this.#jobs);
     this.#whole ??= whole;
     await (whole?.start() ?? view.refresh({ atOnce: true }).catch(() => {}));
-    const [attempt] = unfinishedDrills(partOfShard(view, settings.shard).facts).values();
+    const attempts = [...unfinishedDrills(partOfShard(view, settings.shard).facts).values()];
+    // A drill that has failed in setup was not killed, and has its own alarm.
+    const attempt = attempts.find(({ failure }) => !failure);
     if (attempt) {
       const { text, hint } = unfinishedFailure(attempt);
       report("paused", `${text}, so it is tried again later`, hint);

@@ -30,7 +30,8 @@ export function nextAttempts(facts: RepositoryFacts, streams: readonly string[],
   return [...open.values()];
 }
 
-export const unfinishedFailure = ({ stream, at }: DrillAttempt): Failure => ({
-  text: `the drill of ${stream} that began at ${timeText(at)} did not end`,
-  hint: "If the agent was killed for its use of disk or memory, give it more, or set `space` below `drill`.",
-});
+export const unfinishedFailure = ({ stream, at, failure }: DrillAttempt): Failure =>
+  failure ?? {
+    text: `the drill of ${stream} that began at ${timeText(at)} did not end`,
+    hint: "If the agent was killed for its use of disk or memory, give it more, or set `space` below `drill`.",
+  };
