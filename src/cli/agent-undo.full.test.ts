@@ -54,7 +54,7 @@ it("the command in an alarm ends it, and the agent logs the restore and raises n
     saved: [],
   };
   await writeMergeNotes(repository, [note]);
-  await followHint(/a merge that began at .* has not ended/);
+  await followHint(/an undo or merge that began at .* has not ended/);
   await story.publish("ORDERS", 1);
   await isBackedUp(2_031);
   assert.equal(agent.lines.filter(({ type }) => type === "alarm").length, 3, JSON.stringify(agent.lines));

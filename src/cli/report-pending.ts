@@ -29,7 +29,7 @@ function announce({ stream, before, command }: PendingRestore): void {
 function foundText({ restore, files, state, running }: FoundNote): string {
   const { stream, since, before, command, note } = restore;
   if (restore.merge)
-    return `relight: a merge of "${stream}" began at ${since} and did not end\n   hint: finish it: ${command}\n`;
+    return `relight: an undo or merge of "${stream}" began at ${since} and did not end\n   hint: finish it: ${command}\n`;
   const how = running ? "was killed or failed, or still runs elsewhere" : "was killed or failed";
   const what = `relight: "${stream}" is ${state}: a restore that ${before ? "replaced" : "made"} it ${how} (begun ${since})\n`;
   const hint = before ? `bring back the earlier stream, ${countText(before.messages, "message")}` : "restore it again";

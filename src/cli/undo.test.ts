@@ -90,7 +90,7 @@ describe("relight undo", () => {
     await story.server.session.api.deleteStream("KILLED");
     await scene.create();
     texts.push(...(await scene.publish(2)));
-    assert.match((await run("undo", ...flags)).stdout, /KILLED is in the middle of a merge/);
+    assert.match((await run("undo", ...flags)).stdout, /KILLED is in the middle of an undo or merge/);
     const { code, stderr } = await run(...words);
     assert.equal(code, 0, stderr);
     texts.push(...(await scene.publish(1)));
@@ -107,7 +107,7 @@ describe("relight undo", () => {
     await killedAt("delete", words);
     const { code, stderr } = await run(...words);
     assert.equal(code, 0, stderr);
-    assert.match(stderr, /a merge of "FROMDIR" began/);
+    assert.match(stderr, /an undo or merge of "FROMDIR" began/);
     texts.push(...(await scene.publish(1)));
     assert.deepEqual(await scene.texts(), texts);
     const again = await run(...words);

@@ -58,8 +58,8 @@ describe("MG-30: an undo is killed, and somebody repairs the stream by hand", ()
   }
 
   const saysUnfinished = async ({ name }: UndoScene): Promise<readonly boolean[]> => [
-    (await output("undo", ...flags)).includes(`${name} is in the middle of a merge`),
-    (await output("status", ...flags.slice(0, 2))).includes(`${name}: a merge that began`),
+    (await output("undo", ...flags)).includes(`${name} is in the middle of an undo or merge`),
+    (await output("status", ...flags.slice(0, 2))).includes(`${name}: an undo or merge that began`),
   ];
 
   for (const step of ["block", "delete"] as const) {

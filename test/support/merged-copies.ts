@@ -143,7 +143,7 @@ export const mergedCopies = {
   "gives copies that were created again with their origin each message once": async (site) => {
     const streams = await loseEverything(site, "E");
     const [alone] = await site.restore(["E_MIRROR"], { ifExists: "merge", repository: site.repository });
-    assert.match(alone && "error" in alone ? `${alone.error.hint}` : "", /Merge both in one run/);
+    assert.match(alone && "error" in alone ? `${alone.error.hint}` : "", /Take both in one run/);
     await merge(site, streams);
     await assertAllBack(site, "E");
     const again = await merge(site, streams);

@@ -11,7 +11,7 @@ import { suggest } from "./suggest.ts";
 /** One plan for the merges of many streams. */
 export function printManyPlans(plans: readonly RestorePlan[]): void {
   const lines = [...manyMergesLines(plans), ...manyMergesWarnings(plans).map((text) => `warning: ${text}`)];
-  printText(`The merge of ${countText(plans.length, "stream")}:\n${lines.map((line) => `  ${line}\n`).join("")}`);
+  printText(`The plan for ${countText(plans.length, "stream")}:\n${lines.map((line) => `  ${line}\n`).join("")}`);
 }
 
 /** The end of such a merge. Its failures were printed as they came. */

@@ -32,7 +32,7 @@ export function unfinishedAlarms(facts: RepositoryFacts): readonly Alarm[] {
       ...about,
       id,
       since,
-      text: `${key}: a merge that began at ${timeText(since)} has not ended, so the stream may be blocked or missing`,
+      text: `${key}: an undo or merge that began at ${timeText(since)} has not ended, so the stream may be blocked or missing`,
       hint: `Continue it with \`${shellCommand`relight undo ${key}`}\`.`,
     };
   });

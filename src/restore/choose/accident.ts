@@ -82,7 +82,7 @@ const happened: Readonly<Record<Accident["kind"], string>> = {
   deleted: "was deleted",
   "created-anew": "was deleted and created again",
   "went-back": "went back to an earlier state",
-  unfinished: "is in the middle of a merge",
+  unfinished: "is in the middle of an undo or merge",
 };
 
 /** "ORDERS was deleted after its backup of ...". */

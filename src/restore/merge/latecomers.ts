@@ -29,7 +29,7 @@ export function withLatecomers(sent: History, find: () => Promise<MergedLatecome
       const { source, sequences, consumers } = latecomer.merged;
       const names = new Set(sent.consumers.map(({ name }) => name));
       if (!sequences.upTo(sent.lastSequence).equals(sent.sequences) || consumers.some(({ name }) => !names.has(name))) {
-        throw new RelightError("STREAM_EXISTS", `"${source.stream}" was created again during the merge`);
+        throw new RelightError("STREAM_EXISTS", `"${source.stream}" was created again during its swap`);
       }
       const only = sequences.above(sent.lastSequence);
       const later = yield* source.read(take, { ...options, only, onRead: undefined });

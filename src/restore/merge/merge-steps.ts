@@ -179,6 +179,6 @@ function cannotMove({ name, mirror }: StreamConfig, { alignment }: Merge): Relig
   const text = `the mirror "${name}" has other messages under the sequences of its backup, as "${origin}" was created again`;
   return new RelightError("RESTORE_REFUSED", `${text}, and a mirror cannot have other sequences than its origin`, {
     context,
-    hint: mirror?.external ? beside : `Merge both in one run: ${both}`,
+    hint: mirror?.external ? beside : `Take both in one run: ${both}`,
   });
 }

@@ -249,7 +249,7 @@ export class StreamMerges implements Work {
         await journal.end(stream);
       })
       .catch((error: unknown) =>
-        notes.push(`the merge is complete, but its note could not be removed: ${asRelightError(error).message}`),
+        notes.push(`the stream is complete, but its note could not be removed: ${asRelightError(error).message}`),
       );
     this.#restored.set(stream, done.plan.expected.streamLastSequence);
     return { stream, status: "restored", plan: done.plan, done: { ...done, outcome: { ...done.outcome, notes } } };

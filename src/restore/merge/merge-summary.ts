@@ -170,7 +170,7 @@ export function mergeWarnings({
   readonly version: ServerVersion;
 }): string[] {
   const warnings: string[] = [];
-  if (unfinished) warnings.push(`this continues a merge that began at ${timeText(unfinished.since)} and did not end`);
+  if (unfinished) warnings.push(`this continues a run that began at ${timeText(unfinished.since)} and did not end`);
   if (!live) return warnings;
   if (alignment.overlapsInTime) {
     warnings.push("the stream and the backup were written at the same time, so a search by time may miss messages");

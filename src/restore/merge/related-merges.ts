@@ -264,7 +264,7 @@ function originFailed({ config, unfinished }: Member, origin: Member): RelightEr
   const state = unfinished ? "it is saved, and may be missing until then; no message is lost" : "nothing was changed";
   return new RelightError(
     "RESTORE_FAILED",
-    `"${config.name}" can be merged only after "${origin.config.name}"; ${state}`,
+    `"${config.name}" can get its messages back only after "${origin.config.name}"; ${state}`,
     {
       context: { stream: config.name },
       hint: "Run the same command again: it goes on from there.",

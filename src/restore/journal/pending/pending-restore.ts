@@ -62,7 +62,7 @@ export function formatNote(restore: PendingRestore): string {
   const { stream, before, account, server, since, command } = restore;
   const where = `${server.cluster ?? server.name ?? server.address}${account === null ? "" : `, account ${account}`}`;
   const merging = [
-    `A merge began at ${since}, on ${where}.`,
+    `An undo or merge began at ${since}, on ${where}.`,
     "If it is no longer running, it was killed. This command finishes it, and loses no message:",
   ];
   const what = before
