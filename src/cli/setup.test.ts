@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { appendFileSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { checkedJson } from "../../test/support/checked-json.ts";
@@ -71,6 +71,12 @@ describe("relight setup", () => {
       pasteIntoShell(story.directory, `relight setup --yes ${more} 2>&1`, { ...variables, ...others });
     const flags = `-s ${story.server.url} --listen 127.0.0.1:${story.server.port} -r backups --password-command ./secret --alarm-command './page "$TEAM"'`;
     assert.match((await setup(`${flags} --dry-run`)).stdout, /Would write/);
+    const environment = story.path("relight/environment");
+    mkdirSync(story.path("relight"), { recursive: true });
+    // systemd skips this line.
+    writeFileSync(environment, "export PAGER_KEY=secret-key\n", { mode: 0o644 });
+    for (const name of ["paths.conf", "values.yaml"])
+      writeFileSync(story.path(`relight/${name}`), "of another program");
     const { code, stdout } = await setup(flags, { RELIGHT_CACHE: story.path("empty"), PATH: "/bin:/usr/bin" });
     assert.notEqual(code, 0);
     assert.match(stdout, /FAILED {2}drill: a drill needs a nats-server 2.15 on this host.*\n +Copy that program/);
@@ -79,13 +85,18 @@ describe("relight setup", () => {
       /FAILED {2}test alarm.*\n +The service lacks PAGER_KEY of this shell.*again:\n +relight setup/s,
     );
     assert.match(stdout, /NOTE +web UI: another program listens on/);
-    assert.doesNotMatch(stdout, /secret-key/);
+    assert.doesNotMatch(stdout, /secret-key|paths\.conf|values\.yaml/);
+    assert.equal(statSync(environment).mode & 0o077, 0);
+    assert.ok(existsSync(story.path("relight/paths.conf")));
     writeFileSync(story.path("page"), '#!/bin/sh\ntest -z "$PAGER_KEY" || echo "$1" >> "$HOME/paged"\n');
     // A run that has failed is repeated whole, and renews the unit.
     const again = (await setup("", { TEAM: "new" })).stdout;
-    assert.match(again, /1 of 1 stream restored.*its own values of TEAM.*NOTE +service: it lacks PAGER_KEY/s);
+    assert.match(
+      again,
+      /a different relight.service was there.*1 of 1 stream restored.*its own values of TEAM.*NOTE +service: it lacks PAGER_KEY/s,
+    );
     assert.doesNotMatch(again, /no nats-server|FAILED/);
-    appendFileSync(story.path("relight/environment"), "PAGER_KEY=secret-key\n");
+    appendFileSync(environment, "PAGER_KEY=secret-key\n");
     for (const flag of ["", "--test-alarm"]) assert.equal((await setup(flag)).code, 0);
     assert.equal(readFileSync(story.path("paged"), "utf8"), "on call\n");
     const unit = story.path("relight/relight.service");

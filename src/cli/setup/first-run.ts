@@ -118,14 +118,15 @@ async function drill({ signal }: SetupContext, { repository, entries }: BackedUp
       return at === 0 || (at < mostDrilled.streams && messages <= mostDrilled.messages);
     });
   const request = { snapshot: "latest", streams: chosen.map(keyOf), tool, signal, onEvent: () => {} };
-  const { passed, serverVersion } = await drillRestore(repository, request).catch(async (error: unknown) => {
+  const { passed, serverVersion } = await drillRestore(repository, request).catch(async (cause: unknown) => {
+    const error = isRelightError(cause, "SERVER_NOT_FOUND") ? noServer(cause) : cause;
     // Without this report, the status would call backups safe that have never been restored.
     if (isRelightError(error) && error.code !== "CANCELLED") {
       const at = (await repository.store.now()).toISOString();
       const attempts = request.streams.map((stream) => ({ stream, at, count: 0, failure: failureOf(error) }));
       await reportOf(repository, "drill-attempts", { attempts }).catch(ignoring());
     }
-    throw isRelightError(error, "SERVER_NOT_FOUND") ? noServer(error) : error;
+    throw error;
   });
   if (!passed)
     throw new RelightError("RESTORE_MISMATCH", "not everything came back", {

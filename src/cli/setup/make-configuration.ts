@@ -7,6 +7,7 @@ import type { Tried } from "../../agent/try-receivers.ts";
 import { trySystem } from "../../agent/try-system.ts";
 import { asRelightError, RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import { optionWords } from "../../hints/suggested-commands.ts";
 import { selectedContext } from "../../jetstream/connection/nats-context.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { Repository } from "../../repository/repository.ts";
@@ -66,7 +67,9 @@ export async function makeConfiguration(
   const { isEmpty, isCopyEmpty, password, ...given } = await gather(context, { ...request, passwordFile }, questions);
   const { place, webUser } = given;
   if (isEmpty && given.copy && !isCopyEmpty) {
-    const warning = `If the repository was lost, restore from the copy first: ${shellCommand`relight snapshots -r ${String(given.copy.repository)}`}`;
+    const key: RepositoryFlags = password === undefined ? request.repository : { passwordFile };
+    const words = optionWords({ passwordFile: key.passwordFile, identity: key.identity });
+    const warning = `If the repository was lost, restore from the copy first: ${shellCommand`relight snapshots -r ${String(given.copy.repository)} ${words}`}`;
     context.onEvent?.({
       what: "copy",
       text: "it may have backups that the new repository lacks",

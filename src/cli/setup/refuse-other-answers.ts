@@ -41,6 +41,7 @@ function ofConnection({ file, connection }: SetupRequest, settings: AgentSetting
   return {
     server: !isNamed || (has("context") && has("server", withoutUsers)),
     user: hasUserInUrl && (["user", "token", "creds", "nkey", "tlscert"] as const).every((name) => has(name)),
+    password: has("password") && (passwordIn(wanted.server ?? "") === "" || has("server", passwordIn)),
     domain: has("jsDomain"),
     "certificate authority": has("tlsca"),
   };
@@ -48,6 +49,8 @@ function ofConnection({ file, connection }: SetupRequest, settings: AgentSetting
 
 /** The user or the token in an address. */
 const userIn = (server: string): string => /^(?:\w+:\/\/)?([^:@]*)[^@]*@/.exec(server)?.[1] ?? "";
+
+const passwordIn = (server: string): string => /^(?:\w+:\/\/)?[^:@]*:([^@]*)@/.exec(server)?.[1] ?? "";
 
 function ofOthers({ file, repository, alarms, wishes }: SetupRequest, settings: AgentSettings): Answered {
   // The agent's own reading makes both sides comparable.

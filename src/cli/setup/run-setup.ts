@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { readFile, rename, rm } from "node:fs/promises";
-import { dirname } from "node:path";
+import { basename, dirname } from "node:path";
 import { type AgentSettings, loadSettings } from "../../agent/configuration/settings.ts";
 import type { Tried } from "../../agent/try-receivers.ts";
 import { isPortTaken } from "../../agent/try-settings.ts";
@@ -46,15 +46,19 @@ export async function runSetup(
   if (request.dryRun) return { isNew, settings, tried: [], files: {}, serviceName: serviceName(file) };
   const text = await readFile(file, "utf8");
   const isFirst = existsSync(files.unfinished);
-  if (isFirst) await writeServiceFiles(settings, files, text);
-  const service = unit && existsSync(unit) ? { unit, environment } : undefined;
   const tried: Tried[] = [];
-  for await (const one of trials(context, { settings, service }, { isFirst, testsAlarm: request.testsAlarm })) {
-    tried.push(one);
-    context.onEvent(one);
-  }
+  const tell = async (lines: AsyncIterable<Tried>): Promise<void> => {
+    for await (const one of lines) {
+      tried.push(one);
+      context.onEvent(one);
+    }
+  };
+  if (isFirst) await tell(writeServiceFiles(settings, files, text));
+  const service = unit && existsSync(unit) ? { unit, environment } : undefined;
+  await tell(trials(context, { settings, service }, { isFirst, testsAlarm: request.testsAlarm }));
   if (!tried.some(({ error }) => error)) await rm(files.unfinished, { force: true });
-  const there = Object.entries(files).filter(([, path]) => path && existsSync(path));
+  const own = { ...files, values: fitsPods(settings) ? files.values : undefined };
+  const there = Object.entries(own).filter(([, path]) => path && existsSync(path));
   return { isNew: isFirst, settings, tried, files: Object.fromEntries(there), serviceName: serviceName(file) };
 }
 
@@ -78,21 +82,37 @@ function refuseAtStart({ file, isNamed }: SetupRequest, asks: boolean): void {
   }
 }
 
+const placesOf = (settings: AgentSettings): readonly string[] =>
+  [settings, ...settings.copies].map(({ repository }) => repository.repository);
+
+/** Pods cannot reach a directory of this host. */
+const fitsPods = (settings: AgentSettings): boolean => placesOf(settings).every(isStoreUrl);
+
 /** They follow from the answers and from this shell, so those of an earlier run may be outdated. */
-async function writeServiceFiles(settings: AgentSettings, files: ServiceFiles, configuration: string): Promise<void> {
-  const { unit, paths, values } = files;
-  const places = [settings, ...settings.copies].map(({ repository }) => repository.repository);
-  await renew(paths, unit === packagedUnit ? pathsText(places) : undefined);
-  if (unit && unit !== packagedUnit) await renew(unit, unitText(settings.file));
-  // Pods cannot reach a directory of this host.
-  if (places.every(isStoreUrl)) await renew(values, valuesText(configuration, dirname(settings.file)));
+async function* writeServiceFiles(
+  settings: AgentSettings,
+  { unit, paths, values }: ServiceFiles,
+  configuration: string,
+): AsyncGenerator<Tried> {
+  if (paths) yield* renew(paths, pathsText(placesOf(settings)));
+  if (unit && unit !== packagedUnit) yield* renew(unit, unitText(settings.file));
+  if (fitsPods(settings)) yield* renew(values, valuesText(configuration, dirname(settings.file)));
 }
 
 /** A file with another content is kept under another name, because somebody may have edited it. */
-async function renew(path: string, text: string | undefined): Promise<void> {
+async function* renew(path: string, text: string | undefined): AsyncGenerator<Tried> {
   const old = await readFile(path, "utf8").catch(() => undefined);
-  if (old !== undefined && old !== text)
-    await rename(path, `${path}.${shortHash(old)}.old`).catch(fileSystemFailure(`cannot rename ${path}`));
+  if (old !== undefined && old !== text) {
+    const kept = `${path}.${shortHash(old)}.old`;
+    await rename(path, kept).catch(fileSystemFailure(`cannot rename ${path}`));
+    const warning = "If you have written or edited it, take over what you need.";
+    yield {
+      what: "file",
+      text: `a different ${basename(path)} was there, and is now ${kept}`,
+      warning,
+      error: undefined,
+    };
+  }
   if (text !== undefined) await writePrivate(path, text);
 }
 

@@ -1,9 +1,9 @@
-import { appendFile, readFile, stat } from "node:fs/promises";
+import { open, readFile, stat } from "node:fs/promises";
 import { userInfo } from "node:os";
 import { join } from "node:path";
-import { parseEnv } from "node:util";
 import type { AgentSettings } from "../../agent/configuration/settings.ts";
 import { fileSystemFailure } from "../../system/files/file-system-error.ts";
+import { environmentLine, parseEnvironmentFile } from "./environment-file.ts";
 import { variablesOfUnit } from "./service-files.ts";
 
 export type Variables = Readonly<Record<string, string>>;
@@ -21,7 +21,7 @@ export async function serviceVariables({ unit, environment }: Service): Promise<
     PATH: "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
     ...variablesOfUser(),
     ...variablesOfUnit(await textOf(unit)),
-    ...(parseEnv(await textOf(environment)) as Variables),
+    ...parseEnvironmentFile(await textOf(environment)),
   };
 }
 
@@ -73,16 +73,21 @@ export async function passOnVariables(
   const given = await serviceVariables(service);
   const needed = neededVariables(settings, process.env);
   const differing = needed.filter((name) => name in given && given[name] !== process.env[name]);
-  // systemd and Node agree on plain values and on single quotes.
-  const names = needed.filter((name) => !(name in given) && !/['\n]/.test(process.env[name] ?? ""));
-  const lineOf = (name: string, value = process.env[name] ?? ""): string =>
-    `${name}=${/^[\w@%+=:,./?&~-]*$/.test(value) ? value : `'${value}'`}\n`;
-  if (names.length === 0) return { added: [], differing };
-  await appendFile(service.environment, `\n${names.map((name) => lineOf(name)).join("")}`, {
-    mode: 0o600,
-    flush: true,
-  }).catch(fileSystemFailure(`cannot write ${service.environment}`));
-  return { added: names, differing };
+  const added = needed.filter((name) => !(name in given));
+  const lines = added.map((name) => environmentLine(name, process.env[name] ?? ""));
+  if (added.length > 0)
+    await appendSecrets(service.environment, `\n${lines.join("")}`).catch(
+      fileSystemFailure(`cannot write ${service.environment}`),
+    );
+  return { added, differing };
+}
+
+/** A file that somebody else has made may be open to other users. systemd reads it as root. */
+async function appendSecrets(path: string, text: string): Promise<void> {
+  await using file = await open(path, "a", 0o600);
+  if ((await file.stat()).mode & 0o077) await file.chmod(0o600);
+  await file.appendFile(text);
+  await file.sync();
 }
 
 /** The variables of this shell that the service lacks, and that the agent or the scripts of its commands may read. */

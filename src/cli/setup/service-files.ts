@@ -18,8 +18,8 @@ export const packagedUnit = "/usr/lib/systemd/system/relight-agent.service";
 export interface ServiceFiles {
   /** Undefined outside Linux. */
   readonly unit: string | undefined;
-  /** Lets the packaged unit write to directories of repositories. */
-  readonly paths: string;
+  /** Lets the packaged unit write to directories of repositories. Undefined without that unit. */
+  readonly paths: string | undefined;
   readonly values: string;
   readonly environment: string;
   /** While it exists, setup repeats its first run. */
@@ -32,7 +32,7 @@ export function serviceFiles(file: string): ServiceFiles {
   const unit = file === systemConfiguration && existsSync(packagedUnit) ? packagedUnit : beside(usualName);
   return {
     unit: process.platform === "linux" ? unit : undefined,
-    paths: beside("paths.conf"),
+    paths: unit === packagedUnit ? beside("paths.conf") : undefined,
     values: beside("values.yaml"),
     environment: beside("environment"),
     unfinished: `${file}.unfinished`,

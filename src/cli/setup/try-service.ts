@@ -67,11 +67,11 @@ async function runAgent(context: Context, { settings, service }: AgentTrial, wor
   const missing = variables && lines.some((one) => one.error) ? await missingVariables(settings, variables) : [];
   const keys =
     missing.includes("AWS_ACCESS_KEY_ID") && process.env.AWS_SESSION_TOKEN ? ", whose AWS keys will expire" : "";
-  const lack = `The service lacks ${missing.join(", ")} of this shell${keys}. Add what it needs to ${service?.environment}`;
+  const lack = `The service lacks ${missing.join(", ")} of this shell${keys}. Add what it needs as NAME=value, without "export", to ${service?.environment}`;
   const anyLack = `The service starts in /, with only the variables of its unit and of ${service?.environment}`;
   return lines.map(({ error: given, ...line }) => {
     if (!given) return { ...line, error: undefined };
-    const hint = missing.length > 0 ? lack : `${given.hint}${service ? ` ${anyLack}` : ""}`;
+    const hint = missing.length > 0 ? lack : `${service ? `${anyLack}. ` : ""}${given.hint}`;
     return {
       ...line,
       error: new RelightError(given.code as ErrorCode, given.message, { hint, context: given.context }),
