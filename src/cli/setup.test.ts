@@ -70,7 +70,8 @@ describe("relight setup", () => {
     const setup = (more: string, others = {}) =>
       pasteIntoShell(story.directory, `relight setup --yes ${more} 2>&1`, { ...variables, ...others });
     const flags = `-s ${story.server.url} --listen 127.0.0.1:${story.server.port} -r backups --password-command ./secret --alarm-command './page "$TEAM"'`;
-    assert.match((await setup(`${flags} --dry-run`)).stdout, /Would write/);
+    const dryRun = await setup(`${flags} --dry-run --limit-upload 1MiB`);
+    assert.match(dryRun.stdout, /NOTE +flags: --limit-upload: without effect.*Would write/s);
     const environment = story.path("relight/environment");
     mkdirSync(story.path("relight"), { recursive: true });
     // systemd skips this line.
@@ -97,7 +98,11 @@ describe("relight setup", () => {
     );
     assert.doesNotMatch(again, /no nats-server|FAILED/);
     appendFileSync(environment, "PAGER_KEY=secret-key\n");
-    for (const flag of ["", "--test-alarm"]) assert.equal((await setup(flag)).code, 0);
+    for (const flag of ["", "--test-alarm"]) {
+      const later = await setup(flag, { TEAM: "new" });
+      assert.equal(later.code, 0);
+      assert.match(later.stdout, /its own values of TEAM.*Only systemd reads .* too: .*TEAM.*PAGER_KEY/s);
+    }
     assert.equal(readFileSync(story.path("paged"), "utf8"), "on call\n");
     const unit = story.path("relight/relight.service");
     writeFileSync(unit, readFileSync(unit, "utf8").replace(/^ExecStart="/m, "$&/gone"));

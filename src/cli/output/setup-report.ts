@@ -16,6 +16,8 @@ export interface FinishedSetup {
   readonly tried: readonly Tried[];
   /** The paths of those that exist: the systemd unit, an addition to it, and the chart's values. */
   readonly files: Readonly<Partial<Record<"unit" | "paths" | "values", string>>>;
+  /** The service's file of variables, if it sets any. */
+  readonly environment?: { readonly path: string; readonly names: readonly string[] } | undefined;
   /** What systemd is to call the unit. */
   readonly serviceName: string;
 }
@@ -26,8 +28,8 @@ export const setupRenderer = (usualFile: string, dryRun: boolean): Renderer<Fini
   text: (setup) => {
     const { file } = setup.settings;
     if (dryRun) return printText(`${setup.isNew ? `Would write ${file}` : `${file} is there`}. Nothing was changed.\n`);
-    const paragraphs = [toKeep(setup), toRun(setup), outcome(setup, file === usualFile)];
-    for (const lines of paragraphs) printText(`\n${lines.join("\n")}\n`);
+    const paragraphs = [toKeep(setup), ofVariables(setup), toRun(setup), outcome(setup, file === usualFile)];
+    for (const lines of paragraphs) if (lines.length > 0) printText(`\n${lines.join("\n")}\n`);
   },
   json: ({ isNew, settings: { file, repository }, tried, files: { unit, values } }, exitCode) =>
     printSummary("setup", exitCode, {
@@ -54,8 +56,15 @@ function toKeep({ settings: { file, repository } }: FinishedSetup): readonly str
   ];
 }
 
+function ofVariables({ environment }: FinishedSetup): readonly string[] {
+  if (!environment) return [];
+  const { path, names } = environment;
+  return [`Only systemd reads ${path}. Where you start relight yourself, set its variables too: ${names.join(", ")}`];
+}
+
 function toRun({
   settings: { file },
+  environment,
   files: { unit, paths, values },
   serviceName: name,
 }: FinishedSetup): readonly string[] {
@@ -63,6 +72,7 @@ function toRun({
   const agent = `  ${shellCommand`relight agent --agent-config ${file}`}`;
   const chart = values ? [`For Kubernetes, the values of the Helm chart are in ${values}`] : [];
   if (!unit) return [`${need} Keep this running:`, agent, ...chart];
+  const byHand = `Without systemd, keep this running${environment ? " with those variables. It does not find them by itself" : ""}:`;
   const isBeside = dirname(unit) === dirname(file);
   const addition = `/etc/systemd/system/${name}.d/paths.conf`;
   return [
@@ -75,7 +85,7 @@ function toRun({
         ]
       : []),
     `  sudo systemctl enable --now ${name}`,
-    ...(existsSync("/run/systemd/system") ? [] : ["Without systemd, keep this running:", agent]),
+    ...(existsSync("/run/systemd/system") ? [] : [byHand, agent]),
     ...chart,
   ];
 }

@@ -4,7 +4,7 @@ import { printText } from "./print-text.ts";
 
 export function printTried({ what, text, warning, error }: Tried): void {
   printText(`${error ? "FAILED" : warning ? "NOTE  " : "ok    "}  ${what}: ${text}\n`);
-  if (error ?? warning) printText(`        ${error?.hint ?? warning}\n`);
+  if (error ?? warning) printText(`${(error?.hint ?? warning)?.replace(/^/gm, "        ")}\n`);
 }
 
 export const triedJson = ({

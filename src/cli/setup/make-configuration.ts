@@ -77,6 +77,12 @@ export async function makeConfiguration(
       error: undefined,
     });
   }
+  const { limitUpload, limitDownload } = request.repository;
+  const ignored = optionWords({ limitUpload, limitDownload, timeout: request.connection.timeout });
+  if (ignored.length > 0) {
+    const text = `${ignored.filter((word) => word.startsWith("--")).join(", ")}: without effect on setup and the agent`;
+    context.onEvent?.({ what: "flags", text, warning: "The agent's file has no key for that.", error: undefined });
+  }
   if (dryRun) return settingsOf(given, file);
   if (password !== undefined) await writePrivate(passwordFile, `${password}\n`);
   const answers = { ...given, place: password === undefined ? place : { ...place, "password file": passwordFile } };

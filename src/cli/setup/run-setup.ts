@@ -16,7 +16,7 @@ import { firstRun } from "./first-run.ts";
 import { makeConfiguration, type SetupRequest } from "./make-configuration.ts";
 import { Questions } from "./questions.ts";
 import { refuseOtherAnswers } from "./refuse-other-answers.ts";
-import { passOnVariables } from "./service-environment.ts";
+import { differingVariables, passOnVariables, variablesOfFile } from "./service-environment.ts";
 import {
   otherAgentBeside,
   packagedUnit,
@@ -59,7 +59,15 @@ export async function runSetup(
   if (!tried.some(({ error }) => error)) await rm(files.unfinished, { force: true });
   const own = { ...files, values: fitsPods(settings) ? files.values : undefined };
   const there = Object.entries(own).filter(([, path]) => path && existsSync(path));
-  return { isNew: isFirst, settings, tried, files: Object.fromEntries(there), serviceName: serviceName(file) };
+  const names = service ? Object.keys(await variablesOfFile(environment)) : [];
+  return {
+    isNew: isFirst,
+    settings,
+    tried,
+    files: Object.fromEntries(there),
+    environment: names.length > 0 ? { path: environment, names } : undefined,
+    serviceName: serviceName(file),
+  };
 }
 
 function refuseAtStart({ file, isNamed }: SetupRequest, asks: boolean): void {
@@ -123,18 +131,16 @@ async function* trials(
 ): AsyncGenerator<Tried> {
   const { settings, service } = trial;
   if (!isFirst) {
+    yield* await ownValues(trial);
     yield* await checkService(context, trial);
     return yield* testsAlarm ? await testAlarm(context, trial) : [];
   }
   yield* firstRun(context, settings);
   if (service) {
-    const { added, differing } = await passOnVariables(settings, service);
+    const added = await passOnVariables(settings, service);
     const text = `it gets ${added.join(", ")} of this shell, through ${service.environment}`;
     if (added.length > 0) yield { what: "service", text, error: undefined };
-    if (differing.length > 0) {
-      const warning = `If this shell has the right ones, correct ${service.environment} or the unit, and restart the agent.`;
-      yield { what: "service", text: `it keeps its own values of ${differing.join(", ")}`, warning, error: undefined };
-    }
+    yield* await ownValues(trial);
     // The first run has said that there is no stream yet.
     const checks = (await checkService(context, trial)).filter(
       ({ error }) => !(error?.code === "NO_STREAMS" && error.context.streams === 0),
@@ -152,4 +158,11 @@ async function* trials(
     yield { what: "web UI", text: `another program listens on ${host}:${port}`, warning, error: undefined };
   }
   yield* await testAlarm(context, trial);
+}
+
+async function ownValues({ settings, service }: AgentTrial): Promise<readonly Tried[]> {
+  const differing = service ? await differingVariables(settings, service) : [];
+  if (differing.length === 0) return [];
+  const warning = `If this shell has the right ones, correct ${service?.environment} or the unit, and restart the agent.`;
+  return [{ what: "service", text: `it keeps its own values of ${differing.join(", ")}`, warning, error: undefined }];
 }

@@ -14,14 +14,17 @@ export interface Service {
   readonly environment: string;
 }
 
+const textOf = (path: string): Promise<string> => readFile(path, "utf8").catch(() => "");
+
+export const variablesOfFile = async (path: string): Promise<Variables> => parseEnvironmentFile(await textOf(path));
+
 /** The variables that systemd gives the agent. */
 export async function serviceVariables({ unit, environment }: Service): Promise<Variables> {
-  const textOf = (path: string): Promise<string> => readFile(path, "utf8").catch(() => "");
   return {
     PATH: "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
     ...variablesOfUser(),
     ...variablesOfUnit(await textOf(unit)),
-    ...parseEnvironmentFile(await textOf(environment)),
+    ...(await variablesOfFile(environment)),
   };
 }
 
@@ -66,20 +69,21 @@ const commandsOf = (alarms: AgentSettings["alarms"]): string[] =>
  * Adds those of the needed variables to the service's file that it lacks. It changes none, because a service may have
  * keys of its own. Returns names. Throws FILE_SYSTEM.
  */
-export async function passOnVariables(
-  settings: AgentSettings,
-  service: Service,
-): Promise<Readonly<Record<"added" | "differing", readonly string[]>>> {
+export async function passOnVariables(settings: AgentSettings, service: Service): Promise<readonly string[]> {
   const given = await serviceVariables(service);
-  const needed = neededVariables(settings, process.env);
-  const differing = needed.filter((name) => name in given && given[name] !== process.env[name]);
-  const added = needed.filter((name) => !(name in given));
+  const added = neededVariables(settings, process.env).filter((name) => !(name in given));
   const lines = added.map((name) => environmentLine(name, process.env[name] ?? ""));
   if (added.length > 0)
     await appendSecrets(service.environment, `\n${lines.join("")}`).catch(
       fileSystemFailure(`cannot write ${service.environment}`),
     );
-  return { added, differing };
+  return added;
+}
+
+/** The needed variables that have another value in the service than in this shell. */
+export async function differingVariables(settings: AgentSettings, service: Service): Promise<readonly string[]> {
+  const given = await serviceVariables(service);
+  return neededVariables(settings, process.env).filter((name) => name in given && given[name] !== process.env[name]);
 }
 
 /** A file that somebody else has made may be open to other users. systemd reads it as root. */

@@ -71,7 +71,7 @@ async function runAgent(context: Context, { settings, service }: AgentTrial, wor
   const anyLack = `The service starts in /, with only the variables of its unit and of ${service?.environment}`;
   return lines.map(({ error: given, ...line }) => {
     if (!given) return { ...line, error: undefined };
-    const hint = missing.length > 0 ? lack : `${service ? `${anyLack}. ` : ""}${given.hint}`;
+    const hint = missing.length > 0 ? lack : `${given.hint}${service ? `\n${anyLack}` : ""}`;
     return {
       ...line,
       error: new RelightError(given.code as ErrorCode, given.message, { hint, context: given.context }),

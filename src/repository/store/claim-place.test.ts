@@ -43,6 +43,16 @@ describe("making a repository", () => {
     assert.deepEqual(told, ["overwriting"]);
   });
 
+  it("says what to delete after a kill between the keys and the configuration, and only then", async () => {
+    const store = new MemoryStore();
+    await store.put("keys/41d336f5573e", new Uint8Array(1));
+    await assert.rejects(Repository.refuseUsed(store), { hint: /Choose an empty place/ });
+    await store.put("init-b561166546b30684", new Uint8Array(1));
+    await assert.rejects(Repository.refuseUsed(store), { hint: /delete \S+init-b561166546b30684 and \S+keys\// });
+    await store.put("packs/0", new Uint8Array(1));
+    await assert.rejects(Repository.refuseUsed(store), { hint: /Choose an empty place/ });
+  });
+
   it("RP-77: accepts what consoles and volumes put there by themselves, and nothing else", async () => {
     const store = new MemoryStore();
     for (const name of ["", "packs/", "keys_$folder$", ".bzEmpty"]) await store.put(name, new Uint8Array());

@@ -62,12 +62,19 @@ export async function claimPlace(store: Store): Promise<ClaimedPlace> {
 async function claimsIn(store: Store): Promise<readonly StoredObject[]> {
   // The claims come first: a claim is deleted only after the repository is complete.
   const claims = (await store.list(prefix)).filter(isClaim);
-  const used = (await store.list("")).find((object) => !isClutter(object) && !isClaim(object));
-  if (used === undefined) return withoutWithdrawn(claims);
-  throw new RelightError("REPOSITORY_EXISTS", `${store.address} is not empty`, { context: { name: used.name } });
+  const used = (await store.list("")).filter((object) => !isClutter(object) && !isClaim(object));
+  const [claim] = withoutWithdrawn(claims);
+  if (used[0] === undefined) return withoutWithdrawn(claims);
+  // The keys are written before the configuration.
+  if (claim && used.every(({ name }) => name.startsWith("keys/"))) throw beingMade(store, claim.name, true);
+  const { name } = used[0];
+  throw new RelightError("REPOSITORY_EXISTS", `${store.address} is not empty`, {
+    context: { name },
+    ...(!used.some((one) => one.name === "config") && { hint: `It holds ${name}. Choose an empty place.` }),
+  });
 }
 
-const beingMade = ({ address }: Store, claim: string): RelightError =>
+const beingMade = ({ address }: Store, claim: string, hasKeys = false): RelightError =>
   new RelightError("REPOSITORY_EXISTS", `somebody else is making a repository at ${address}`, {
-    hint: `Wait until that command ends. If it was killed, delete ${address}/${claim} and run this one again.`,
+    hint: `Wait until that command ends. If it was killed, delete ${address}/${claim}${hasKeys ? ` and ${address}/keys/,` : ""} and run this one again.`,
   });
