@@ -1,3 +1,4 @@
+import { systemClock } from "../../system/clock.ts";
 import { timeoutSignal } from "../../system/until.ts";
 import type { LocalServer } from "./local-server.ts";
 
@@ -58,11 +59,35 @@ function findMetaProblem(metas: ReadonlyMap<string, MetaGroup>, missing: number)
   if (!meta) return `the meta leader is ${leader}`;
   const size = metas.size + missing;
   if (meta.cluster_size !== size) return `the meta group has ${meta.cluster_size} members, not ${size}`;
-  const current = (meta.replicas ?? []).filter(
-    (replica) => replica.current && !replica.offline && metas.has(replica.name),
-  );
-  return current.length === metas.size - 1 ? undefined : `${current.length} of ${metas.size - 1} replicas are current`;
+  const isCurrent = (name: string): boolean =>
+    name === leader || (meta.replicas ?? []).some((one) => one.name === name && one.current && !one.offline);
+  const behind = [...metas.keys()].find((name) => !isCurrent(name));
+  return behind === undefined ? undefined : `${behind}: ${notCurrent} with the meta leader, says ${leader}`;
 }
+
+/** Also the words of a node's own health check. */
+const notCurrent = "JetStream is not current";
+
+/**
+ * Returns a function that takes each answer of `findClusterProblem`, and restarts a node once if it stays behind the
+ * meta leader. On 2.10 the leader may never hear a node that has joined, or that was started together with the others.
+ */
+export function restarterOfStuck(nodes: readonly LocalServer[]): (problem: string | undefined) => Promise<void> {
+  const restarted = new Set<LocalServer>();
+  let stuck: { readonly name: string; readonly since: number } | undefined;
+  return async (problem) => {
+    const node = nodes.find(({ name }) => problem?.startsWith(`${name}: ${notCurrent}`));
+    // A node that is only slow must be able to finish.
+    if (!node || restarted.has(node)) return;
+    if (stuck?.name !== node.name) stuck = { name: node.name, since: systemClock.monotonic() };
+    if (systemClock.monotonic() - stuck.since < stuckMs) return;
+    restarted.add(node);
+    await node.restart();
+  };
+}
+
+/** A node usually catches up with the meta group within a second. */
+const stuckMs = 30_000;
 
 /** Reads a monitoring page as JSON, whatever its HTTP status. */
 async function readMonitor<Answer>(node: LocalServer, what: string): Promise<Answer> {

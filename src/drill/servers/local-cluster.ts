@@ -2,7 +2,7 @@ import { mkdir, rm } from "node:fs/promises";
 import { RelightError } from "../../errors.ts";
 import { systemClock } from "../../system/clock.ts";
 import { until } from "../../system/until.ts";
-import { findClusterProblem } from "./cluster-readiness.ts";
+import { findClusterProblem, restarterOfStuck } from "./cluster-readiness.ts";
 import { findServer } from "./find-server.ts";
 import { freePorts } from "./free-ports.ts";
 import { LocalServer, type LocalServerOptions } from "./local-server.ts";
@@ -44,7 +44,6 @@ const attempts = 5;
  */
 const nodeOutside =
   /the meta group has \d+ members|has not established contact with a meta leader|is not current with the meta leader/;
-const joiningMs = 60_000;
 /** It usually takes less than a second. */
 const foundingMs = 20_000;
 
@@ -61,8 +60,6 @@ export class LocalCluster implements AsyncDisposable {
   readonly #binary: string;
   readonly #servers: LocalServer[] = [];
   /** The route ports of all nodes, including those that were discarded. */
-  /** Nodes with a new store that have not been ready yet, and since when each is behind the meta leader. */
-  readonly #joining = new Map<string, number | undefined>();
   readonly #routePorts = new Map<string, number>();
 
   private constructor(name: string, binary: string, options: LocalClusterOptions) {
@@ -139,7 +136,6 @@ export class LocalCluster implements AsyncDisposable {
     this.#routePorts.set(name, port);
     const server = await this.#startNode(name);
     this.#servers.push(server);
-    this.#joining.set(name, undefined);
     return server;
   }
 
@@ -186,9 +182,10 @@ export class LocalCluster implements AsyncDisposable {
       if (!nodeOutside.test(problem)) lastComplete = systemClock.monotonic();
       return canRestart && systemClock.monotonic() - lastComplete > foundingMs;
     };
+    const unstick = restarterOfStuck(nodes);
     const ask = async (): Promise<string | undefined> => {
       const found = await findClusterProblem(nodes, without.length);
-      for (const node of nodes) await this.#helpJoining(node, found);
+      await unstick(found);
       return found;
     };
     const problem = await until({}, { withinMs: timeoutMs, everyMs: 100 }, ask, isOver);
@@ -198,25 +195,12 @@ export class LocalCluster implements AsyncDisposable {
     });
   }
 
-  /** A node that joins can get stuck like one that founds the group. It is restarted once. */
-  async #helpJoining(node: LocalServer, problem: string | undefined): Promise<void> {
-    const { name } = node;
-    if (problem === undefined) this.#joining.delete(name);
-    if (!this.#joining.has(name) || !problem?.startsWith(`${name}: JetStream is not current`)) return;
-    const since = this.#joining.get(name) ?? systemClock.monotonic();
-    this.#joining.set(name, since);
-    if (systemClock.monotonic() - since < joiningMs) return;
-    this.#joining.delete(name);
-    await node.restart();
-  }
-
   /** Kills a node and empties its store, as if its disk were lost. `launch` starts it again with its old name. */
   async wipe(name: string): Promise<void> {
     const server = this.node(name);
     await server.kill();
     await rm(server.storeDirectory, { recursive: true, force: true });
     await mkdir(server.storeDirectory);
-    this.#joining.set(name, undefined);
   }
 
   async stop(): Promise<void> {

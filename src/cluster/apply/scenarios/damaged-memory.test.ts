@@ -14,16 +14,11 @@ import { isRelightError } from "../../../errors.ts";
 import { isKnown } from "../../state/known.ts";
 
 /** Does what the plan advises. */
-async function removeSnapshot({ cluster }: RecoveryScene, server: LocalServer): Promise<void> {
+async function removeSnapshot(server: LocalServer): Promise<void> {
   await server.terminate("SIGTERM");
   const meta = join(server.storeDirectory, "jetstream", "SYS", "_js_", "_meta_");
   await rename(meta, join(server.directory, "meta-away"));
   await server.launch();
-  // A server that joins without a log can get stuck, like one that was wiped.
-  await cluster.ready(60_000).catch(async () => {
-    await server.restart();
-    await cluster.ready();
-  });
 }
 
 /** THREE and ONE are in the snapshot, and LATER is not. The damaged server was killed. */
@@ -70,7 +65,8 @@ for (const version of testedVersions(["2.10"], "2.9")) {
         return one !== undefined && Array.isArray(one.replicas) && one.replicas.length === 0;
       });
       const stuck = await scene.recover({}, { maxWaitMs: 60_000 });
-      await removeSnapshot(scene, server);
+      await removeSnapshot(server);
+      await scene.cluster.ready();
       const outcome = await scene.recover();
       for (const name of ["THREE", "LATER"]) await scene.assertSame(name);
       await scene.assertRestored("ONE");
@@ -102,7 +98,8 @@ describe("a server of 2.15 with a damaged snapshot of the meta group", () => {
     const waiting = await scene.recover({}, { earlier, maxWaitMs: 3_000 });
     assert.deepEqual(waiting.steps, []);
     assert.match(JSON.stringify(waiting.left), new RegExp(`wait:server:${server.name}`));
-    await removeSnapshot(scene, server);
+    await removeSnapshot(server);
+    await scene.cluster.ready();
     assert.equal((await scene.recover()).status, "whole");
     for (const name of ["THREE", "ONE", "LATER"]) await scene.assertSame(name);
   });
