@@ -98,8 +98,11 @@ export async function sendTestAlarm(
     text: "this is a test of Relight's alarms, and nothing is wrong",
     hint: "Do nothing. Somebody has run `relight setup` or `relight agent test-alarm`.",
   };
-  const deliveries = channels.map(({ name, send }): Attempt => {
-    return [name, () => send({ began: [alarm], ended: [] }).then(() => "it has accepted the alarm")];
+  const deliveries = channels.map(({ key, name, send }): Attempt => {
+    // A script may end with 0 although it has reached nobody.
+    const text =
+      key === "command" ? "it ended with exit code 0; check that the alarm has arrived" : "it has accepted the alarm";
+    return [name, () => send({ began: [alarm], ended: [] }).then(() => text)];
   });
   return await tryAll(context, deliveries);
 }

@@ -69,7 +69,7 @@ describe("relight setup", () => {
     const variables = { PAGER_KEY: "secret-key", TEAM: "on call", RELIGHT_SERVER_SOURCES: "none" };
     const setup = (more: string, others = {}) =>
       pasteIntoShell(story.directory, `relight setup --yes ${more} 2>&1`, { ...variables, ...others });
-    const flags = `-s ${story.server.url} --listen 127.0.0.1:${story.server.port} -r backups --password-command ./secret --alarm-command './page "$TEAM"'`;
+    const flags = `-s ${story.server.url} --listen 127.0.0.1:${story.server.port} -r backups --password-command ./secret --alarm-command '"$HOME"/page "$TEAM"'`;
     const dryRun = await setup(`${flags} --dry-run --limit-upload 1MiB`);
     assert.match(dryRun.stdout, /NOTE +flags: --limit-upload: without effect.*Would write/s);
     const environment = story.path("relight/environment");

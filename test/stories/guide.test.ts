@@ -71,7 +71,7 @@ describe("the guide", { concurrency: true }, () => {
     await using story = await StoryServer.start("2.15");
     await using hooks = await startHooks();
     const { nc, server, session } = story;
-    const follow = await readerAt(story.directory, server.url, hooks.url);
+    const follow = await readerAt(story.directory, server.url, hooks.url, withPasswords, { NATS_URL: server.url });
     await story.fill("ORDERS", 1);
     await story.fill("AUDIT", 9);
     const audit = await readStream(nc, "AUDIT");

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
 import { ExitCode } from "../../errors.ts";
-import { addConnectionOptions, givenConnection } from "../options/connection-options.ts";
+import { addConnectionOptions, connectionFlags, givenConnection } from "../options/connection-options.ts";
 import { addFlags, flagOption } from "../options/flag-option.ts";
 import { fileForSetup } from "../options/own-configuration.ts";
 import { addRepositoryOptions, examples, type RepositoryFlags } from "../options/repository-options.ts";
@@ -49,13 +49,17 @@ export function registerSetup(parent: Command): void {
     ({ yes, dryRun = false, slack, alertmanager, webhook, alarmCommand, ...flags }: Flags) => {
       const usualFile = fileForSetup();
       const named = command.optsWithGlobals<{ agentConfig?: string }>().agentConfig;
+      const given = givenConnection(command);
+      // The file cannot have both, so a context that was asked for comes before the shell's NATS_URL.
+      const typed = connectionFlags(command);
+      const connection = typed.context && !typed.server ? { ...given, server: undefined } : given;
       const request = {
         file: named ? resolve(named) : usualFile,
         isNamed: Boolean(named),
         wishes: flags,
         testsAlarm: flags.testAlarm === true,
         dryRun,
-        connection: givenConnection(command),
+        connection,
         repository: { ...flags, repository: flags.repository ?? process.env.RELIGHT_REPOSITORY },
         alarms: { slack, alertmanager, webhook, command: alarmCommand },
       };

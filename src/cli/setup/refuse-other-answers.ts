@@ -21,9 +21,14 @@ export function refuseOtherAnswers(request: SetupRequest, settings: AgentSetting
   const answers = { ...ofConnection(request, settings), ...ofOthers(request, settings) };
   const [lacking] = Object.entries(answers).find(([, isThere]) => !isThere) ?? [];
   if (!lacking) return;
-  throw new RelightError("USAGE", `${file} does not name this ${lacking}; nothing was changed`, {
-    hint: `Edit that file, or remove it and run setup again, which keeps the password and the backups. For a second agent, name a file in another directory with ${Flag.agentConfig}.`,
-  });
+  const from = lacking === "server" && request.connection.server === process.env.NATS_URL && process.env.NATS_URL;
+  throw new RelightError(
+    "USAGE",
+    `${file} does not name ${from ? "the server of NATS_URL" : `this ${lacking}`}; nothing was changed`,
+    {
+      hint: `Edit that file, or remove it and run setup again, which keeps the password and the backups. For a second agent, name a file in another directory with ${Flag.agentConfig}.`,
+    },
+  );
 }
 
 /** Whether the file has each answer, by its name. */

@@ -104,7 +104,8 @@ export async function missingVariables(settings: AgentSettings, given: Variables
 export async function unknownToScripts(settings: AgentSettings, given: Variables): Promise<readonly string[]> {
   const commands = [settings.repository.passwordCommand ?? [], commandsOf(settings.alarms)].flat();
   const paths = commands.flatMap((command) => {
-    const words = command.split(/[\s'"]+/).map((word) => word.replace(/^~(?=\/)/, given.HOME ?? "~"));
+    const expanded = command.replace(/\$\{?(\w+)\}?/g, (all, name: string) => given[name] ?? all).replace(/['"]/g, "");
+    const words = expanded.split(/[\s;|&<>()]+/).map((word) => word.replace(/^~(?=\/)/, given.HOME ?? "~"));
     return [...words, ...(given.PATH ?? "").split(":").map((directory) => join(directory, words[0] ?? ""))];
   });
   const scripts = await Promise.all(paths.filter((path) => path.startsWith("/")).map(scriptText));

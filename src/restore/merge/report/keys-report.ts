@@ -24,7 +24,8 @@ const headings: Readonly<Record<PlannedKey["action"], readonly [string, string]>
 const said = ({ kind }: KeysPlan, count: number, [one, many]: readonly [string, string]): string =>
   `${countText(count, entryWord(kind))} ${count === 1 ? one : many}`;
 
-const nameOf = ({ kind, stream }: KeysPlan): string => `${kind === "objects" ? "Object store" : "Bucket"} "${stream}"`;
+const nameOf = ({ kind, stream }: KeysPlan): string =>
+  `${kind === "objects" ? "Object store" : "KV bucket"} "${stream}"`;
 
 /** What would be written into a bucket. `isShort`: the keys that are written get no lines of their own. */
 export function keysPlanText({ changes, warnings }: RestorePlan, plan: KeysPlan, isShort = false): string {

@@ -14,7 +14,7 @@ export function planSteps(plan: RestorePlan, account: string): readonly string[]
   const { stream, action, config, expected, merge, keys } = plan;
   if (keys)
     return linesOf(keysPlanText({ ...plan, changes: [], warnings: [] }, keys, true)).filter(
-      (line) => line !== `Bucket "${stream}":`,
+      (line) => line !== `KV bucket "${stream}":`,
     );
   if (merge) {
     // The page shows changes and warnings apart from the steps, and has the stream's name in its title.
