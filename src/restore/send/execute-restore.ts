@@ -1,5 +1,5 @@
 import { RelightError } from "../../errors.ts";
-import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { onceKnown } from "../../jetstream/once-known.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { type Context, clockOf, type EventContext, uncancelled } from "../../system/context.ts";
@@ -12,7 +12,7 @@ import { replicasBehind, type WaitBudget } from "../plan/replicas-behind.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { proveWorkQueue } from "./publish/prove-work-queue.ts";
 import { publishRestore } from "./publish/publish-restore.ts";
-import { recreateConsumers, resetToFloors } from "./publish/recreate-consumers.ts";
+import { recreateConsumers, recreateDropped, resetToFloors } from "./publish/recreate-consumers.ts";
 import { proveAfterLostAnswer, proveRestored, type ReadBack, settleConfig } from "./read-back.ts";
 import { removeHalfMade, withMixedVersionsHint } from "./remove-half-made.ts";
 import { scaleUp, withOneReplica } from "./scale-up.ts";
@@ -128,25 +128,28 @@ async function transfer(
   const proven =
     plan.action === "merge" && isReplicatedQueue
       ? await proveWorkQueue(options, session, prepared)
-      : await withPositions(session, prepared, late ?? (await proveRestored(session, prepared, options)), options);
+      : await proveWithConsumers(session, prepared, { config, late }, options);
   if (config === given.plan.config) return withDeletions(proven, prepared, answered);
   await onceKnown(session.api, () => setInterestRetention(session, prepared, options), options);
   return withDeletions(await proveRestored(session, prepared, options), prepared, answered);
 }
 
 /**
- * Gives their positions back to consumers that have started afresh. Half a minute after its start, a server of a cluster
- * deletes the consumers that are not assigned yet, and the cluster then creates them empty. Source: nats-server
- * `server/jetstream_cluster.go` (`checkForOrphans`). A merge restores once more instead.
+ * Proves the stream, and gives it the consumers and positions back that the server has dropped. Half a minute after its
+ * start, a server of a cluster deletes the consumers that are not assigned yet. They are then missing, or the cluster
+ * creates them empty. Source: nats-server `server/jetstream_cluster.go` (`checkForOrphans`). A merge restores once more
+ * instead.
  */
-async function withPositions(
+async function proveWithConsumers(
   session: Session,
   prepared: PreparedRestore,
-  proven: ReadBack,
+  { config, late }: { readonly config: StreamConfig; readonly late: ReadBack | undefined },
   { isSent, ...context }: ExecuteOptions,
 ): Promise<ReadBack> {
+  if (isSent || prepared.plan.action === "merge") return late ?? (await proveRestored(session, prepared, context));
+  const recreate = (names: readonly string[]): Promise<void> => recreateDropped(session.api, config, prepared, names);
+  const proven = late ?? (await proveRestored(session, prepared, context, recreate));
   const { unstarted = [] } = proven.outcome;
-  if (isSent || prepared.plan.action === "merge") return proven;
   const hasReset = await resetToFloors(session.api, prepared, ({ name }) => unstarted.includes(name));
   return hasReset ? await proveRestored(session, prepared, context) : proven;
 }

@@ -10,25 +10,34 @@ import { backupStream } from "../../backup/stream/backup-stream.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import { directorySources } from "../../source/directory-source.ts";
 
-it("gives a consumer its position back that the server has created afresh during a restore", async ({ mock }) => {
-  await using story = await StoryServer.start("2.15");
-  const { nc, session } = story;
-  const tool = "relight test";
-  await story.fill("S", 1);
-  await createConsumer(nc, "S", { durable_name: "work" });
-  await answer(nc, await fetchMessages(nc, "S", "work", 5));
-  await backupStream(session, { stream: "S", directory: story.path("backup"), tool });
-  await session.api.deleteStream("S");
-  const list = session.api.consumers.bind(session.api);
-  const afterLoss: typeof list = async (stream) => {
-    await jsRequest(nc, "CONSUMER.DELETE.S.work");
+const cases = [
+  { version: "2.15", fate: "created afresh", policy: "all" },
+  { version: "2.15", fate: "deleted", policy: "all" },
+  { version: "2.10", fate: "deleted", policy: "by_start_sequence" },
+] as const;
+
+for (const { version, fate, policy } of cases)
+  it(`gives a consumer its position back that a server of ${version} has ${fate} during a restore`, async ({
+    mock,
+  }) => {
+    await using story = await StoryServer.start(version);
+    const { nc, session } = story;
+    const tool = "relight test";
+    await story.fill("S", 1);
     await createConsumer(nc, "S", { durable_name: "work" });
-    return await list(stream);
-  };
-  const listing = mock.method(session.api, "consumers", afterLoss, { times: 1 });
-  const sources = directorySources(await readBackup(story.path("backup")));
-  const [result] = await restoreStreams(session, { sources, ifExists: "fail", tool });
-  assert.deepEqual([result?.status, listing.mock.callCount()], ["restored", 1]);
-  const { delivered, ack_floor } = await jsRequest<ConsumerInfo>(nc, "CONSUMER.INFO.S.work");
-  assert.deepEqual([delivered.stream_seq, ack_floor.stream_seq], [5, 5]);
-});
+    await answer(nc, await fetchMessages(nc, "S", "work", 5));
+    await backupStream(session, { stream: "S", directory: story.path("backup"), tool });
+    await session.api.deleteStream("S");
+    const list = session.api.consumers.bind(session.api);
+    const afterLoss: typeof list = async (stream) => {
+      await jsRequest(nc, "CONSUMER.DELETE.S.work");
+      if (fate === "created afresh") await createConsumer(nc, "S", { durable_name: "work" });
+      return await list(stream);
+    };
+    const listing = mock.method(session.api, "consumers", afterLoss, { times: 1 });
+    const sources = directorySources(await readBackup(story.path("backup")));
+    const [result] = await restoreStreams(session, { sources, ifExists: "fail", tool });
+    assert.deepEqual([result?.status, listing.mock.callCount()], ["restored", 1]);
+    const { config, delivered, num_pending } = await jsRequest<ConsumerInfo>(nc, "CONSUMER.INFO.S.work");
+    assert.deepEqual([config.deliver_policy, delivered.stream_seq, num_pending], [policy, 5, 59]);
+  });

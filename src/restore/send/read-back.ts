@@ -1,4 +1,4 @@
-import { isRelightError, RelightError } from "../../errors.ts";
+import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
@@ -19,16 +19,23 @@ export interface ReadBack {
 }
 
 /**
- * Compares the restored stream with the archive: counts, consumers, and a sample of messages. Throws RESTORE_MISMATCH.
+ * Compares the restored stream with the archive: counts, consumers, and a sample of messages. If only consumers are
+ * missing, `recreate` gets their names once. Throws RESTORE_MISMATCH.
  */
 export async function proveRestored(
   session: Session,
   prepared: PreparedRestore,
   context: Context = {},
+  recreate?: (consumers: readonly string[]) => Promise<void>,
 ): Promise<ReadBack> {
   const found = await onceKnown(session.api, () => readBack(uncancelled(context), session, prepared), context);
-  if (found.outcome.mismatches.length > 0) throw mismatch(prepared.plan.stream, found.outcome);
-  return found;
+  const { mismatches, consumers } = found.outcome;
+  if (mismatches.length === 0) return found;
+  const missing = consumers.flatMap(({ name, outcome }) => (outcome === "missing" ? name : []));
+  if (!recreate || missing.length < mismatches.length) throw mismatch(prepared.plan.stream, found.outcome);
+  // The comparison names those for which this fails.
+  await recreate(missing).catch(ignoring());
+  return await proveRestored(session, prepared, context);
 }
 
 /** A cluster assigns consumers and deletes expired messages shortly after it has answered. */

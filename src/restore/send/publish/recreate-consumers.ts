@@ -111,3 +111,18 @@ export async function resetToFloors(
   }
   return chosen.length > 0;
 }
+
+/** Creates consumers that a server has dropped. Those that {@link resetToFloors} can move keep their deliver policy. */
+export async function recreateDropped(
+  api: JetStreamApi,
+  stream: StreamConfig,
+  { facts }: PreparedRestore,
+  names: readonly string[],
+): Promise<void> {
+  const consumers = facts.consumers
+    .filter(({ name }) => names.includes(name))
+    .map((one) =>
+      isLasting(one.config) && canBeReset(one.config, api.serverVersion) ? { ...one, state: undefined } : one,
+    );
+  await recreateConsumers(api, stream, { ...facts, consumers });
+}
