@@ -18,6 +18,11 @@ const rows: readonly StepsRow[] = [
     steps: ["peer-remove:n3 ready safe", "wait:healed:n3 later safe"],
   },
   {
+    story: "a server that was known only by its id leaves no question when it has been removed",
+    situation: { servers: withSpare, words: { gone: ["n9"] }, streams: [] },
+    steps: [],
+  },
+  {
     story: "CP-01: a server that was silent for long and is flagged offline is gone, even without --gone",
     situation: { servers: withSpare, offline: ["n3"], silentMs: 700_000, streams: [shortOfN3()] },
     steps: ["peer-remove:n3 ready safe", "wait:healed:n3 later safe"],

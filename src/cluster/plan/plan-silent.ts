@@ -40,9 +40,9 @@ export function planSilent(view: View): readonly PlanStep[] {
   }
   for (const word of words.gone) {
     const server = [...view.servers.values()].find((one) => isMeant(word, one));
-    if (server === undefined) {
-      steps.push(ask(`unknown:${word}`, `no server ${word} is known`, "Give its server_name or its peer id."));
-    } else if (server.removedAt !== null && !server.member) {
+    // `checkNames` has refused unknown names. So that is a server that was known only by its id, and has been removed.
+    if (server === undefined) continue;
+    if (server.removedAt !== null && !server.member) {
       // It was removed already. If it is back, another step deals with it.
     } else if (server.kind === "alive" || server.kind === "starting" || server.kind === "disabled") {
       const hint = "Empty it first, or stop it. Removing a running server loses what only this server has.";
