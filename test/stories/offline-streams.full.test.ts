@@ -60,8 +60,10 @@ for (const version of versions) {
       const stalled = proxy.stallAfter("toClient", 3 * 2 ** 20);
       const backup = backupStream(proxied, { stream: "THREE", directory: join(directory, "step-down"), tool });
       await stalled;
+      // A busy machine may have had an election since.
+      const sender = await leaderOf("THREE");
       await session.api.request("STREAM.LEADER.STEPDOWN.THREE");
-      await eventually(async () => assert.ok(!["", leader].includes(await leaderOf("THREE"))));
+      await eventually(async () => assert.ok(!["", sender].includes(await leaderOf("THREE"))));
       proxy.resume();
       const { manifest, movements } = await backup;
       assert.equal(manifest.content.messages, 24 * 64);
