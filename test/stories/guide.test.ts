@@ -80,6 +80,9 @@ describe("the guide", { concurrency: true }, () => {
     await pasteIntoShell(story.directory, download, {});
     assert.match(await follow("protect", "Install"), /relight-linux-x64: OK/);
     await follow("protect", "Set up");
+    const again = { XDG_CONFIG_HOME: story.path(".config"), NATS_URL: server.url };
+    const checked = await pasteIntoShell(story.directory, "relight setup --yes 2>&1", again);
+    assert.equal(checked.code, 0, checked.stdout);
     assert.match(await follow("protect", "See that you are safe"), /Everything came back.*safe/s);
 
     await purgeStream(nc, "ORDERS");
@@ -133,7 +136,7 @@ describe("the guide", { concurrency: true }, () => {
     await using hooks = await startHooks();
     const home = join(site.directory, "home");
     const users = { prod: { creds: await site.credsFile("SHOP") }, sys: { creds: site.systemCreds } };
-    const follow = await readerAt(home, site.url, hooks.url, users);
+    const follow = await readerAt(home, site.url, hooks.url, users, { NATS_URL: site.url });
     const file = join(home, ".config/relight/relight.yaml");
     const run = async (command: string): Promise<string> => {
       const { code, stdout } = await pasteIntoShell(home, `exec 2>&1; ${command}`, {

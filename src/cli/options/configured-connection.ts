@@ -147,7 +147,7 @@ export function meansServersOf(command: Command, { accounts, site }: Connections
 }
 
 /** Undefined also for a context that cannot be read, which fails later with its reason. */
-function urlOf({ server, context }: ConnectionFlags): string | undefined {
+export function urlOf({ server, context }: ConnectionFlags): string | undefined {
   try {
     return server ?? (context ? loadContext(context, process.env).fields.url : undefined);
   } catch {
@@ -155,9 +155,9 @@ function urlOf({ server, context }: ConnectionFlags): string | undefined {
   }
 }
 
-/** A variable that the file itself refers to replaces nothing. */
+/** A variable that the file itself refers to replaces nothing, and neither does the address that its context has. */
 function isSame(name: keyof ConnectionFlags, given: ConnectionFlags, configured: ConnectionFlags): boolean {
-  const [one, other] = [given[name], configured[name]];
+  const [one, other] = [given[name], name === "server" ? urlOf(configured) : configured[name]];
   return typeof one === "string" && (one === other || resolve(one) === other);
 }
 

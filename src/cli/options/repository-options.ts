@@ -206,7 +206,7 @@ async function givenPassword(
   // Editors and commands add a line ending, which is not part of the password.
   const text = password.replace(/\r?\n$/, "");
   if (text !== "") return text;
-  throw new RelightError("USAGE", "the password is empty");
+  throw new RelightError("USAGE", `the password${passwordFile ? ` in ${passwordFile}` : ""} is empty`);
 }
 
 /** The error shows neither the command nor what it printed, because each may hold the password. */

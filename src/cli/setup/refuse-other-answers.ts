@@ -7,6 +7,7 @@ import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { storeOptions } from "../../repository/store/store-kinds.ts";
+import { urlOf } from "../options/configured-connection.ts";
 import { placeOf } from "../options/take-from-configuration.ts";
 import { absolute, alarmKeys, moreKeys, placeKeys, serverKeys, settingsOf } from "./answers.ts";
 import type { SetupRequest } from "./make-configuration.ts";
@@ -39,7 +40,9 @@ function ofConnection({ file, connection }: SetupRequest, settings: AgentSetting
   const isNamed = Boolean(given.context || given.server);
   const server = isNamed ? given : { ...given, server: usualServer };
   const wanted: ConnectionFlags = settingsOf({ server, place: {}, alarms: {} }, file).accounts[0]?.connection ?? {};
-  const known = [settings.site?.connection, ...settings.accounts.map((one) => one.connection)];
+  const known = [settings.site?.connection, ...settings.accounts.map((one) => one.connection)].map(
+    (one): ConnectionFlags | undefined => one && { ...one, server: urlOf(one) },
+  );
   const has = (name: keyof ConnectionFlags, form = (text: string) => text): boolean =>
     !wanted[name] || known.some((one) => form(String(one?.[name])) === form(String(wanted[name])));
   const hasUserInUrl = userIn(wanted.server ?? "") === "" || has("server", userIn);
