@@ -7,6 +7,7 @@ import { connect } from "@nats-io/transport-node";
 import { eventually } from "../../test/support/eventually.ts";
 import { type RestoreStreamsOptions, restoreStreams } from "../../test/support/flat-restores.ts";
 import { sourcesKind } from "../../test/support/kinds/linked.ts";
+import { stepDownStream } from "../../test/support/matrix/clustered-streams.ts";
 import { openTestSession } from "../../test/support/open-test-session.ts";
 import { readBackup } from "../archive/read-backup.ts";
 import { backupStream } from "../backup/stream/backup-stream.ts";
@@ -33,10 +34,9 @@ interface SourcedInfo {
 }
 
 /** Waits until a stream copies from both sources and has this many messages, optionally with a new leader. */
-async function followsItsSources(api: JetStreamApi, messages: number, before?: string): Promise<void> {
+async function followsItsSources(api: JetStreamApi, messages: number): Promise<void> {
   await eventually(async () => {
-    const { sources = [], state, cluster } = await api.request<SourcedInfo>("STREAM.INFO.SOURCED", {});
-    assert.ok(before === undefined || (cluster?.leader && cluster.leader !== before), "no other leader");
+    const { sources = [], state } = await api.request<SourcedInfo>("STREAM.INFO.SOURCED", {});
     // The lag of a source is only valid after its first answer.
     const heard = sources.filter(({ active, lag }) => active >= 0 && lag === 0);
     assert.deepEqual([heard.length, state.messages], [2, messages], JSON.stringify(sources));
@@ -108,9 +108,8 @@ describe("streams that source restored streams, on nats-server 2.15", () => {
     await copiesNext(session, cluster.url, whole + 1);
     await copiesNext(session, cluster.url, whole + 2, "sourceb.1");
     for (let turn = 0; turn < 2; turn++) {
-      const { cluster: group } = await session.api.streamInfo("SOURCED");
-      await session.api.request("STREAM.LEADER.STEPDOWN.SOURCED", {});
-      await followsItsSources(session.api, whole + 2 + turn, group?.leader);
+      await stepDownStream(session.api.connection, "SOURCED");
+      await followsItsSources(session.api, whole + 2 + turn);
       await copiesNext(session, cluster.url, whole + 3 + turn);
     }
   });

@@ -19,7 +19,7 @@ const rows: readonly StepsRow[] = [
   },
   {
     story: "a server that was known only by its id leaves no question when it has been removed",
-    situation: { servers: withSpare, words: { gone: ["n9"] }, streams: [] },
+    situation: { servers: ["n1", "n2", "n3"], words: { gone: ["n9"] }, streams: [] },
     steps: [],
   },
   {

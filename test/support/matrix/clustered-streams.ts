@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
-import { waitTimeoutMs } from "../eventually.ts";
-import { JsApiError, jsRequest } from "../js-request.ts";
+import { eventually, waitTimeoutMs } from "../eventually.ts";
+import { jsRequest } from "../js-request.ts";
 
 interface Clustered {
   readonly config?: { readonly num_replicas?: number; readonly durable_name?: string };
@@ -31,7 +31,7 @@ export async function settleCluster(nc: NatsConnection, replicas: number): Promi
 export async function stepDownAll(nc: NatsConnection): Promise<void> {
   for (const stream of await streamNames(nc)) {
     const { consumers } = await jsRequest<{ consumers?: readonly string[] | null }>(nc, `CONSUMER.NAMES.${stream}`);
-    await stepDown(nc, `STREAM.INFO.${stream}`, `STREAM.LEADER.STEPDOWN.${stream}`);
+    await stepDownStream(nc, stream);
     await Promise.all(
       (consumers ?? []).map((name) =>
         stepDown(nc, `CONSUMER.INFO.${stream}.${name}`, `CONSUMER.LEADER.STEPDOWN.${stream}.${name}`),
@@ -40,17 +40,21 @@ export async function stepDownAll(nc: NatsConnection): Promise<void> {
   }
 }
 
+/** The same for one stream, without its consumers. */
+export const stepDownStream = (nc: NatsConnection, stream: string): Promise<void> =>
+  stepDown(nc, `STREAM.INFO.${stream}`, `STREAM.LEADER.STEPDOWN.${stream}`);
+
 async function stepDown(nc: NatsConnection, infoSubject: string, subject: string): Promise<void> {
   const before = await jsRequest<Clustered>(nc, infoSubject);
   const members = 1 + (before.cluster?.replicas?.length ?? 0);
   if (members === 1) return;
-  try {
-    await jsRequest(nc, subject, {});
-  } catch (error) {
-    if (!(error instanceof JsApiError)) throw error;
-  }
   const left = before.cluster?.leader;
-  await until(nc, infoSubject, (info) => info.cluster?.leader !== left && isCurrent(info, members));
+  // The request may be refused, and the same server may win again.
+  await eventually(async () => {
+    await jsRequest(nc, subject, {}).catch(() => {});
+    await until(nc, infoSubject, ({ cluster }) => Boolean(cluster?.leader) && cluster?.leader !== left, 15_000);
+  });
+  await until(nc, infoSubject, (info) => isCurrent(info, members));
 }
 
 /** The number of a consumer's replicas: its own setting, otherwise that of its stream, or one if it is not durable. */

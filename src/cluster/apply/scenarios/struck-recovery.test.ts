@@ -98,12 +98,16 @@ describe("a recovery during which more goes wrong", () => {
     const [victim = ""] = homes;
     const leader = ["n1", "n2", "n3", "n4", "n5"].find((name) => !homes.includes(name)) ?? assert.fail();
     await on.fillOneOn(victim, "ONE");
-    await on.system.request("$JS.API.META.LEADER.STEPDOWN", JSON.stringify({ placement: { preferred: leader } }));
     const leads = async (): Promise<boolean> => {
       const { meta } = await on.probe();
       return "leader" in meta && meta.leader === leader;
     };
-    while (!(await leads())) await sleep(200);
+    // The request may be refused, and another server may win.
+    await eventually(async () => {
+      if (await leads()) return;
+      await on.system.request("$JS.API.META.LEADER.STEPDOWN", JSON.stringify({ placement: { preferred: leader } }));
+      assert.fail(`${leader} does not lead yet`);
+    }, 3_000);
     await on.goodDay();
     const before = await on.contents("ORDERS", "ONE");
     await on.cluster.wipe(victim);
