@@ -179,8 +179,8 @@ describe("a site stays the same", () => {
     assert.equal(await shared.backUp(place), "prod: created-anew");
     await putBack();
     assert.equal(await shared.backUp(place), "prod-2 claims prod");
-    await shared.ends(0, place, "site move prod");
-    assert.match(await shared.backUp(place), /^prod: (?:created-anew|went-back)$/);
+    assert.match(await shared.ends(0, place, "site move prod"), /Set aside, as other servers made them: 1 snapshot/);
+    assert.equal(await shared.backUp(place), "prod");
   });
 
   it("ST-11: if the backups left out the only stream that is left", widens, async () => {
