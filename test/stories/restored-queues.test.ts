@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { readBackup } from "../../src/archive/read-backup.ts";
 import type { ArchivedConsumer } from "../../src/formats/archive/archive-report.ts";
@@ -10,6 +9,7 @@ import type { Session } from "../../src/jetstream/session.ts";
 import { directorySources } from "../../src/source/directory-source.ts";
 import { restoreStreams } from "../support/flat-restores.ts";
 import { jsRequest } from "../support/js-request.ts";
+import { stepDownStream } from "../support/matrix/clustered-streams.ts";
 import { answer, fetchAvailable } from "../support/pull.ts";
 import { StoryCluster } from "../support/story-cluster.ts";
 import { writeBackup } from "../support/write-backup.ts";
@@ -132,20 +132,6 @@ interface State {
   readonly deleted?: readonly number[];
 }
 
-/** Changes the leader, and waits for the new one. */
-async function changeLeader({ api }: Session, stream: string): Promise<void> {
-  const before = (await api.streamInfo(stream)).cluster?.leader;
-  await jsRequest(api.connection, `STREAM.LEADER.STEPDOWN.${stream}`);
-  for (let tries = 0; tries < 100; tries++) {
-    const leader = await api.streamInfo(stream).then(
-      ({ cluster }) => cluster?.leader,
-      () => undefined,
-    );
-    if (leader && leader !== before) return;
-    await sleep(100);
-  }
-}
-
 for (const version of isLong ? ["2.10", "2.12", "2.14", "2.15"] : ["2.15"]) {
   describe(`queues restored to three replicas, nats-server ${version}`, () => {
     it("have all needed messages on each replica, and every consumer delivers them", async () => {
@@ -160,7 +146,7 @@ for (const version of isLong ? ["2.10", "2.12", "2.14", "2.15"] : ["2.15"]) {
         const needed = all.filter((sequence) => readers.some((reader) => needs(reader, sequence)));
         for (let leader = 0; leader < 3; leader++) {
           assert.deepEqual(needed.filter(await gone(nc, name)), [], `seed ${seed}`);
-          await changeLeader(session, name);
+          await stepDownStream(nc, name);
         }
         for (const reader of readers) {
           const expected = all.filter((sequence) => takes(reader, sequence) && sequence > reader.delivered);

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { type NatsConnection, RequestError } from "@nats-io/nats-core";
+import { type NatsConnection, RequestError, TimeoutError } from "@nats-io/nats-core";
 
 /** How long a server may take to answer, in ms. In a cluster, a request may get lost and is then repeated. */
 export const answerMs = 20_000;
@@ -52,7 +52,12 @@ export async function jsRequest<T = Record<string, unknown>>(
 ): Promise<T> {
   const full = subject.startsWith("$") ? subject : `${options.prefix ?? "$JS.API"}.${subject}`;
   for (const until = Date.now() + answerMs; ; await sleep(50)) {
-    const answer = await requestOnce<T>(nc, full, body, options);
+    const ask = (): Promise<T> => requestOnce<T>(nc, full, body, options);
+    const answer = await ask().catch((error: Error) => {
+      // During an election nobody answers. A question changes nothing, so it can be asked again.
+      const mayRepeat = nc.info?.cluster && options.timeout === undefined && /\.(?:INFO|MSG\.GET)\./.test(full);
+      return mayRepeat && error.cause instanceof TimeoutError ? ask() : Promise.reject(error);
+    });
     if (!full.includes(".STREAM.INFO.") || !isFromFollower(answer) || Date.now() > until) return answer;
   }
 }
