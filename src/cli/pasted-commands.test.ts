@@ -123,7 +123,7 @@ describe("a suggested command works when it is pasted", () => {
       [1, "restore", "latest", "NONE"],
       [1, "undo", "NONE"],
       [1, "release", "NONE"],
-      [1, "show", "1999"],
+      [1, "show", "123456789"],
       [2, "forget"],
       [2, "undo", "--to", await story.moment()],
       [2, "undo", "*"],
