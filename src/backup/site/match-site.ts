@@ -67,13 +67,16 @@ export class SiteMatcher {
       heaviestOf(fitting, (match) => weightOf(match, servers)),
       ({ kinship }) => kinship?.sharedUntil ?? 0,
     );
+    // A restore notes only the server that it has met. It explains the same messages on the others of that cluster.
+    const isRestoredHere = ({ number }: KnownSite): boolean =>
+      likeliest.some(({ site }) => site.restoredFrom?.includes(number) && sharePeer(serversOf(site), servers));
     // Addresses are used again. So a site whose last messages the servers have had stays a candidate.
     const rivals = likeliest.some(
       (one) => hadLastMessages(one.kinship) || one.kinship?.isSameCluster || one.displacedAt,
     )
       ? []
       : fitting.filter((one) => one.kind === "site" && hadLastMessages(one.kinship) && hasSameNames(one.site, servers));
-    const heaviest = [...likeliest, ...rivals];
+    const heaviest = [...likeliest, ...rivals.filter(({ site }) => !isRestoredHere(site))];
     const top = heaviestOf(heaviest, likenessOf);
     const chosen = heaviest.find(
       (one) => one.site.number === preferred && (top.includes(one) || (one.kinship && isRelated(one.kinship))),

@@ -16,7 +16,7 @@ import {
 } from "../../../test/support/site/fill-site.ts";
 import { compareSites, readSite } from "../../../test/support/site/read-site.ts";
 import { SiteStory } from "../../../test/support/site/site-story.ts";
-import { testedCases } from "../../../test/support/tested-versions.ts";
+import { testedCases, widens } from "../../../test/support/tested-versions.ts";
 
 const accounts = [
   { name: "SHOP", exports: true },
@@ -111,3 +111,25 @@ for (const [version, size, ifExists] of testedCases<readonly [string, 1 | 3, str
     }
   });
 }
+
+it(
+  "the first backup takes over what a restore has noted, also through another server of the new cluster",
+  widens,
+  async () => {
+    await using story = await SiteStory.start({ version: "2.15", size: 3, accounts: ["SHOP"] });
+    const { site } = story;
+    await addStream(site, "SHOP/ORDERS", 5);
+    await story.backUp();
+    await site.wipe();
+    const through = (at: number): string[] => [
+      ...story.repository,
+      ...site.flags,
+      "--server",
+      site.servers[at]?.url ?? "",
+    ];
+    await story.run(0, "restore", "latest", "--yes", ...through(0));
+    await story.run(0, "backup", ...through(1));
+    const { stdout } = await story.run(0, "snapshots", ...story.repository);
+    assert.match(stdout, /RESTORE SHOP\/ORDERS at .* from its state of [^,]*$/m);
+  },
+);
