@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "../../../test/support/eventually.ts";
 import {
   addMirror,
   addSourced,
@@ -123,14 +124,14 @@ for (const [version, size] of sites) {
         await addStream(site, "SHOP/ORDERS", messages, { num_replicas: size });
         await addMirror(site, "AUDIT/COPY", "SHOP/ORDERS");
         await addSourced(site, "AUDIT/ALL", ["SHOP/ORDERS"]);
-        await publishTo(site, "AUDIT/ALL", 1);
+        await eventually(() => publishTo(site, "AUDIT/ALL", 1));
         await expectCounts(site, { "AUDIT/COPY": messages, "AUDIT/ALL": messages + 1 });
       };
       await create(7);
       await addSourced(site, "AUDIT/LATE", ["SHOP/ORDERS"]);
       await awaitMessages(site, "AUDIT/LATE", 7);
       await story.backUp();
-      await site.wipe();
+      await site.wipeHub();
       await site.push("SHOP", "AUDIT");
       await create(3);
       assert.match((await story.restore(3, "--dry-run")).stdout, /it is not the restored backup\n.*--if-exists merge/);

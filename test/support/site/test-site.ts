@@ -204,13 +204,19 @@ export class TestSite implements AsyncDisposable {
   }
 
   /** Wipes only the hub, whose servers come back on their old ports. The leaf keeps running. */
-  async wipeHub(): Promise<void> {
+  async wipeHub(attempts = 4): Promise<void> {
     const { hub } = this.#servers;
     await this.#disconnect();
     await Promise.all(hub.map((server) => server.kill()));
     for (const { name } of hub) await rm(join(this.directory, "servers", name), { recursive: true, force: true });
     await Promise.all(hub.map((server) => server.launch()));
-    if (hub.length > 1) await awaitCluster(hub);
+    try {
+      if (hub.length > 1) await awaitCluster(hub, attempts > 1 ? 45_000 : undefined);
+    } catch (error) {
+      // On 2.10, a node can stay outside of a new meta group for good.
+      if (attempts === 1) throw error;
+      return await this.wipeHub(attempts - 1);
+    }
     await this.#awaitLeaf();
   }
 
