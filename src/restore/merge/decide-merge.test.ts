@@ -73,7 +73,12 @@ class World {
     const { work, outcome } = decide(this.situation);
     if (work === "swap") yield* this.#swap(outcome, isCutOff);
     if (isCutOff && !this.stream?.hasConsumer) return;
-    if (work !== "none" && this.stream) this.stream.stage = undefined;
+    if (work !== "none" && this.stream) {
+      // As in `ServerSteps.open`, the proof is noted first, also if an earlier run has restored the stream.
+      this.note = { ...this.note, hasProven: true };
+      yield;
+      this.stream.stage = undefined;
+    }
     yield;
     this.isRestored ||= this.note !== undefined;
     this.note = undefined;
@@ -95,10 +100,7 @@ class World {
       stage: "restored",
       hasConsumer: !isCutOff,
     };
-    if (isCutOff) return;
-    yield;
-    this.note.hasProven = true;
-    yield;
+    if (!isCutOff) yield;
   }
 }
 
