@@ -68,26 +68,34 @@ function findMetaProblem(metas: ReadonlyMap<string, MetaGroup>, missing: number)
 /** Also the words of a node's own health check. */
 const notCurrent = "JetStream is not current";
 
-/**
- * Returns a function that takes each answer of `findClusterProblem`, and restarts a node once if it stays behind the
- * meta leader. On 2.10 the leader may never hear a node that has joined, or that was started together with the others.
- */
-export function restarterOfStuck(nodes: readonly LocalServer[]): (problem: string | undefined) => Promise<void> {
-  const restarted = new Set<LocalServer>();
-  let stuck: { readonly name: string; readonly since: number } | undefined;
-  return async (problem) => {
-    const node = nodes.find(({ name }) => problem?.startsWith(`${name}: ${notCurrent}`));
-    // A node that is only slow must be able to finish.
-    if (!node || restarted.has(node)) return;
-    if (stuck?.name !== node.name) stuck = { name: node.name, since: systemClock.monotonic() };
-    if (systemClock.monotonic() - stuck.since < stuckMs) return;
-    restarted.add(node);
-    await node.restart();
-  };
-}
-
 /** A node usually catches up with the meta group within a second. */
 const stuckMs = 30_000;
+
+/**
+ * Restarts a node that stays behind the meta leader. On 2.10 the leader may never hear a node that has joined, or that
+ * was started together with the others. Keep one for all waits of a cluster, because each wait may be short.
+ */
+export class StuckNodes {
+  #stuck: { readonly name: string; readonly restartAt: number; readonly waitMs: number } | undefined;
+
+  /** Takes each answer of `findClusterProblem`. */
+  async help(
+    nodes: readonly Pick<LocalServer, "name" | "restart">[],
+    problem: string | undefined,
+    now = systemClock.monotonic(),
+  ): Promise<void> {
+    if (problem === undefined) this.#stuck = undefined;
+    const node = nodes.find(({ name }) => problem?.startsWith(`${name}: ${notCurrent}`));
+    if (!node) return;
+    const { name } = node;
+    if (this.#stuck?.name !== name) this.#stuck = { name, restartAt: now + stuckMs, waitMs: stuckMs };
+    if (now < this.#stuck.restartAt) return;
+    // A node that is only slow must be able to finish.
+    const waitMs = 2 * this.#stuck.waitMs;
+    this.#stuck = { name, restartAt: now + waitMs, waitMs };
+    await node.restart();
+  }
+}
 
 /** Reads a monitoring page as JSON, whatever its HTTP status. */
 async function readMonitor<Answer>(node: LocalServer, what: string): Promise<Answer> {

@@ -2,7 +2,7 @@ import { mkdir, rm } from "node:fs/promises";
 import { RelightError } from "../../errors.ts";
 import { systemClock } from "../../system/clock.ts";
 import { until } from "../../system/until.ts";
-import { findClusterProblem, restarterOfStuck } from "./cluster-readiness.ts";
+import { findClusterProblem, StuckNodes } from "./cluster-readiness.ts";
 import { findServer } from "./find-server.ts";
 import { freePorts } from "./free-ports.ts";
 import { LocalServer, type LocalServerOptions } from "./local-server.ts";
@@ -59,6 +59,7 @@ export class LocalCluster implements AsyncDisposable {
   readonly #options: LocalClusterOptions;
   readonly #binary: string;
   readonly #servers: LocalServer[] = [];
+  readonly #stuckNodes = new StuckNodes();
   /** The route ports of all nodes, including those that were discarded. */
   readonly #routePorts = new Map<string, number>();
 
@@ -182,10 +183,9 @@ export class LocalCluster implements AsyncDisposable {
       if (!nodeOutside.test(problem)) lastComplete = systemClock.monotonic();
       return canRestart && systemClock.monotonic() - lastComplete > foundingMs;
     };
-    const unstick = restarterOfStuck(nodes);
     const ask = async (): Promise<string | undefined> => {
       const found = await findClusterProblem(nodes, without.length);
-      await unstick(found);
+      await this.#stuckNodes.help(nodes, found);
       return found;
     };
     const problem = await until({}, { withinMs: timeoutMs, everyMs: 100 }, ask, isOver);

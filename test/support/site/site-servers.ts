@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { findClusterProblem, restarterOfStuck } from "../../../src/drill/servers/cluster-readiness.ts";
+import { findClusterProblem, StuckNodes } from "../../../src/drill/servers/cluster-readiness.ts";
 import { freePorts } from "../../../src/drill/servers/free-ports.ts";
 import { LocalServer, type LocalServerOptions } from "../../../src/drill/servers/local-server.ts";
 
@@ -114,11 +114,11 @@ async function startOnce(
 }
 
 export async function awaitCluster(servers: readonly LocalServer[], readyMs = 180_000): Promise<void> {
-  const unstick = restarterOfStuck(servers);
+  const stuckNodes = new StuckNodes();
   for (const until = Date.now() + readyMs; ; await sleep(100)) {
     const problem = await findClusterProblem(servers, 0);
     if (problem === undefined) return;
-    await unstick(problem);
+    await stuckNodes.help(servers, problem);
     if (Date.now() > until) throw new Error(`the site's cluster did not become ready: ${problem}`);
   }
 }
