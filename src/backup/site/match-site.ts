@@ -67,7 +67,7 @@ export class SiteMatcher {
       heaviestOf(fitting, (match) => weightOf(match, servers)),
       ({ kinship }) => kinship?.sharedUntil ?? 0,
     );
-    // A restore notes only the server that it has met. It explains the same messages on the others of that cluster.
+    // A restore notes only one server of its cluster. The other servers have the site's messages from that restore too.
     const isRestoredHere = ({ number }: KnownSite): boolean =>
       likeliest.some(({ site }) => site.restoredFrom?.includes(number) && sharePeer(serversOf(site), servers));
     // Addresses are used again. So a site whose last messages the servers have had stays a candidate.

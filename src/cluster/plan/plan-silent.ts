@@ -40,7 +40,7 @@ export function planSilent(view: View): readonly PlanStep[] {
   }
   for (const word of words.gone) {
     const server = [...view.servers.values()].find((one) => isMeant(word, one));
-    // `checkNames` has refused unknown names. So that is a server that was known only by its id, and has been removed.
+    // `checkNames` has refused unknown names. A server that was known only by its id is unknown after its removal.
     if (server === undefined) continue;
     if (server.removedAt !== null && !server.member) {
       // It was removed already. If it is back, another step deals with it.

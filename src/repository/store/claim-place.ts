@@ -61,10 +61,10 @@ export async function claimPlace(store: Store): Promise<ClaimedPlace> {
 /** Returns the open claims. Throws REPOSITORY_EXISTS if there is anything else. */
 async function claimsIn(store: Store): Promise<readonly StoredObject[]> {
   // The claims come first: a claim is deleted only after the repository is complete.
-  const claims = (await store.list(prefix)).filter(isClaim);
+  const claims = withoutWithdrawn((await store.list(prefix)).filter(isClaim));
   const used = (await store.list("")).filter((object) => !isClutter(object) && !isClaim(object));
-  const [claim] = withoutWithdrawn(claims);
-  if (used[0] === undefined) return withoutWithdrawn(claims);
+  if (used[0] === undefined) return claims;
+  const [claim] = claims;
   // The keys are written before the configuration.
   if (claim && used.every(({ name }) => name.startsWith("keys/"))) throw beingMade(store, claim.name, true);
   const { name } = used[0];
