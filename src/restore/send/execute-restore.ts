@@ -1,5 +1,5 @@
 import { RelightError } from "../../errors.ts";
-import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { onceKnown } from "../../jetstream/once-known.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { type Context, clockOf, type EventContext, uncancelled } from "../../system/context.ts";
@@ -13,7 +13,13 @@ import type { RestorePlan, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { proveWorkQueue } from "./publish/prove-work-queue.ts";
 import { publishRestore } from "./publish/publish-restore.ts";
 import { recreateConsumers, recreateDropped, resetToFloors } from "./publish/recreate-consumers.ts";
-import { proveAfterLostAnswer, proveRestored, type ReadBack, settleConfig } from "./read-back.ts";
+import {
+  proveAfterLostAnswer,
+  proveRestored,
+  type ReadBack,
+  type RecreateConsumers,
+  settleConfig,
+} from "./read-back.ts";
 import { removeHalfMade, withMixedVersionsHint } from "./remove-half-made.ts";
 import { scaleUp, withOneReplica } from "./scale-up.ts";
 import { PlanChanged, type SendBackupOptions, sendBackup } from "./send-backup.ts";
@@ -125,13 +131,20 @@ async function transfer(
   const isReplicatedQueue = config.retention === "workqueue" && (config.num_replicas ?? 1) > 1;
   // A proof from before the scale-up says nothing about the new replicas.
   if (sent !== config) late = undefined;
-  const proven =
+  const notes: string[] = [];
+  const recreate = (names: readonly string[]): Promise<void> => {
+    notes.push(...names.map((name) => `consumer "${name}" was deleted during the restore, and was created again`));
+    return recreateDropped(session.api, config, prepared, names);
+  };
+  let proven =
     plan.action === "merge" && isReplicatedQueue
       ? await proveWorkQueue(options, session, prepared)
-      : await proveWithConsumers(session, prepared, { config, late }, options);
-  if (config === given.plan.config) return withDeletions(proven, prepared, answered);
-  await onceKnown(session.api, () => setInterestRetention(session, prepared, options), options);
-  return withDeletions(await proveRestored(session, prepared, options), prepared, answered);
+      : await proveWithConsumers(session, prepared, { recreate, late }, options);
+  if (config !== given.plan.config) {
+    await onceKnown(session.api, () => setInterestRetention(session, prepared, options), options);
+    proven = await proveRestored(session, prepared, options);
+  }
+  return withDeletions(withNotes(proven, notes), prepared, answered);
 }
 
 /**
@@ -143,11 +156,10 @@ async function transfer(
 async function proveWithConsumers(
   session: Session,
   prepared: PreparedRestore,
-  { config, late }: { readonly config: StreamConfig; readonly late: ReadBack | undefined },
+  { recreate, late }: { readonly recreate: RecreateConsumers; readonly late: ReadBack | undefined },
   { isSent, ...context }: ExecuteOptions,
 ): Promise<ReadBack> {
   if (isSent || prepared.plan.action === "merge") return late ?? (await proveRestored(session, prepared, context));
-  const recreate = (names: readonly string[]): Promise<void> => recreateDropped(session.api, config, prepared, names);
   const proven = late ?? (await proveRestored(session, prepared, context, recreate));
   const { unstarted = [] } = proven.outcome;
   const hasReset = await resetToFloors(session.api, prepared, ({ name }) => unstarted.includes(name));
@@ -158,8 +170,12 @@ async function proveWithConsumers(
 async function publish(session: Session, prepared: PreparedRestore, options: ExecuteOptions): Promise<ReadBack> {
   const notes = await publishRestore(session, prepared, options);
   const answered = clockOf(options).now();
-  const found = withDeletions(await proveRestored(session, prepared, options), prepared, answered);
-  return { ...found, outcome: { ...found.outcome, notes: [...notes, ...found.outcome.notes] } };
+  return withDeletions(withNotes(await proveRestored(session, prepared, options), notes), prepared, answered);
+}
+
+/** Puts notes of what was done before those of the proof. */
+function withNotes({ info, outcome }: ReadBack, notes: readonly string[]): ReadBack {
+  return { info, outcome: { ...outcome, notes: [...notes, ...outcome.notes] } };
 }
 
 /** Adds notes about consumers that the server will delete if no client uses them. */

@@ -18,6 +18,8 @@ export interface ReadBack {
   readonly outcome: RestoreOutcome;
 }
 
+export type RecreateConsumers = (names: readonly string[]) => Promise<void>;
+
 /**
  * Compares the restored stream with the archive: counts, consumers, and a sample of messages. If only consumers are
  * missing, `recreate` gets their names once. Throws RESTORE_MISMATCH.
@@ -26,7 +28,7 @@ export async function proveRestored(
   session: Session,
   prepared: PreparedRestore,
   context: Context = {},
-  recreate?: (consumers: readonly string[]) => Promise<void>,
+  recreate?: RecreateConsumers,
 ): Promise<ReadBack> {
   const found = await onceKnown(session.api, () => readBack(uncancelled(context), session, prepared), context);
   const { mismatches, consumers } = found.outcome;
