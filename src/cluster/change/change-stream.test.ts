@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { clusterVersions } from "../../../test/support/cluster-versions.ts";
 import { compareStreams } from "../../../test/support/compare-streams.ts";
-import { waitTimeoutMs } from "../../../test/support/eventually.ts";
+import { eventually, waitTimeoutMs } from "../../../test/support/eventually.ts";
 import { RecoveryCluster } from "../../../test/support/recovery-cluster.ts";
 import { ShippedSchemas } from "../../../test/support/shipped-schemas.ts";
 import { isLong } from "../../../test/support/tested-versions.ts";
@@ -120,9 +120,12 @@ for (const version of clusterVersions("2.9", "2.10", "2.15")) {
           .sort(),
       );
       assert.ok(cluster?.replicas?.every(({ current }) => current));
-      const [after] = await at.contents("THREE");
-      assert.ok(contents && after);
-      assert.deepEqual(compareStreams(contents, after), []);
+      // Until the consumer has a leader, its new replica answers for it on 2.9, with all counters at 0.
+      await eventually(async () => {
+        const [after] = await at.contents("THREE");
+        assert.ok(contents && after);
+        assert.deepEqual(compareStreams(contents, after), []);
+      });
     });
 
     it("refuses if no server can take the replica, because versions before 2.15 would drop it anyway", async () => {
