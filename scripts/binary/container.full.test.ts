@@ -141,11 +141,15 @@ describe("the container image, with a read-only root and without root", { skip: 
 
   it("removes the messages of a killed drill when the agent starts in the next container", async () => {
     const blocks = (): readonly string[] => globSync(".scratch*/**/*.blk", { cwd: join(top, "tmp") });
-    const drill = await start("drill", "restore");
-    await eventually(() => assert.notDeepEqual(blocks(), []), 10);
-    await drill.kill("SIGKILL");
-    await drill.ended;
-    assert.notDeepEqual(blocks(), []);
+    // A drill can end before the kill reaches it. Another one is started then.
+    await eventually(async () => {
+      const drill = await start("drill", "restore");
+      let hasEnded = false;
+      const ended = drill.ended.then(() => (hasEnded = true));
+      await eventually(() => assert.ok(hasEnded || blocks().length > 0), 10);
+      if (!hasEnded) await drill.kill("SIGKILL").finally(() => ended);
+      assert.notDeepEqual(blocks(), []);
+    });
     await writeFile(join(top, "home/.config/relight/relight.yaml"), "listen: 127.0.0.1:0\ndrill: false\n", {
       flag: "a",
     });
