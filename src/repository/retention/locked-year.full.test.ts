@@ -15,23 +15,28 @@ import { pruneRepository } from "./prune.ts";
 
 const mebibyte = 1024 * 1024;
 
-describe("a year of daily backups and prunes, with locks of 30 days", () => {
-  for (const [name, start] of Object.entries(lockedBuckets)) {
-    it(`has bounded requests, memory and size in ${name}`, { timeout: 1_800_000 }, async (context) => {
+describe("daily backups and prunes, with locks of 30 days", () => {
+  for (const [at, [name, start]] of Object.entries(lockedBuckets).entries()) {
+    // A day takes a second, and the figures stop growing after 40. So only the first bucket plays the whole year.
+    const [settled, last] = at === 0 ? [180, 365] : [90, 130];
+    it(`has bounded requests, memory and size over ${last} days in ${name}`, async (context) => {
       await using bucket = await start(30);
       const days: LockedDay[] = [];
       const heaps: number[] = [];
-      for await (const day of playDays(context, bucket, { days: 365, last: 7 })) {
-        if ([180, 365].includes(days.push(day))) heaps.push(heapBytes() / mebibyte);
+      for await (const day of playDays(context, bucket, { days: last, last: 7 })) {
+        if ([settled, last].includes(days.push(day))) heaps.push(heapBytes() / mebibyte);
       }
-      console.log(name, JSON.stringify({ day180: days[179], day365: days[364], heapMiB: heaps.map(Math.round) }));
-      assertBounded(days.slice(120, 180), days.slice(180));
+      console.log(
+        name,
+        JSON.stringify({ settled: days[settled - 1], last: days.at(-1), heapMiB: heaps.map(Math.round) }),
+      );
+      assertBounded(days.slice(settled - 40, settled), days.slice(settled));
       assert.ok(Number(heaps[1]) - Number(heaps[0]) < 10, `the heap has grown: ${heaps} MiB`);
     });
   }
 });
 
-it("a prune and a verification hold none of 330,000 old versions", { timeout: 1_800_000 }, async () => {
+it("a prune and a verification hold none of 330,000 old versions", async () => {
   await using server = await UnrulyS3.start();
   server.amazon.lockedDays = 30;
   const repository = await Repository.init(s3Store(`s3://${server.bucket}`, { endpoint: server.endpoint }), undefined);
