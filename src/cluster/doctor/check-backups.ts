@@ -1,3 +1,4 @@
+import { isTemporary } from "../../jetstream/restore-leftovers.ts";
 import { beganAgain } from "../plan/less-than-backup.ts";
 import { defaultThresholds, type UsableBackup } from "../plan/plan-request.ts";
 import { allStreams } from "../state/cluster-state.ts";
@@ -15,7 +16,7 @@ export const checkBackups: Check = {
     const missing: string[] = [];
     const old: string[] = [];
     const ahead: string[] = [];
-    const streams = allStreams(later);
+    const streams = allStreams(later).filter(({ name }) => !isTemporary({ stream: name }));
     for (const stream of streams) {
       const alone = streams.filter(({ name }) => name === stream.name).length === 1;
       const all = backupsOf(backups, stream.account, stream.name, alone);

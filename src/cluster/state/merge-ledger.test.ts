@@ -47,6 +47,13 @@ describe("the ledger", () => {
     assert.ok(findStream(merge(before, { servers: three }), "APP", "ONE"), "vanished from the inventory");
   });
 
+  it("LG-02: forgets a restore's temporary stream once no account lists it", () => {
+    const name = "LOG_relight_Pksx5Zq1NiM0PRgMgZEaGY";
+    const before = ledgerOf(remembered(name, ["n3"]));
+    assert.ok(findStream(merge(before, { servers: ["n1", "n2", "!n3"], streams: [unanswered(name)] }), "APP", name));
+    assert.deepEqual(merge(before, { servers: three }).streams, []);
+  });
+
   it("LG-09: remembers since when a server is missed, until it answers", () => {
     const missed = (ledger: Ledger): string | null | undefined =>
       ledger.servers.find(({ name }) => name === "n3")?.missedAt;

@@ -1,12 +1,14 @@
 import { compareStates } from "../../backup/loss/compare-states.ts";
+import { isTemporary } from "../../jetstream/restore-leftovers.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
-import type {
-  ClusterState,
-  ObservedConsumer,
-  ObservedServer,
-  ObservedStream,
-  Probe,
-  StreamCounters,
+import {
+  allStreams,
+  type ClusterState,
+  type ObservedConsumer,
+  type ObservedServer,
+  type ObservedStream,
+  type Probe,
+  type StreamCounters,
 } from "./cluster-state.ts";
 import { deletedStreams } from "./deleted-streams.ts";
 import { isKnown, knownOr } from "./known.ts";
@@ -27,8 +29,8 @@ const forgottenMs = 604_800_000;
 
 /**
  * Adds one more probe to the ledger. Nothing is forgotten just because it was not seen, and a baseline never goes back:
- * if the cluster state shows less than before, the ledger keeps the proof of the loss. The exception is
- * `deletedStreams`.
+ * if the cluster state shows less than before, the ledger keeps the proof of the loss. The exceptions are
+ * `deletedStreams` and the temporary streams of restores.
  */
 export function mergeLedger(ledger: Ledger, clusterState: ClusterState): Ledger {
   const probe = clusterState.later;
@@ -39,8 +41,10 @@ export function mergeLedger(ledger: Ledger, clusterState: ClusterState): Ledger 
   }
   const deleted = deletedStreams({ ...ledger, servers: [...servers.values()] }, probe);
   const streams = new Map<string, LedgerStream>();
+  const listed = new Set(allStreams(probe).map(({ account, name }) => streamKey(account, name)));
   for (const known of ledger.streams) {
     const key = streamKey(known.account, known.name);
+    if (isTemporary({ stream: known.name }) && !listed.has(key)) continue;
     const goneOnRequestAt = known.goneOnRequestAt ?? (deleted.has(key) ? probe.takenAt : null);
     const longAgo = goneOnRequestAt !== null && Date.parse(probe.takenAt) - Date.parse(goneOnRequestAt) > forgottenMs;
     if (!longAgo) streams.set(key, { ...known, goneOnRequestAt });

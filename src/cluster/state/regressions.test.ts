@@ -27,6 +27,15 @@ describe("signs that something was lost", () => {
     assert.match(found({ servers: three, memory, streams })[0]?.text ?? "", /up to 500 .* empty now/);
   });
 
+  it("the end of a restore's temporary stream is none", () => {
+    const names = ["LOG_relight_Pksx5Zq1NiM0PRgMgZEaGY", "LOG_relight_appended", "LOG"];
+    const signs = found({ servers: three, memory: names.map((name) => remembered(name, ["n3"])), streams: [] });
+    assert.deepEqual(
+      signs.map(({ stream }) => stream),
+      ["LOG"],
+    );
+  });
+
   it("RG-02: a last sequence that went back, another creation time, and a stream that does not exist any more", () => {
     const cases = [
       [replicated("ONE", ["+n1"], "n1", { lastSeq: 499 }), "went-back true"],

@@ -1,5 +1,6 @@
 import type { LossKind } from "../../backup/loss/compare-states.ts";
 import { compareStates } from "../../backup/loss/compare-states.ts";
+import { isTemporary } from "../../jetstream/restore-leftovers.ts";
 import type { ClusterState, ObservedStream, Probe, StreamCounters } from "./cluster-state.ts";
 import { isKnown, knownOr } from "./known.ts";
 import { type Ledger, type LedgerStream, streamKey } from "./ledger.ts";
@@ -35,6 +36,7 @@ export function regressions(
   named: readonly string[] = [],
 ): readonly Regression[] {
   const missed = everything.streams.filter(({ account, name, goneOnRequestAt }) => {
+    if (isTemporary({ stream: name })) return false;
     return goneOnRequestAt == null || named.includes(streamKey(account, name));
   });
   const ledger: Ledger = { ...everything, streams: missed };
