@@ -247,6 +247,38 @@ describe("sites whose names do not tell them apart", () => {
     assert.equal(await shared.backUp(prod), "nats-0");
   });
 
+  for (const isRefreshed of [false, true]) {
+    const outcome = isRefreshed ? "is the site once it has that backup too" : "is a question";
+    it(`ST-23: a twin that was still being restored at production's last backup ${outcome}`, async () => {
+      await using shared = await SharedRepository.start();
+      const { prod } = await twins(shared);
+      const rehearsal = await shared.place("nats-0");
+      await shared.ends(0, rehearsal, "restore latest ORDERS");
+      await write(prod.url, ["real 21"]);
+      await shared.backUp(prod);
+      if (isRefreshed) await rehearsal.api("STREAM.DELETE.ORDERS");
+      await shared.ends(0, rehearsal, `restore latest ${isRefreshed ? "ORDERS " : ""}PAYMENTS`);
+      assert.equal(await shared.backUp(rehearsal), isRefreshed ? "nats-0" : "nats-0-2 claims nats-0");
+    });
+  }
+
+  it(
+    "ST-24: a cluster that a rehearsal has displaced is a question through a server that nobody has met",
+    widens,
+    async () => {
+      await using shared = await SharedRepository.start();
+      await using prod = await LocalCluster.start({ version: "2.15" });
+      await using rehearsal = await LocalCluster.start({ version: "2.15" });
+      await Promise.all([prod.ready(), rehearsal.ready()]);
+      await write(prod.url, real, "ORDERS", 3);
+      await shared.backUp(prod.servers[0], "--site prod");
+      await shared.ends(0, rehearsal.servers[0], "restore latest");
+      assert.equal(await shared.backUp(rehearsal.servers[0]), "prod");
+      await write(prod.url, ["real 21"], "ORDERS", 3);
+      assert.match(await shared.ends(16, prod.servers[1], "backup --site prod"), /two claims.*is back/s);
+    },
+  );
+
   it("ST-23: a copy that nobody has recorded is known by the messages that it got meanwhile", widens, async () => {
     await using shared = await SharedRepository.start();
     const [prod, staging] = [await shared.place("nats-0"), await shared.place("nats-0")];

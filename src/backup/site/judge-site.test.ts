@@ -32,3 +32,14 @@ describe("a site that has moved from east to west, and whose only stream is an e
     assert.equal(await kindOf(nodeOf("north", 2), { isNamed: true, isRestored: true }), "site");
   });
 });
+
+it("ST-24: a cluster that restored servers have displaced is back, also through a node that nobody has met", async () => {
+  const displacedAt = "2026-12-02T00:00:00.000Z";
+  const stays = [
+    { since: "2026-12-01T00:00:00.000Z", servers: [nodeOf("east", 1)] },
+    { since: displacedAt, servers: [nodeOf("west", 1)], isRestored: true },
+  ];
+  const evidence = { kinship: async () => ({ kind: "continues" }) as const, hasSnapshots: async () => true };
+  const verdict = await judgeSite({ stays } as unknown as KnownSite, [nodeOf("east", 2)], evidence, { isNamed: true });
+  assert.deepEqual([verdict.kind, verdict.displacedAt], ["claim", displacedAt]);
+});

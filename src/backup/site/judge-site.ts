@@ -147,7 +147,8 @@ async function earlierStay(
     const isOneDisk = hadLastMessages(kinship) && (hasLater || (!wasRestored && (tookTurns || lacksNothing)));
     if (byName >= 0 && !isOneDisk) return byName;
   }
-  const byAddress = shareAddress(last, live) ? -1 : lastWith((servers) => shareAddress(servers, live));
+  const isAtAddressOf = (servers: Servers): boolean => shareAddress(servers, live) || sharePeer(servers, live);
+  const byAddress = isAtAddressOf(last) ? -1 : lastWith(isAtAddressOf);
   const replaced = stays.findLastIndex(({ isRestored }) => isRestored) - 1;
   // They are where the site was before a failover, and have no message from since then.
   const hasNothingSince = (kinship.sharedUntil ?? 0) <= Date.parse(stays[replaced + 1]?.since ?? "");

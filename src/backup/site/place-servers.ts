@@ -9,7 +9,9 @@ import type { Repository } from "../../repository/repository.ts";
 import { isInService, unclearSite } from "../../repository/sites/pick-sites.ts";
 import { hasBackups } from "../../repository/sites/site-list.ts";
 import { claimOf } from "../../repository/sites/site-questions.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { nameList } from "../../text/text.ts";
+import { newestTime } from "../../time/newest-time.ts";
 import { hasSameNames, isKnown, type Match, type SiteMatcher } from "./match-site.ts";
 import { isRelated } from "./site-kinship.ts";
 import { restoresFrom } from "./take-servers.ts";
@@ -142,9 +144,19 @@ async function succeeding({ repository }: Search, match: Match, vacant: Match | 
   if (match.kind === "left" || match.kind === "other") return { own: vacant };
   if (match.kind === "claim") return { own: vacant, claim: match };
   if (vacant === undefined) return { own: match };
-  const filledAt = (await restoresFrom(repository, match.site, vacant.site)).at(-1)?.at ?? vacant.site.stays[0]?.since;
-  const haveRunSideBySide = filledAt && (await hasBackupSince(repository.ofSite(match.site), filledAt));
-  return haveRunSideBySide ? { own: vacant, claim: match } : { own: match, replaced: vacant.site };
+  const haveRunBoth = await haveRunSideBySide(repository, match.site, vacant.site);
+  return haveRunBoth ? { own: vacant, claim: match } : { own: match, replaced: vacant.site };
+}
+
+/** A restore takes time, and may be continued later. So a stream counts from the backup that it was restored from. */
+async function haveRunSideBySide(repository: Repository, site: KnownSite, filled: KnownSite): Promise<boolean> {
+  const restores = await restoresFrom(repository, site, filled);
+  const firstSeenAt = filled.stays[0]?.since ?? "";
+  const filledAt = restores.at(-1)?.at ?? firstSeenAt;
+  if (filledAt === "") return false;
+  const restoredUntil = new Map(restores.map((one) => [keyOf(one), newestTime([firstSeenAt, ...one.backups])]));
+  const entries = await newestEntries(repository.ofSite(site));
+  return [...entries.values()].some((entry) => entry.takenAt > (restoredUntil.get(keyOf(entry)) ?? filledAt));
 }
 
 /** A site takes the first name that somebody gives it. After that, only `site rename` changes its name. */
