@@ -91,6 +91,9 @@ it("every command names a stream that a killed restore has left blocked, and non
   assert.equal(finished.code, 0, finished.stdout + finished.stderr);
   await story.publish("ORDERS", 1);
   assert.doesNotMatch(await relight(0, "status", ...repository), undo);
+  // The killed restore's notice would still be valid.
+  await story.backUp();
+  assert.equal((await latestEntries(story.repository)).get("$G/ORDERS")?.messages, 21);
 });
 
 it("the agent raises its alarm within seconds of the kill, long before its next backup", async () => {

@@ -1,7 +1,16 @@
+import { isOtherSite } from "../../jetstream/site-of.ts";
 import { type Context, clockOf } from "../../system/context.ts";
-import { type ReportName, readReport, writeReport } from "../reports/reports.ts";
+import {
+  listReports,
+  type ReportName,
+  readIntactReport,
+  readReport,
+  reportPrefix,
+  writeReport,
+} from "../reports/reports.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { isUnreadable } from "../snapshots/latest-entries.ts";
+import { snapshotId } from "../snapshots/snapshot.ts";
 import { ageOf } from "../snapshots/times.ts";
 
 /** Streams that a running restore may delete and create. A backup does not take that for a loss. */
@@ -41,6 +50,20 @@ export async function announceRestore(
       await withdraw(await notice);
     },
   };
+}
+
+/**
+ * Deletes the notices of killed restores, so that backups need not wait for them to expire. The caller holds the lock of
+ * `streams` and has no notice yet, so one that names any of them is not of a running restore. Throws the store's errors.
+ */
+export async function withdrawKilled(repository: Reports, { account, streams, site }: RestoreUnderWay): Promise<void> {
+  const validSince = new Date((await repository.store.now()).getTime() - noticeValidMs);
+  const held = new Set(streams);
+  for (const notice of await listReports(repository, kind, reportPrefix + snapshotId(validSince))) {
+    const other = await readIntactReport<RestoreUnderWay>(repository, notice);
+    const isHere = other?.account === account && !isOtherSite(other.site, site);
+    if (isHere && other.streams.some((stream) => held.has(stream))) await repository.store.delete(notice.name);
+  }
 }
 
 /**

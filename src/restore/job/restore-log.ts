@@ -1,10 +1,10 @@
-import { asRelightError } from "../../errors.ts";
+import { asRelightError, ignoring } from "../../errors.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { siteOf } from "../../jetstream/site-of.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { type RestoredStream, recordRestore } from "../../repository/restores/restore-records.ts";
-import { announceRestore } from "../../repository/restores/restores-under-way.ts";
+import { announceRestore, withdrawKilled } from "../../repository/restores/restores-under-way.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
 
@@ -51,8 +51,11 @@ export class RestoreLog implements AsyncDisposable {
   /** Call it before streams are changed. Until the log is disposed, backups do not take their changes for losses. */
   async announce(streams: readonly string[]): Promise<void> {
     if (streams.length === 0) return;
+    const isFirst = this.#announced.size === 0;
     for (const stream of streams) this.#announced.add(stream);
     await this.#write(async (repository, place) => {
+      // If this fails, the notices expire.
+      if (isFirst) await withdrawKilled(repository, { ...place, streams }).catch(ignoring());
       this.#notices.use(await announceRestore(repository, { ...place, streams }, this.#options));
     });
   }
