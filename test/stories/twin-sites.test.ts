@@ -247,18 +247,24 @@ describe("sites whose names do not tell them apart", () => {
     assert.equal(await shared.backUp(prod), "nats-0");
   });
 
-  for (const isRefreshed of [false, true]) {
-    const outcome = isRefreshed ? "is the site once it has that backup too" : "is a question";
-    it(`ST-23: a twin that was still being restored at production's last backup ${outcome}`, async () => {
+  const claim = "nats-0-2 claims nats-0";
+  for (const { title, changed, deleted, isRestarted, later, outcome } of [
+    { title: "is a question", changed: "ORDERS", later: "PAYMENTS", outcome: claim },
+    { title: "is a question also for a new stream", changed: "NEW", later: "PAYMENTS", outcome: claim },
+    { title: "is the site once it has that backup too", changed: "ORDERS", deleted: true, later: "ORDERS PAYMENTS" },
+    { title: "is the site if it was built again", changed: "NEW", deleted: true, isRestarted: true, later: "ORDERS" },
+  ]) {
+    it(`ST-23: a twin whose first restore was before production's last backup ${title}`, async () => {
       await using shared = await SharedRepository.start();
-      const { prod } = await twins(shared);
-      const rehearsal = await shared.place("nats-0");
-      await shared.ends(0, rehearsal, "restore latest ORDERS");
-      await write(prod.url, ["real 21"]);
-      await shared.backUp(prod);
-      if (isRefreshed) await rehearsal.api("STREAM.DELETE.ORDERS");
-      await shared.ends(0, rehearsal, `restore latest ${isRefreshed ? "ORDERS " : ""}PAYMENTS`);
-      assert.equal(await shared.backUp(rehearsal), isRefreshed ? "nats-0" : "nats-0-2 claims nats-0");
+      const { prod, staging } = await twins(shared);
+      await staging.api("STREAM.DELETE.ORDERS");
+      await shared.ends(0, staging, "restore latest ORDERS");
+      await write(prod.url, ["later"], changed);
+      await shared.ends(0, prod, `backup ${changed}`);
+      if (deleted) await staging.api("STREAM.DELETE.ORDERS");
+      if (isRestarted) await staging.restart();
+      await shared.ends(0, staging, `restore latest ${later}`);
+      assert.equal((await shared.backUp(staging)).replace(/:.*/, ""), outcome ?? "nats-0");
     });
   }
 

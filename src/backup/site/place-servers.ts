@@ -148,15 +148,18 @@ async function succeeding({ repository }: Search, match: Match, vacant: Match | 
   return haveRunBoth ? { own: vacant, claim: match } : { own: match, replaced: vacant.site };
 }
 
-/** A restore takes time, and may be continued later. So a stream counts from the backup that it was restored from. */
+/**
+ * Whether the site has a backup that no restore has brought, from after a restore first met the filled servers. The end
+ * of a restore would be too late: it takes time, and may be continued.
+ */
 async function haveRunSideBySide(repository: Repository, site: KnownSite, filled: KnownSite): Promise<boolean> {
-  const restores = await restoresFrom(repository, site, filled);
-  const firstSeenAt = filled.stays[0]?.since ?? "";
-  const filledAt = restores.at(-1)?.at ?? firstSeenAt;
-  if (filledAt === "") return false;
-  const restoredUntil = new Map(restores.map((one) => [keyOf(one), newestTime([firstSeenAt, ...one.backups])]));
+  const { since } = filled.stays.findLast(({ isRestored }) => isRestored) ?? filled.stays[0] ?? {};
+  if (!since) return false;
+  const restored = new Map((await restoresFrom(repository, site, filled)).map((one) => [keyOf(one), one.backups]));
   const entries = await newestEntries(repository.ofSite(site));
-  return [...entries.values()].some((entry) => entry.takenAt > (restoredUntil.get(keyOf(entry)) ?? filledAt));
+  return [...entries.values()].some(
+    (entry) => entry.takenAt > newestTime([since, ...(restored.get(keyOf(entry)) ?? [])]),
+  );
 }
 
 /** A site takes the first name that somebody gives it. After that, only `site rename` changes its name. */
