@@ -53,6 +53,7 @@ describe("streams that were lost together", () => {
     assert.equal((await incidents(story)).filter(Boolean).length, lost.length);
 
     await printed(story, "release", "UNWANTED");
+    await fill(story, ["S0"], 1);
     // The newest snapshots no longer tell what the first one has found.
     for (let runs = 0; runs < 4; runs++) await story.backUp();
     const [, command = ""] = /`(relight restore .*?)`/.exec(status) ?? [];
@@ -60,7 +61,7 @@ describe("streams that were lost together", () => {
     assert.equal(run.code, 0, run.stdout + run.stderr);
     assert.doesNotMatch(run.stdout + run.stderr, /on purpose/);
     const back = Object.fromEntries(plain.map((name) => [name, 3]));
-    assert.deepEqual(await counts(story), { ...back, ANEW: 4, DRAINED: 1, PURGED: 0 });
+    assert.deepEqual(await counts(story), { ...back, S0: 4, ANEW: 4, DRAINED: 1, PURGED: 0 });
     const { losses } = await story.backUp();
     assert.deepEqual(
       losses.map(({ stream }) => stream),
