@@ -10,6 +10,7 @@ import { createStream } from "../../test/support/stream-setup.ts";
 import { commandsIn } from "../hints/read-hint.ts";
 import { setAside } from "../jetstream/aside.ts";
 import { StreamLock } from "../jetstream/stream-lock.ts";
+import { listReports } from "../repository/reports/reports.ts";
 import { writeMergeNotes } from "../repository/restores/merge-notes.ts";
 import { announceRestore } from "../repository/restores/restores-under-way.ts";
 import { latestEntries } from "../repository/snapshots/latest-entries.ts";
@@ -94,6 +95,16 @@ it("every command names a stream that a killed restore has left blocked, and non
   // The killed restore's notice would still be valid.
   await story.backUp();
   assert.equal((await latestEntries(story.repository)).get("$G/ORDERS")?.messages, 21);
+});
+
+it("the notice of a killed undo ends with its cancellation, so that backups take the stream again", async () => {
+  await using story = await startStory();
+  await using merge = await beginMerge(story);
+  await merge.kill();
+  const { directory, server } = story.server;
+  const run = await runRelight(directory, ["undo", "ORDERS", "--cancel", "-s", server.url, "-r", story.store.address]);
+  assert.match(run.stdout, /cancelled/);
+  assert.deepEqual(await listReports(story.repository, "restore-under-way"), []);
 });
 
 it("the agent raises its alarm within seconds of the kill, long before its next backup", async () => {

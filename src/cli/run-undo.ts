@@ -12,6 +12,7 @@ import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 import { type Accident, accidentText } from "../restore/choose/accident.ts";
 import { chooseBackups, limitsWithoutRoom, optionsToRestore } from "../restore/choose/choose-backups.ts";
 import { Accidents } from "../restore/choose/find-accidents.ts";
+import { RestoreLog } from "../restore/job/restore-log.ts";
 import { RepositoryJournal } from "../restore/journal/repository-journal.ts";
 import { cancelUndo } from "../restore/merge/cancel-undo.ts";
 import { entryWord } from "../restore/plan/keys-plan.ts";
@@ -112,7 +113,8 @@ export async function cancelStream(
   const openJournal = (): Promise<RepositoryJournal> => RepositoryJournal.open(repository.target, session);
   const onNotice = (event: StreamRestoreEvent): void =>
     void (event.kind === "notice" && printMessage(`${event.text}\n`));
-  const cancelled = await cancelUndo({ signal, onEvent: onNotice }, session, stream, { openJournal, dryRun });
+  await using log = new RestoreLog(session, { repository });
+  const cancelled = await cancelUndo({ signal, onEvent: onNotice }, session, stream, { openJournal, log, dryRun });
   return {
     kind: "cancelled",
     stream,

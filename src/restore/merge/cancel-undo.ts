@@ -8,6 +8,7 @@ import type { Session } from "../../jetstream/session.ts";
 import { StreamLock } from "../../jetstream/stream-lock.ts";
 import type { EventContext } from "../../system/context.ts";
 import { checkSendersSince } from "../job/around/check-sender.ts";
+import type { RestoreLog } from "../job/restore-log.ts";
 import type { SwapJournal } from "../journal/swap-journal.ts";
 import { type Findings, joinFindings } from "../plan/fault.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
@@ -19,6 +20,13 @@ export interface CancelledUndo extends Findings {
   readonly wasBegun: boolean;
 }
 
+interface CancelOptions {
+  readonly openJournal: () => Promise<SwapJournal>;
+  /** Its notice takes the place of the killed swap's, which would keep backups from the stream. */
+  readonly log: Pick<RestoreLog, "announce">;
+  readonly dryRun: boolean;
+}
+
 /**
  * Takes back what a killed swap has done before it saved the stream: the hold of its consumers, and the block of its
  * publishers. Throws LOCKED, RESTORE_REFUSED if the swap has got further, and what the API throws.
@@ -27,7 +35,7 @@ export async function cancelUndo(
   context: EventContext<StreamRestoreEvent>,
   session: Session,
   stream: string,
-  { openJournal, dryRun }: { readonly openJournal: () => Promise<SwapJournal>; readonly dryRun: boolean },
+  { openJournal, log, dryRun }: CancelOptions,
 ): Promise<CancelledUndo> {
   const { api } = session;
   using lock = new StreamLock(context, api);
@@ -41,6 +49,7 @@ export async function cancelUndo(
       hint: hintWith`Finish it with the killed command, or with: ${suggested`relight undo ${stream}`}`,
     });
   }
+  if (!dryRun) await log.announce([stream]);
   const { consumers } = info ? await api.consumers(stream) : { consumers: [] };
   const wasBegun = unfinished !== undefined || consumers.some(({ config }) => isMarked(config));
   if (!info || !wasBegun || dryRun) return { wasBegun, faults: [], notes: [] };
