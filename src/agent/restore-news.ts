@@ -3,6 +3,7 @@ import { type RestoreRecord, restoresSince } from "../repository/restores/restor
 import { restoreText } from "../repository/restores/restore-text.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { countText } from "../text/text.ts";
+import { newestTime } from "../time/newest-time.ts";
 import type { Report } from "./job-context.ts";
 
 const mostSaid = 20;
@@ -10,8 +11,9 @@ const mostSaid = 20;
 /** Writes each restore into the agent's log once, whichever host has made it. */
 export class RestoreNews {
   readonly #report: Report;
-  /** Undefined until the repository has been read. */
-  #said: ReadonlySet<string> | undefined;
+  readonly #said = new Set<string>();
+  /** The newest backup at the first look; RFC 3339. Earlier restores come back into view when a stream vanishes. */
+  #since: string | undefined;
 
   constructor(report: Report) {
     this.#report = report;
@@ -19,11 +21,15 @@ export class RestoreNews {
 
   tell({ restores, streams }: RepositoryFacts): void {
     const idOf = (one: RestoreRecord): string => `${one.at} ${keyOf(one)}`;
-    if (this.#said === undefined && streams.length === 0) return;
-    const said = this.#said;
+    if (this.#since === undefined && streams.length === 0) return;
+    const since = this.#since;
     // An earlier agent has told the restores that a backup has followed.
-    const news = said ? restores.filter((one) => !said.has(idOf(one))) : streams.flatMap(restoresSince(restores));
-    this.#said = new Set(restores.map(idOf));
+    const news =
+      since === undefined
+        ? streams.flatMap(restoresSince(restores))
+        : restores.filter((one) => one.at > since && !this.#said.has(idOf(one)));
+    this.#since ??= newestTime(streams.map(({ takenAt }) => takenAt));
+    for (const one of restores) this.#said.add(idOf(one));
     for (const one of news.slice(0, mostSaid))
       this.#report("restore", `${keyOf(one)} was restored: ${restoreText(one)}`);
     if (news.length > mostSaid) this.#report("restore", `and ${countText(news.length - mostSaid, "more restore")}`);
