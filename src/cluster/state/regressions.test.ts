@@ -75,6 +75,14 @@ describe("signs that something was lost", () => {
     assert.deepEqual(passing, ["emptied false"]);
   });
 
+  it("RG-03: a new stream is certain while publishers write, unless a replica outside its group holds more", () => {
+    const anew = replicated("ONE", ["+n1", "+n2"], "n1", { created: "2026-01-01T11:00:00Z", lastSeq: 7 });
+    const state = { messages: 8, bytes: 1, firstSeq: 1, lastSeq: 8, deleted: 0 };
+    const withFollowerOf = (leader: string | null): string[] =>
+      kinds({ servers: three, memory, streams: [{ ...anew, replicas: [{ server: "n2", state, lost: 0, leader }] }] });
+    assert.deepEqual([withFollowerOf("n1"), withFollowerOf(null)], [["created-anew true"], ["created-anew false"]]);
+  });
+
   it("RG-04: a stream counts as gone only if the inventory is complete", () => {
     const blind: Situation["later"] = (probe) => ({
       ...probe,

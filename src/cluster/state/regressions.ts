@@ -101,8 +101,9 @@ function compare(
   const last = known.anew != null && created !== null && isSameStream(known.anew, seen) ? known.anew : null;
   const { counters: baseline, countersAt } = last ?? known;
   // Without a leader, or while a living replica holds more, the stream may not really be empty.
-  const more = knownOr(seen.replicas, []).some((replica) => replica.state.lastSeq > (state?.lastSeq ?? 0));
-  const certain = led && isKnown(seen.replicas) && !more;
+  const ahead = knownOr(seen.replicas, []).filter((replica) => replica.state.lastSeq > (state?.lastSeq ?? 0));
+  const isSeenWhole = led && isKnown(seen.replicas);
+  const certain = isSeenWhole && ahead.length === 0;
   if (known.owed != null) {
     if (state === null || isRestored(known.owed, state)) return;
     sign(state.messages === 0 ? "emptied" : "went-back", pendingText(known, known.owed), certain);
@@ -114,7 +115,9 @@ function compare(
     const held = `${name} held sequences up to ${known.counters?.lastSeq ?? "?"} on ${known.countersAt ?? known.seenAt}`;
     const whole = state !== null && known.counters !== null && holdsAll(state, known.counters);
     const same = whole ? "; it has at least as many messages, as after a restore by hand" : "";
-    sign("created-anew", `${held}, but it was created again on ${created}${same}`, certain);
+    // While publishers write, a follower is often ahead of an earlier answer. It has the new stream all the same.
+    const isOnlyStream = isSeenWhole && ahead.every(({ leader }) => leader === seen.leader);
+    sign("created-anew", `${held}, but it was created again on ${created}${same}`, isOnlyStream);
     return;
   }
   const text = `${name} held sequences up to ${baseline?.lastSeq ?? "?"} on ${countersAt ?? known.seenAt}`;
