@@ -234,6 +234,20 @@ describe("sites whose names do not tell them apart", () => {
     });
   }
 
+  for (const isAlive of [true, false]) {
+    it(`ST-23: a restarted twin with all messages of a production that is ${isAlive ? "idle is a question" : "gone is the site"}`, async () => {
+      await using shared = await SharedRepository.start();
+      const [prod, twin] = [await shared.place("nats-0"), await shared.place("nats-0")];
+      await write(prod.url, real);
+      await shared.backUp(prod);
+      await shared.ends(0, twin, "restore latest");
+      if (isAlive) await shared.backUp(prod);
+      await write(twin.url, test);
+      await twin.restart();
+      assert.equal(await shared.backUp(twin), isAlive ? "nats-0-2 claims nats-0" : "nats-0");
+    });
+  }
+
   it("ST-23: production keeps its history if it was restarted after the restore of its twin", async () => {
     await using shared = await SharedRepository.start();
     const [prod, staging] = [await shared.place("nats-0"), await shared.place("nats-0")];
@@ -252,7 +266,13 @@ describe("sites whose names do not tell them apart", () => {
     { title: "is a question", changed: "ORDERS", later: "PAYMENTS", outcome: claim },
     { title: "is a question also for a new stream", changed: "NEW", later: "PAYMENTS", outcome: claim },
     { title: "is the site once it has that backup too", changed: "ORDERS", deleted: true, later: "ORDERS PAYMENTS" },
-    { title: "is the site if it was built again", changed: "NEW", deleted: true, isRestarted: true, later: "ORDERS" },
+    {
+      title: "is a question also after a restart",
+      changed: "ORDERS",
+      isRestarted: true,
+      later: "PAYMENTS",
+      outcome: claim,
+    },
   ]) {
     it(`ST-23: a twin whose first restore was before production's last backup ${title}`, async () => {
       await using shared = await SharedRepository.start();

@@ -67,9 +67,12 @@ export class SiteMatcher {
       heaviestOf(fitting, (match) => weightOf(match, servers)),
       ({ kinship }) => kinship?.sharedUntil ?? 0,
     );
-    // A restore notes only one server of its cluster. The other servers have the site's messages from that restore too.
+    // These have the site's messages from a restore. That notes only one server of a cluster, and they may restart.
     const isRestoredHere = ({ number }: KnownSite): boolean =>
-      likeliest.some(({ site }) => site.restoredFrom?.includes(number) && sharePeer(serversOf(site), servers));
+      likeliest.some(({ site, kinship }) => {
+        const isAtAddress = kinship?.kind === "no-backups" && shareAddress(serversOf(site), servers);
+        return site.restoredFrom?.includes(number) && (isAtAddress || sharePeer(serversOf(site), servers));
+      });
     // Addresses are used again. So a site whose last messages the servers have had stays a candidate.
     const rivals = likeliest.some(
       (one) => hadLastMessages(one.kinship) || one.kinship?.isSameCluster || one.displacedAt,

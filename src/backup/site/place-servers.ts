@@ -153,7 +153,7 @@ async function succeeding({ repository }: Search, match: Match, vacant: Match | 
  * of a restore would be too late: it takes time, and may be continued.
  */
 async function haveRunSideBySide(repository: Repository, site: KnownSite, filled: KnownSite): Promise<boolean> {
-  const { since } = filled.stays.findLast(({ isRestored }) => isRestored) ?? filled.stays[0] ?? {};
+  const since = filled.stays[0]?.since;
   if (!since) return false;
   const restored = new Map((await restoresFrom(repository, site, filled)).map((one) => [keyOf(one), one.backups]));
   const entries = await newestEntries(repository.ofSite(site));
