@@ -4,6 +4,7 @@ import { PageClient } from "../../test/support/page-client.ts";
 import { pasteIntoShell, runRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
+import { commandsIn } from "../hints/read-hint.ts";
 import type { JobDocument, RestorePlanDocument } from "../web/server/api.ts";
 import { listChanges } from "../web/server/changes/change-log.ts";
 
@@ -67,6 +68,24 @@ describe("streams that were lost together", () => {
       losses.map(({ stream }) => stream),
       ["PURGED"],
     );
+  });
+
+  it("are not released together with a later purge of one of them", async () => {
+    await using story = await start();
+    await fill(story, ["A", "B"]);
+    await lose(story, ["A", "B"]);
+    await story.backUp();
+    const [incident = ""] = await incidents(story);
+    await fill(story, ["B"]);
+    await story.backUp();
+    await purgeStream(story.server.nc, "B", {});
+    await story.backUp();
+    const { directory } = story.server;
+    const refused = await runRelight(directory, ["release", "--lost", incident, "-r", story.store.address]);
+    assert.deepEqual([refused.code, (await incidents(story)).length], [2, 2]);
+    const pasted = await pasteIntoShell(directory, commandsIn(refused.stderr).at(-1) ?? "", {});
+    assert.equal(pasted.code, 0, refused.stderr + pasted.stderr);
+    assert.match(await printed(story, "release", "--lost", incident), /of 1 stream, with 3 messages: \$G\/A/);
   });
 
   it("are undone on the page with one plan, or released by a person whom the repository records", async () => {

@@ -116,10 +116,10 @@ function releaseIncident(
 ): Promise<void> {
   return performCommand(command, {
     call: async () => {
-      const { lostStreams } = await import("../../maintenance/overview/lost-streams.ts");
+      const { streamsToRelease } = await import("../../maintenance/overview/lost-streams.ts");
       const { planReleases, releaseStreams } = await import("../../maintenance/release/release-stream.ts");
       const repository = await openRepository(flags);
-      const keys = await lostStreams(repository, lost, among);
+      const keys = await streamsToRelease(repository, lost, among);
       return await (dryRun ? planReleases(repository, keys) : releaseStreams(repository, keys, { tool }));
     },
     renderer: {

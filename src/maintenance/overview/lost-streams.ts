@@ -2,12 +2,13 @@ import { RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
+import { type UnreleasedLoss, unreleasedLosses } from "../../repository/retention/unreleased-losses.ts";
 import { withAccountKeys } from "../../repository/sites/site-records.ts";
 import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
 import { isNamed } from "../../source/select-streams.ts";
+import { shortNameList } from "../../text/text.ts";
 import { earlierLosses, lossesOf } from "./earlier-losses.ts";
-import { FactReader } from "./facts.ts";
+import { FactReader, type RepositoryFacts } from "./facts.ts";
 import { coveredLosses, foundLosses } from "./history-alarms.ts";
 import { belongsTo, type FoundLoss } from "./incidents.ts";
 import { overviewOf } from "./overview.ts";
@@ -21,23 +22,68 @@ export async function lostStreams(
   incident: string | true,
   among: readonly string[] = [],
 ): Promise<readonly string[]> {
+  return (await findLost(repository, incident, among)).map(({ key }) => key);
+}
+
+/** The same for a release, which gives up all losses of a stream. So it throws USAGE if one is not of the incident. */
+export async function streamsToRelease(
+  repository: Repository,
+  incident: string | true,
+  among: readonly string[] = [],
+): Promise<readonly string[]> {
+  const lost = await findLost(repository, incident, among);
+  const mixed = lost.filter(({ hasOtherLoss }) => hasOtherLoss).map(({ key }) => key);
+  if (mixed.length === 0) return lost.map(({ key }) => key);
+  const message = `nothing was released: the incident is not the only open loss of ${shortNameList(mixed)}`;
+  throw new RelightError("USAGE", message, {
+    hint: hintWith`See the losses with ${suggested`relight status`}. If all were intended, release each such stream first: ${suggested`relight release ${mixed[0]}`}`,
+  });
+}
+
+interface LostStream {
+  readonly key: string;
+  readonly hasOtherLoss: boolean;
+}
+
+async function findLost(
+  repository: Repository,
+  incident: string | true,
+  among: readonly string[],
+): Promise<readonly LostStream[]> {
   const now = await repository.store.now();
   const facts = await new FactReader(repository).read(now);
   const names = await withAccountKeys(repository, among, facts.streams);
   const open = unreleasedLosses(facts.streams, facts.restores);
   // An agent's incident has only the streams that it backs up.
   const told = facts.newest.targets ? coveredLosses(facts, overviewOf(facts, now)) : open;
-  const ofIncident = async (id: string): Promise<readonly FoundLoss[]> => {
-    // A vanished stream gets a later alarm when it is created again. It still belongs to the incident of the first one.
-    const first = await earlierLosses(repository, told, (name) =>
-      readUndamaged(repository, name).then((one) => one && lossesOf(one)),
-    );
-    return [...foundLosses(facts, told), ...first].filter((loss) => belongsTo(id, loss));
-  };
-  const losses = incident === true ? open : await ofIncident(incident);
-  const meant = losses.filter((one) => names.length === 0 || names.some((name) => isNamed(one, name)));
-  if (meant.length > 0) return [...new Set(meant.map(keyOf))];
+  const countOf = incident === true ? undefined : await lossesInIncident(repository, facts, told, incident);
+  const lost = open.flatMap((loss) => {
+    const count = countOf?.(keyOf(loss)) ?? loss.backups.length;
+    const isMeant = count > 0 && (names.length === 0 || names.some((name) => isNamed(loss, name)));
+    return isMeant ? { key: keyOf(loss), hasOtherLoss: count < loss.backups.length } : [];
+  });
+  if (lost.length > 0) return lost;
   throw new RelightError("NO_STREAMS", `no loss${incident === true ? "" : ` of the incident ${incident}`} is open`, {
     hint: hintWith`It may be undone or released already. See what is open: ${suggested`relight status`}`,
   });
+}
+
+/** Returns a function that counts how many of a stream's open losses belong to the incident. */
+async function lossesInIncident(
+  repository: Repository,
+  facts: RepositoryFacts,
+  open: readonly UnreleasedLoss[],
+  incident: string,
+): Promise<(key: string) => number> {
+  // A vanished stream gets a later alarm when it is created again. It still belongs to the incident of the first one.
+  const first = await earlierLosses(repository, open, (name) =>
+    readUndamaged(repository, name).then((one) => one && lossesOf(one)),
+  );
+  const groups = [foundLosses(facts, open), first].map((losses: readonly FoundLoss[]) =>
+    Map.groupBy(
+      losses.filter((loss) => belongsTo(incident, loss)),
+      keyOf,
+    ),
+  );
+  return (key) => Math.max(...groups.map((byStream) => byStream.get(key)?.length ?? 0));
 }

@@ -1,6 +1,6 @@
 import { RelightError } from "../../../errors.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
-import { lostStreams } from "../../../maintenance/overview/lost-streams.ts";
+import { streamsToRelease } from "../../../maintenance/overview/lost-streams.ts";
 import { releaseStreams } from "../../../maintenance/release/release-stream.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import { countText, shortNameList } from "../../../text/text.ts";
@@ -14,7 +14,7 @@ export async function releaseJob(
   { tool, repositoryOptions: typed }: Servers,
   { incident, account, stream, confirm }: ReleaseOrder,
 ): Promise<Omit<JobOrder, "user">> {
-  const keys = await lostStreams(repository, incident ?? true, incident ? [] : [`${account}/${stream}`]);
+  const keys = await streamsToRelease(repository, incident ?? true, incident ? [] : [`${account}/${stream}`]);
   const expected = incident || keys.length > 1 ? countText(keys.length, "stream") : stream;
   if (confirm !== expected) throw new RelightError("USAGE", `"${expected}" has to be typed to confirm it`);
   return {
