@@ -3,11 +3,12 @@ import { execFileSync } from "node:child_process";
 import { rename, rm } from "node:fs/promises";
 import { describe, it } from "node:test";
 import { eventually } from "../../test/support/eventually.ts";
+import { runWatched } from "../../test/support/kills/run-watched.ts";
 import { runRelight, startRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { newHost } from "../../test/support/shard-story.ts";
 import { createStream } from "../../test/support/stream-setup.ts";
-import { writeReport } from "../repository/reports/reports.ts";
+import { listReports, writeReport } from "../repository/reports/reports.ts";
 import { findStreams } from "../source/select-streams.ts";
 
 describe("a restore of many streams that is killed", { skip: process.platform === "win32" }, () => {
@@ -51,5 +52,27 @@ describe("a restore of many streams that is killed", { skip: process.platform ==
     assert.deepEqual(await story.store.list("restores/"), []);
     // It is complete now, so the command means a new restore.
     assert.match((await runRelight(directory, command)).stderr, /already exists/);
+  });
+
+  it("leaves no notice that keeps backups from its streams, also if the next run has nothing to do", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { session, directory, server } = story.server;
+    await story.server.fill("A", 1);
+    await story.backUp();
+    await session.api.deleteStream("A");
+    const restore = ["restore", "latest", "-r", story.server.path("repository")];
+    let isSent = false;
+    await runWatched(
+      server.port,
+      (proxy) => startRelight(directory, [...restore, "-s", `127.0.0.1:${proxy}`]),
+      ({ subject }) => {
+        isSent ||= subject.startsWith("$JS.SNAPSHOT.RESTORE.A.");
+        return isSent && subject === "$JS.API.STREAM.INFO.A" ? "after" : undefined;
+      },
+    );
+    const notices = async (): Promise<number> => (await listReports(story.repository, "restore-under-way")).length;
+    assert.equal(await notices(), 1);
+    assert.match((await runRelight(directory, [...restore, "-s", server.url])).stdout, /"A" is restored already/);
+    assert.equal(await notices(), 0);
   });
 });

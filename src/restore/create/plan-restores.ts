@@ -135,7 +135,9 @@ class Restores implements Work {
       this.#shared.origins.willRestore(one);
     }
     // A notice for each of a thousand calls would cost more than the moment between a creation and its record.
-    await log.announce(changed.flatMap(({ plan }) => (plan.action === "replace" || !sharesLog ? plan.stream : [])));
+    const announced = changed.flatMap(({ plan }) => (plan.action === "replace" || !sharesLog ? plan.stream : []));
+    // The streams that a killed run has finished count too, so that its notice ends.
+    await log.announce(sharesLog ? announced : [...announced, ...(journal?.finished.values() ?? [])]);
     await journal?.begin(ordered);
     for (const name of changed.flatMap(({ plan }) => this.#temporaries.get(plan.stream) ?? [])) {
       await session.api.deleteStream(name);
