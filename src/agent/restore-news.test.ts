@@ -16,14 +16,15 @@ const restoreOf = (stream: string, hour: number): RestoreRecord =>
     after: { messages: 1 },
   }) as RestoreRecord;
 
-it("tells a restore once, also if it comes back into view, and none from before the agent's start", () => {
+it("tells a restore once, also if it comes back into view, and none that a backup has followed", () => {
   const lines: string[] = [];
   const news = new RestoreNews((_kind, text) => void lines.push(text));
   const streams = [{ account: "APP", stream: "NEW", takenAt: timeAt(2), vanishedAt: null } as StreamEntry];
   const [old, fresh] = [restoreOf("OLD", 1), restoreOf("NEW", 3)];
-  for (const restores of [[], [fresh], [], [old, fresh]]) news.tell({ ...noFacts, streams, restores });
+  for (const restores of [[restoreOf("COPY", 3)], [fresh], [], [old, fresh]])
+    news.tell({ ...noFacts, streams, restores });
   assert.deepEqual(
     lines.map((line) => line.split(" ")[0]),
-    ["APP/NEW"],
+    ["APP/COPY", "APP/NEW"],
   );
 });

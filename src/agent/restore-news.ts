@@ -22,13 +22,11 @@ export class RestoreNews {
   tell({ restores, streams }: RepositoryFacts): void {
     const idOf = (one: RestoreRecord): string => `${one.at} ${keyOf(one)}`;
     if (this.#since === undefined && streams.length === 0) return;
-    const since = this.#since;
     // An earlier agent has told the restores that a backup has followed.
-    const news =
-      since === undefined
-        ? streams.flatMap(restoresSince(restores))
-        : restores.filter((one) => one.at > since && !this.#said.has(idOf(one)));
-    this.#since ??= newestTime(streams.map(({ takenAt }) => takenAt));
+    const unfollowed = new Set(this.#since === undefined ? streams.flatMap(restoresSince(restores)) : []);
+    const since = this.#since ?? newestTime(streams.map(({ takenAt }) => takenAt));
+    this.#since = since;
+    const news = restores.filter((one) => (one.at > since || unfollowed.has(one)) && !this.#said.has(idOf(one)));
     for (const one of restores) this.#said.add(idOf(one));
     for (const one of news.slice(0, mostSaid))
       this.#report("restore", `${keyOf(one)} was restored: ${restoreText(one)}`);
