@@ -98,26 +98,28 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
   const { messages } = merge.returning;
   const isAppend = merge.way === "append";
   const back = `${countText(messages, "message")} ${messages === 1 ? "is" : "are"} back`;
-  return block(
-    `Done in ${formatSeconds(seconds)}. Stream "${plan.stream}": ${back}, of ${groupDigits(info.state.messages)} in all.`,
-    [
-      ...takenLines(merge),
-      ...(isAppend ? ["They are at its end. Nothing was deleted, and nobody was blocked."] : stayingLines(plan, merge)),
-      ...(isPlanShown ? [] : [...leftOutLines(merge), ...consumerLines(merge)]),
-      ...withoutRoom(merge).map(
-        (one) =>
-          `Only the backup has the ${countText(one.messages, "message")} that did not fit (${sequencesText(one)}). Restore it with ${Flag.as} to get them.`,
-      ),
-      ...(refusedSeconds === undefined || isAppend
-        ? []
-        : [`Publishers got errors for ${formatSeconds(refusedSeconds)}.`]),
-      ...(isPlanShown ? [] : [...generalWarnings(plan, merge), ...plan.warnings].map((one) => `warning: ${one}`)),
-      ...faultLines(outcome),
-      ...outcome.notes.map((note) => `note: ${note}`),
-      ...(safety ? [`The stream as it was is in ${safety}`] : []),
-      ...(safetySnapshot ? [`The stream as it was is in the held snapshot ${safetySnapshot}.`] : []),
-    ],
-  );
+  // A killed run may have brought the messages back already.
+  const result =
+    messages > 0
+      ? `: ${back}, of ${groupDigits(info.state.messages)} in all`
+      : ` has ${countText(info.state.messages, "message")}`;
+  return block(`Done in ${formatSeconds(seconds)}. Stream "${plan.stream}"${result}.`, [
+    ...takenLines(merge),
+    ...(isAppend ? ["They are at its end. Nothing was deleted, and nobody was blocked."] : staying),
+    ...(isPlanShown ? [] : [...leftOutLines(merge), ...consumerLines(merge)]),
+    ...withoutRoom(merge).map(
+      (one) =>
+        `Only the backup has the ${countText(one.messages, "message")} that did not fit (${sequencesText(one)}). Restore it with ${Flag.as} to get them.`,
+    ),
+    ...(refusedSeconds === undefined || isAppend
+      ? []
+      : [`Publishers got errors for ${formatSeconds(refusedSeconds)}.`]),
+    ...(isPlanShown ? [] : [...generalWarnings(plan, merge), ...plan.warnings].map((one) => `warning: ${one}`)),
+    ...faultLines(outcome),
+    ...outcome.notes.map((note) => `note: ${note}`),
+    ...(safety ? [`The stream as it was is in ${safety}`] : []),
+    ...(safetySnapshot ? [`The stream as it was is in the held snapshot ${safetySnapshot}.`] : []),
+  ]);
 }
 
 /** What is left out although it may still be wanted. */
