@@ -98,6 +98,7 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
   const { messages } = merge.returning;
   const isAppend = merge.way === "append";
   const back = `${countText(messages, "message")} ${messages === 1 ? "is" : "are"} back`;
+  const staying = messages > 0 || merge.renumbered ? stayingLines(plan, merge) : [];
   // A killed run may have brought the messages back already.
   const result =
     messages > 0
