@@ -179,18 +179,19 @@ describe("a backup only adds", () => {
     assert.equal(await shared.backUp(service, named), "prod: messages-lost");
   });
 
-  it("ST-23: a rehearsal that is restarted under another name and address does not take the site", async () => {
-    await using shared = await SharedRepository.start();
-    const [prod, rehearsal] = [await shared.place("a"), await shared.place("b")];
-    await write(prod.url, real);
-    await shared.backUp(prod, named);
-    await shared.ends(0, rehearsal, "restore latest");
-    await write(rehearsal.url, ["TEST"]);
-    await shared.backUp(prod, named);
-    await rehearsal.restart({ name: "c" });
-    await using elsewhere = await switchedAddress(() => rehearsal.url);
-    assert.match(await shared.backUp(elsewhere), /claims prod$/);
-  });
+  for (const when of ["before", "after"])
+    it(`ST-23: a rehearsal that is restarted under another name and address ${when} the site's next backup does not take it`, async () => {
+      await using shared = await SharedRepository.start();
+      const [prod, rehearsal] = [await shared.place("a"), await shared.place("b")];
+      await write(prod.url, real);
+      await shared.backUp(prod, named);
+      await shared.ends(0, rehearsal, "restore latest");
+      await write(rehearsal.url, ["TEST"]);
+      if (when === "after") await shared.backUp(prod, named);
+      await rehearsal.restart({ name: "c" });
+      await using elsewhere = await switchedAddress(() => rehearsal.url);
+      assert.match(await shared.backUp(elsewhere), /claims prod$/);
+    });
 
   it("ST-23: nor does staging that was refreshed from it", async () => {
     await using shared = await SharedRepository.start();

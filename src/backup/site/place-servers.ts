@@ -55,32 +55,25 @@ export async function placeServers(search: Search): Promise<Placement> {
   }
   if (name !== undefined) return await withNewName(search, name, match);
   if (!match) return {};
-  if (match.kind === "claim") return { claim: match };
-  const copy = await restartedCopy(search, match);
-  if (copy && !(await isVacant(search, copy.site))) return { claim: match };
+  if (match.kind === "claim" || (await mayBeRestartedCopy(search, match))) return { claim: match };
   if (search.purpose === "restore") return { own: match };
-  if (await isVacant(search, match.site)) return await firstBackup(search, match);
-  return copy ? await succeeding(search, match, copy) : { own: match };
+  return (await isVacant(search, match.site)) ? await firstBackup(search, match) : { own: match };
 }
 
 /**
  * A restart can change the name and address of restored servers. They then look like the site that the restore was from.
- * Returns the site that the restore went to. A message or a backup from after the restore rules that site out.
+ * A message or a backup from after the restore rules that out.
  */
-async function restartedCopy(
-  { repository, sites, servers }: Search,
-  { site, kinship }: Match,
-): Promise<Match | undefined> {
+async function mayBeRestartedCopy({ repository, sites, servers }: Search, { site, kinship }: Match): Promise<boolean> {
   if (!kinship || kinship.isSameCluster || shareAddress(serversOf(site), servers) || hasSameNames(site, servers))
-    return undefined;
+    return false;
   const copies = sites.filter((one) => !one.ended && one.restoredFrom?.includes(site.number));
   for (const other of copies) {
     const filledAt = (await restoresFrom(repository, site, other)).at(-1)?.at;
     const isExplained = filledAt && (kinship.sharedUntil ?? 0) <= Date.parse(filledAt);
-    if (isExplained && !(await hasBackupSince(repository.ofSite(other), filledAt)))
-      return { site: other, kind: "site" };
+    if (isExplained && !(await hasBackupSince(repository.ofSite(other), filledAt))) return true;
   }
-  return undefined;
+  return false;
 }
 
 const hasBackupSince = async (repository: Repository, time: string): Promise<boolean> =>
@@ -114,7 +107,7 @@ async function asNamed(search: Search, named: KnownSite): Promise<Placement> {
     return { own: other };
   }
   const vacant = other && !other.site.isNamed && !(await hasBackups(search.repository, other.site)) ? other : undefined;
-  const isRefreshed = other && (await restartedCopy({ ...search, sites: [named] }, other));
+  const isRefreshed = other && (await mayBeRestartedCopy({ ...search, sites: [named] }, other));
   if (other && !vacant && !isRefreshed && isSurely(other, named, servers)) {
     throw mismatch(named, servers, `it is site ${other.site.name}`, other.site);
   }
