@@ -1,3 +1,4 @@
+import { serverIdsOf } from "../backup/follow/confirmed-servers.ts";
 import type { Beside } from "../backup/follow/follower-options.ts";
 import { largeBytes } from "../backup/follow/large-streams.ts";
 import {
@@ -32,8 +33,8 @@ export interface BackupRound extends AgentContext, Pick<JobContext, "confirmSite
   readonly isUnderWay: (stream: string) => boolean;
   /** Set if streams are followed meanwhile. */
   readonly beside?: Beside | undefined;
-  /** Gets the covered streams of each account that answered, before any of them is backed up. */
-  readonly onListed: (streams: ReadonlyMap<string, readonly string[]>) => Promise<void>;
+  /** Gets the covered streams and the confirmed servers of the accounts that answered, before any is backed up. */
+  readonly onListed: (streams: ReadonlyMap<string, readonly string[]>, serverIds: readonly string[]) => Promise<void>;
 }
 
 export interface RoundResult {
@@ -87,9 +88,10 @@ export async function backUpRound(due: readonly AgentAccount[], round: BackupRou
     if (seen) listed.set(account, seen);
   }
   const sessions = probes.map(({ session }) => session);
+  const serverIds = serverIdsOf(sessions);
   // The system account's server is the one that the snapshot names.
   await round.confirmSite((round.site && sourceOf(round.site, round.accounts, unreachable)) ?? sessions);
-  await round.onListed(listed);
+  await round.onListed(listed, serverIds);
   const stored = new Set(facts.streams.map(keyOf));
   const { large, count, ...chosen } = chooseStreams(probes, targets, stored, shard);
   const { expectPurges, compareWithinMs } = targets;

@@ -1,3 +1,4 @@
+import { serverIdsOf } from "../backup/follow/confirmed-servers.ts";
 import type { Beside } from "../backup/follow/follower-options.ts";
 import { showSite } from "../backup/follow/site-watch.ts";
 import { backupToRepository, type RepositoryBackup } from "../backup/repository/backup-to-repository.ts";
@@ -96,8 +97,9 @@ export class Backups {
     follower?.expectAccounts(failed.map(({ account: { name, label }, error }) => ({ account: name ?? label, error })));
     const source = this.#source;
     if (this.#following?.lacksSessions) {
+      const serverIds = serverIdsOf(accounts.connected().map(({ session }) => session));
       await confirmSite(source, signal);
-      await this.#following.prepare();
+      await this.#following.prepare(serverIds);
     }
     if (follower && "survey" in source) await showSite(source, follower, signal);
   }
@@ -133,8 +135,8 @@ export class Backups {
       mayWait: (account) => this.#mayWait(account),
       isUnderWay: (stream) => this.#first.has(stream) || this.#following?.follower?.isUnderWay(stream) === true,
       beside,
-      onListed: async (listed) => {
-        await this.#following?.prepare();
+      onListed: async (listed, confirmed) => {
+        await this.#following?.prepare(confirmed);
         if (!this.#isLeading()) return;
         const streams = nextNewStreams(view.facts, listed, view.now.toISOString());
         if (streams) await ifWritable(reportOf(repository, "new-streams", { streams }));

@@ -115,10 +115,10 @@ export class Following {
     return this.#context.accounts.connected().some(({ session }) => !this.#sessions.has(session));
   }
 
-  /** Call it before a backup. Never rejects. */
-  async prepare(): Promise<void> {
+  /** Call it before a backup, with the ids of the servers that were confirmed as the site. Never rejects. */
+  async prepare(confirmed: readonly string[]): Promise<void> {
     if (this.#follower) this.#readTargets();
-    await this.#follower?.prepare(this.#context.accounts.connected());
+    await this.#follower?.prepare(this.#context.accounts.connected(), confirmed);
   }
 
   /**

@@ -2,9 +2,14 @@ import assert from "node:assert/strict";
 import { cp, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { backupToRepository } from "../../src/backup/repository/backup-to-repository.ts";
+import { identifySite } from "../../src/backup/site/identify-site.ts";
 import { commandsIn } from "../../src/hints/read-hint.ts";
+import { Repository } from "../../src/repository/repository.ts";
+import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
 import { AgentProcess } from "../support/agent-process.ts";
 import { eventually } from "../support/eventually.ts";
+import { openTestSession } from "../support/open-test-session.ts";
 import { pasteIntoShell, type RelightRun, runRelight, startRelight, summaryOf } from "../support/relight-process.ts";
 import { numbered, type Place, SharedRepository, write } from "../support/sites.ts";
 
@@ -165,6 +170,35 @@ describe("agents of two sites in one repository", () => {
     await prod.restart({ name: "staging", emptyDisk: true }, () => cp(staging.disk, prod.disk, { recursive: true }));
     await agent.says("warning", /is site staging, and not prod, so the agent begins anew/);
     assert.deepEqual(await shared.stored("prod"), numbered("real", 20));
+  });
+
+  it("ST-32: a backup that is reconnected to another site writes no snapshot", async ({ mock }) => {
+    await using shared = await SharedRepository.start();
+    const [prod, staging] = [await shared.place("prod"), await shared.place("staging")];
+    await write(prod.url, numbered("real", 20));
+    await shared.backUp(prod);
+    await shared.ends(0, staging, "restore latest");
+    await shared.backUp(staging, "--site staging");
+    await staging[Symbol.asyncDispose]();
+    await write(prod.url, ["real 21"]);
+    await using session = await openTestSession(prod.url);
+    const store = new DiskStore(shared.address);
+    const whole = await Repository.open(store, {});
+    const { site } = await identifySite({}, whole, session);
+    const [list, firstServer] = [store.list.bind(store), session.api.connection.info?.server_id];
+    const reconnect = async (): Promise<void> => {
+      await prod.restart({ name: "staging", emptyDisk: true }, () => cp(staging.disk, prod.disk, { recursive: true }));
+      await eventually(() => assert.notEqual(session.api.connection.info?.server_id ?? firstServer, firstServer));
+    };
+    let reconnecting: Promise<void> | undefined;
+    const listAfterReconnection: typeof list = async (...args) => {
+      reconnecting ??= reconnect();
+      await reconnecting;
+      return await list(...args);
+    };
+    mock.method(store, "list", listAfterReconnection);
+    await assert.rejects(backupToRepository(whole.ofSite(site), session, { tool: "test" }), { code: "SITE_CHANGED" });
+    assert.deepEqual(await shared.sitesOfSnapshots(), ["prod", "staging"]);
   });
 
   it("ST-32: an agent and a follower begin anew if their address leads to another site", async () => {

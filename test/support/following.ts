@@ -51,7 +51,7 @@ export class Following implements AsyncDisposable {
   async snapshot(): Promise<RepositoryBackup> {
     const began = performance.now();
     const named = await nameAccounts([this.#session]);
-    await this.follower.prepare(named);
+    await this.follower.prepare(named, []);
     const options = { tool: "test", allowEmpty: true, giveWay: this.follower.giveWay };
     const backup = await backupToRepository(this.#repository, this.#session, options);
     await this.follower.learn(backup, named, began);

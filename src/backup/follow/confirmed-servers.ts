@@ -16,9 +16,9 @@ export class ConfirmedServers {
     this.#onTrouble = onTrouble;
   }
 
-  /** The caller has just confirmed the session's server. */
-  add(session: Session): void {
-    this.#ids.add(idOf(session));
+  /** The caller has just confirmed these servers. */
+  add(ids: readonly string[]): void {
+    for (const id of ids) this.#ids.add(id);
   }
 
   has(session: Session): boolean {
@@ -38,5 +38,9 @@ export class ConfirmedServers {
       });
   }
 }
+
+/** The processes that the sessions are connected to. Take them before a confirmation: a client may reconnect during it. */
+export const serverIdsOf = (sessions: readonly Session[]): readonly string[] =>
+  sessions.flatMap((session) => idOf(session) ?? []);
 
 const idOf = ({ api }: Session): string | undefined => api.connection.info?.server_id;

@@ -15,6 +15,7 @@ import {
 import { type FailedAccount, nameAccounts } from "../repository/named-accounts.ts";
 import type { SiteSource } from "../repository/site-accounts.ts";
 import { stayWithSite } from "../site/stay-with-site.ts";
+import { serverIdsOf } from "./confirmed-servers.ts";
 import { Follower } from "./follower.ts";
 import type { FollowerOptions } from "./follower-options.ts";
 import { leftForLater } from "./large-streams.ts";
@@ -81,8 +82,9 @@ export async function followStreams(repository: Repository, options: FollowOptio
     await repository.checkPlace();
     const connected = await connect();
     site = "survey" in connected ? connected : undefined;
+    const serverIds = serverIdsOf(connected.sessions);
     await stayWithSite(context, repository, site ?? connected.sessions, { name: options.siteName });
-    await follower.prepare(await nameAccounts(connected.sessions));
+    await follower.prepare(await nameAccounts(connected.sessions), serverIds);
     if (!("survey" in connected)) follower.expectAccounts(connected.unreachable);
     return connected;
   };

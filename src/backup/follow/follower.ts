@@ -171,15 +171,13 @@ export class Follower {
   }
 
   /**
-   * Call it before a backup, when the servers are known to be the repository's site. Buckets of new accounts then miss no
-   * value during that, and the others go on with their new connections. Never rejects.
+   * Call it before a backup. Buckets of new accounts then miss no value during that, and the others go on with their
+   * new connections. `confirmed`: the ids of the servers that are known to be the repository's site. Never rejects.
    */
-  async prepare(sessions: readonly NamedSession[]): Promise<void> {
+  async prepare(sessions: readonly NamedSession[], confirmed: readonly string[]): Promise<void> {
     const fresh = sessions.filter(({ account }) => !this.#accounts.has(account));
-    for (const { account, session } of sessions) {
-      this.#servers.add(session);
-      this.#accountOf(account, session).session = session;
-    }
+    this.#servers.add(confirmed);
+    for (const { account, session } of sessions) this.#accountOf(account, session).session = session;
     await inParallel(fresh, atOnce, ({ account, session }) => this.#accountOf(account, session).prepare());
   }
 

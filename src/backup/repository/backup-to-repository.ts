@@ -15,6 +15,7 @@ import { damagedPacks } from "../../repository/verify/verify-repository.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { countText } from "../../text/text.ts";
+import { stayWithSite } from "../site/stay-with-site.ts";
 import {
   type AccountStreams,
   type BackupSelection,
@@ -96,7 +97,7 @@ export interface RepositoryBackup {
  * The snapshot then keeps the entry of its last successful backup.
  *
  * Throws NO_STREAMS, CANCELLED, the repository's errors, and USAGE if two sessions belong to the same account. With a
- * single account, it also throws if listing the streams fails.
+ * single account, it also throws if listing the streams fails. After a reconnection, it throws what `stayWithSite` throws.
  */
 export async function backupToRepository(
   repository: Repository,
@@ -104,13 +105,14 @@ export async function backupToRepository(
   given: RepositoryBackupOptions,
 ): Promise<RepositoryBackup> {
   const [ofRun, options] = await accountsOfRun(repository, source, given);
+  const { connection } = ofRun;
+  const firstServer = connection?.info?.server_id;
   const { signal, onResult, tool } = options;
   const clock = clockOf(options);
   await using run = await Run.begin(repository, () => ofRun.serverTime(), options.shard);
   const siteRecord = await ofRun.record(repository, run.started);
   const began = clock.now();
   const now = (): string => new Date(run.started.getTime() + clock.now() - began).toISOString();
-  const { connection } = ofRun;
   const site = connection && siteOf({ connection });
   const restores = new RestoreWatch(repository, {
     known: run.known,
@@ -197,6 +199,11 @@ export async function backupToRepository(
   const named = ({ account, stream }: Pick<StreamEntry, "account" | "stream">) => ({ account, stream });
   const raftGroups = done.flatMap((one) => one.raftGroups).slice(0, 30);
   const server = parseServerVersion(connection?.info?.version ?? "")?.text ?? "";
+  // A client reconnects by itself, and its address may lead to another site then.
+  if (!options.listed && connection?.info && connection.info.server_id !== firstServer) {
+    const name = repository.site?.isNamed ? repository.site.name : undefined;
+    await stayWithSite(options, repository, source, { name, dryRun: true });
+  }
   const snapshot = await run.commit({
     tool,
     server,
