@@ -129,7 +129,7 @@ async function byProcesses(
   const idsIn = (servers: readonly SeenServer[]): readonly string[] =>
     servers.filter(({ cluster }) => cluster === own.cluster).map(({ id }) => id);
   const [current, left] = [idsIn(currentServers(site)), idsIn(site.left ?? [])];
-  const running = current.length + left.length > 0 ? await runningServers(context, api) : [];
+  const running = current.length + left.length > 0 ? await runningServers(context, api, current) : [];
   if (running.some((id) => current.includes(id))) return { isSameCluster: true };
   return running.some((id) => left.includes(id)) ? { isLeftCluster: true } : {};
 }
