@@ -90,12 +90,14 @@ export async function backUpRound(due: readonly AgentAccount[], round: BackupRou
   const sessions = probes.map(({ session }) => session);
   const serverIds = serverIdsOf(sessions);
   // The system account's server is the one that the snapshot names.
-  await round.confirmSite((round.site && sourceOf(round.site, round.accounts, unreachable)) ?? sessions);
+  const confirmSite = (): Promise<void> =>
+    round.confirmSite((round.site && sourceOf(round.site, round.accounts, unreachable)) ?? sessions);
+  await confirmSite();
   await round.onListed(listed, serverIds);
   const stored = new Set(facts.streams.map(keyOf));
   const { large, count, ...chosen } = chooseStreams(probes, targets, stored, shard);
   const { expectPurges, compareWithinMs } = targets;
-  const usual = { ...beside, tool, signal, clock, shard, expectPurges, compareWithinMs };
+  const usual = { ...beside, tool, signal, clock, shard, expectPurges, compareWithinMs, confirmSite };
   const run = (also: Partial<Parameters<typeof backupToRepository>[2]>): Promise<RepositoryBackup> =>
     backupToRepository(repository, sessions, { ...usual, allowEmpty: round.site !== undefined, ...also });
   const fresh = large.filter((name) => !round.isUnderWay(name));

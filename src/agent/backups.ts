@@ -74,14 +74,15 @@ export class Backups {
 
   /** Backs up streams that a follower waits for, whatever else is running. Throws what a backup throws. */
   async runSome(streams: readonly string[], beside: Beside): Promise<void> {
-    const { repository, settings, view, tool, clock, confirmSite } = this.#context;
+    const { repository, settings, view, tool, clock } = this.#context;
     const since = clock.monotonic();
     await repository.checkPlace();
     const source = this.#source;
-    await confirmSite(source, beside.signal);
+    const confirmSite = (): Promise<void> => this.#context.confirmSite(source, beside.signal);
+    await confirmSite();
     const { expectPurges, compareWithinMs } = targetsOf(this.#context);
     const options = { ...beside, tool, clock, shard: settings.shard, expectPurges, compareWithinMs, allowEmpty: true };
-    const backup = await backupToRepository(repository, source, { ...options, streams });
+    const backup = await backupToRepository(repository, source, { ...options, streams, confirmSite });
     view.outdate();
     await this.#say(backup, since, { isWhole: false });
   }

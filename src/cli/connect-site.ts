@@ -1,6 +1,7 @@
 import type { AccountSource } from "../backup/repository/accounts-of-run.ts";
 import { movedText, newSiteOf } from "../backup/site/first-backup.ts";
 import { identifySite } from "../backup/site/identify-site.ts";
+import { stayWithSite } from "../backup/site/stay-with-site.ts";
 import type { RelightError } from "../errors.ts";
 import type { OfSite, Repository } from "../repository/repository.ts";
 import { sitesWithBackups } from "../repository/sites/pick-sites.ts";
@@ -53,3 +54,11 @@ export async function sitesOfRestore(
   await enterSite(chosen.repository, false);
   return chosen;
 }
+
+/** Checks after a reconnection that the servers are still the repository's site. Throws what `stayWithSite` throws. */
+export const confirmSite = (
+  context: Context,
+  repository: Repository,
+  source: AccountSource,
+  flags: Flags,
+): Promise<void> => stayWithSite(context, repository, source, { name: siteNameOf(flags) });

@@ -2,6 +2,7 @@ import { brokenObjectWarnings, objectListFor } from "../archive/read/bucket-cont
 import { type ArchivedMessage, copiedMessages } from "../archive/read/message-source.ts";
 import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
 import { identifySite } from "../backup/site/identify-site.ts";
+import { stayWithSite } from "../backup/site/stay-with-site.ts";
 import { RelightError } from "../errors.ts";
 import { hintText } from "../hints/hint.ts";
 import { openSettingsSession } from "../jetstream/connection/connect.ts";
@@ -115,16 +116,18 @@ export class BackupRepository {
   /**
    * Backs up streams of an account. A failed stream is listed in `unexpected`, and does not stop the others.
    *
-   * Throws CONNECT_FAILED, AUTH_FAILED, NO_STREAMS, SITE_MISMATCH, CANCELLED and the store's errors. Throws
+   * Throws CONNECT_FAILED, AUTH_FAILED, NO_STREAMS, SITE_MISMATCH, SITE_CHANGED, CANCELLED and the store's errors. Throws
    * NOT_ENCRYPTED if the repository was opened with a key that it does not need.
    */
   async backup(server: ConnectionFlags, options: BackupOptions = {}): Promise<BackupRun> {
     if (this.#hasKey && this.#repository.config.encryption === "none") throw notEncrypted(this.#repository.store);
     await using session = await connectTo(server, options.signal);
     const { site, sites } = await identifySite(options, this.#repository, session, { name: this.#site });
-    const { snapshot, repack } = await backupToRepository(untilMoved(this.#repository.ofSite(site)), session, {
+    const own = this.#repository.ofSite(site);
+    const { snapshot, repack } = await backupToRepository(untilMoved(own), session, {
       ...options,
       tool,
+      confirmSite: () => stayWithSite(options, own, session, { name: this.#site }),
     });
     const { id, addedBytes, unexpected } = snapshot;
     const claim = doubtAbout(sites, site);

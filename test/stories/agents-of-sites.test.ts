@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { backupToRepository } from "../../src/backup/repository/backup-to-repository.ts";
 import { identifySite } from "../../src/backup/site/identify-site.ts";
+import { stayWithSite } from "../../src/backup/site/stay-with-site.ts";
 import { commandsIn } from "../../src/hints/read-hint.ts";
 import { Repository } from "../../src/repository/repository.ts";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
@@ -197,7 +198,9 @@ describe("agents of two sites in one repository", () => {
       return await list(...args);
     };
     mock.method(store, "list", listAfterReconnection);
-    await assert.rejects(backupToRepository(whole.ofSite(site), session, { tool: "test" }), { code: "SITE_CHANGED" });
+    const own = whole.ofSite(site);
+    const confirmSite = (): Promise<void> => stayWithSite({}, own, session, {});
+    await assert.rejects(backupToRepository(own, session, { tool: "test", confirmSite }), { code: "SITE_CHANGED" });
     assert.deepEqual(await shared.sitesOfSnapshots(), ["prod", "staging"]);
   });
 

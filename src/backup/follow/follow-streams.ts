@@ -92,8 +92,10 @@ export async function followStreams(repository: Repository, options: FollowOptio
     const began = clock.monotonic();
     const usual = { ...options, ...also };
     const connected = await prepare(usual);
-    const backup = await backupToRepository(repository, "survey" in connected ? connected : connected.sessions, {
+    const source = "survey" in connected ? connected : connected.sessions;
+    const backup = await backupToRepository(repository, source, {
       ...usual,
+      confirmSite: () => stayWithSite(usual, repository, source, { name: options.siteName }),
       exclude: [...(options.exclude ?? []), ...((await later?.()) ?? [])],
       unreachable: "survey" in connected ? undefined : connected.unreachable,
     });

@@ -15,7 +15,6 @@ import { damagedPacks } from "../../repository/verify/verify-repository.ts";
 import { isNamed } from "../../source/select-streams.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { countText } from "../../text/text.ts";
-import { stayWithSite } from "../site/stay-with-site.ts";
 import {
   type AccountStreams,
   type BackupSelection,
@@ -55,6 +54,8 @@ export interface RepositoryBackupOptions extends Context, BackupSelection, Progr
   /** Accounts that could not be connected to. The snapshot says so, and keeps the entries of their streams. */
   readonly unreachable?: readonly FailedAccount[] | undefined;
   readonly tool: string;
+  /** Called before the snapshot is written, if the client has reconnected: its address may lead to another site then. */
+  readonly confirmSite?: (() => Promise<void>) | undefined;
   /** Throw STREAM_NOT_FOUND and make no snapshot, if neither an account nor the repository has any of `streams`. */
   readonly refuseUnknown?: boolean | undefined;
   /** Every stored message is compared with the server once in this time. Default: a week. 0: in this run. */
@@ -97,7 +98,7 @@ export interface RepositoryBackup {
  * The snapshot then keeps the entry of its last successful backup.
  *
  * Throws NO_STREAMS, CANCELLED, the repository's errors, and USAGE if two sessions belong to the same account. With a
- * single account, it also throws if listing the streams fails. After a reconnection, it throws what `stayWithSite` throws.
+ * single account, it also throws if listing the streams fails. After a reconnection, it throws what `confirmSite` throws.
  */
 export async function backupToRepository(
   repository: Repository,
@@ -199,11 +200,7 @@ export async function backupToRepository(
   const named = ({ account, stream }: Pick<StreamEntry, "account" | "stream">) => ({ account, stream });
   const raftGroups = done.flatMap((one) => one.raftGroups).slice(0, 30);
   const server = parseServerVersion(connection?.info?.version ?? "")?.text ?? "";
-  // A client reconnects by itself, and its address may lead to another site then.
-  if (!options.listed && connection?.info && connection.info.server_id !== firstServer) {
-    const name = repository.site?.isNamed ? repository.site.name : undefined;
-    await stayWithSite(options, repository, source, { name, dryRun: true });
-  }
+  if (connection?.info && connection.info.server_id !== firstServer) await options.confirmSite?.();
   const snapshot = await run.commit({
     tool,
     server,

@@ -108,7 +108,7 @@ const backingUp = (selection: Selection, flags: Flags): CommandDefinition<ShownB
         import("../open-session.ts"),
       ]);
     const whole = await openWhole(flags, { meanwhile: load, isForBackups: true });
-    const [{ siteOfServers }, { backupToRepository }] = await load();
+    const [{ siteOfServers, confirmSite }, { backupToRepository }] = await load();
     const began = clock.monotonic();
     const { source, unreachable, shown } = await openAccounts(context);
     const { repository, notices } = await siteOfServers(context, whole, source, flags);
@@ -118,6 +118,7 @@ const backingUp = (selection: Selection, flags: Flags): CommandDefinition<ShownB
       unreachable,
       signal,
       tool,
+      confirmSite: () => confirmSite(context, repository, source, flags),
       refuseUnknown: true,
       compareWithinMs: flags.compareWithin,
       repack: flags.repack,
