@@ -133,7 +133,8 @@ describe("the base of a moment", { concurrency: true }, () => {
       await nc.request("$JS.API.STREAM.DELETE.KV_AGAIN");
       await backUp(-400_000);
       await stays.put("k", "new");
-      await backUp(aheadMs);
+      // A slow answer has the same effect: this backup tells a smaller difference than the next one has.
+      await backUp(aheadMs - 2_000);
       const buckets = [await create("AGAIN", "then"), await create("NEW", "then")];
       await backUp(aheadMs);
       const at = new Date(await story.moment());

@@ -57,7 +57,9 @@ export async function basesAt(repository: Repository, at: Date, backupsAt: Backu
     states.set(key, found.state);
   });
   // If the store's clock is ahead, the first proposal is too early. It misses the streams that were created since.
-  const later = storeAheadMs > noticedMs ? [...(await allAround(at.getTime() + inSeconds(storeAheadMs)))] : [];
+  // The second one errs on the late side, because the search cannot go forward from a stream that is gone.
+  const laterMs = at.getTime() + inSeconds(storeAheadMs) + noticedMs;
+  const later = storeAheadMs > noticedMs ? [...(await allAround(laterMs))] : [];
   await inParallel(later, atOnce, async ([key, proposed]) => {
     const known = states.get(key);
     if (known && (known.next || !known.until || known.entry.takenAt === proposed.entry.takenAt)) return;
