@@ -39,7 +39,7 @@ export class ConfirmedServers {
   }
 }
 
-/** The processes that the sessions are connected to. Take them before a confirmation: a client may reconnect during it. */
+/** Call it before the site is confirmed, because a client may reconnect meanwhile. */
 export const serverIdsOf = (sessions: readonly Session[]): readonly string[] =>
   sessions.flatMap((session) => idOf(session) ?? []);
 

@@ -67,7 +67,7 @@ export class SiteMatcher {
       heaviestOf(fitting, (match) => weightOf(match, servers)),
       ({ kinship }) => kinship?.sharedUntil ?? 0,
     );
-    // These have the site's messages from a restore. That notes only one server of a cluster, and they may restart.
+    // A restore explains why these servers have the site's messages, also after a restart or on another cluster node.
     const isRestoredHere = ({ number }: KnownSite): boolean =>
       likeliest.some(({ site, kinship }) => {
         const isAtAddress = kinship?.kind === "no-backups" && shareAddress(serversOf(site), servers);
