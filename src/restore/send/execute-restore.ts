@@ -133,7 +133,7 @@ async function transfer(
   if (sent !== config) late = undefined;
   const notes: string[] = [];
   const recreate = (names: readonly string[]): Promise<void> => {
-    notes.push(...names.map((name) => `consumer "${name}" was deleted during the restore, and was created again`));
+    notes.push(...names.map((name) => `consumer "${name}" was missing after the restore, and was created again`));
     return recreateDropped(session.api, config, prepared, names);
   };
   let proven =

@@ -38,7 +38,7 @@ for (const { version, fate, policy } of cases)
     const sources = directorySources(await readBackup(story.path("backup")));
     const [result] = await restoreStreams(session, { sources, ifExists: "fail", tool });
     assert.deepEqual([result?.status, listing.mock.callCount()], ["restored", 1]);
-    assert.equal(/was deleted during the restore/.test(JSON.stringify(result)), fate === "deleted");
+    assert.equal(/was missing after the restore/.test(JSON.stringify(result)), fate === "deleted");
     const { config, delivered, num_pending } = await jsRequest<ConsumerInfo>(nc, "CONSUMER.INFO.S.work");
     assert.deepEqual([config.deliver_policy, delivered.stream_seq, num_pending], [policy, 5, 59]);
   });
