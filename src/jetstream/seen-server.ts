@@ -66,6 +66,10 @@ export const shareAddress = (some: Servers, others: Servers): boolean =>
 export const sharePeer = (some: Servers, others: Servers): boolean =>
   somePair(some, others, ({ peers = [] }, other) => peers.some((one) => other.peers?.includes(one)));
 
+/** Whether both were reached at one address, or their clusters announce one. Pure. */
+export const sharePlace = (some: Servers, others: Servers): boolean =>
+  shareAddress(some, others) || sharePeer(some, others);
+
 /** What the names say. A cluster's name counts before those of its servers. Pure. */
 export function compareNames(some: Servers, others: Servers): "same" | "different" | "unknown" {
   const isNamed = ({ name, cluster }: SeenServer): boolean => (cluster ?? name) !== undefined;

@@ -303,6 +303,21 @@ describe("a site stays the same", () => {
     assert.deepEqual(await read(second.url), real);
   });
 
+  it("ST-10: through such a server with all accounts, when none of them has a stream", async () => {
+    await using site = await TestSite.start({
+      accounts: ["SHOP"],
+      size: 3,
+      server: () => ({ args: ["--no_advertise"] }),
+    });
+    const relight = await commandsIn(site);
+    const through = (index: number): readonly string[] => [...site.flags, "--server", site.servers[index]?.url ?? ""];
+    await addStream(site, "SHOP/ORDERS", 20);
+    const { site: name } = summaryOf(await relight(0, "backup", "--json", through(0)));
+    await jsRequest(await site.connect("SHOP"), "STREAM.DELETE.ORDERS");
+    assert.doesNotMatch((await relight(0, "restore", "latest", "--yes", through(1))).stderr, /From site/);
+    assert.equal(summaryOf(await relight(0, "backup", "--json", through(2))).site, name);
+  });
+
   it("ST-10: through each server of a cluster and a replaced one, beside a cluster with the same names", async () => {
     await using shared = await SharedRepository.start();
     await using started = new AsyncDisposableStack();

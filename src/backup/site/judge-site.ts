@@ -4,6 +4,7 @@ import {
   type SeenServer,
   shareAddress,
   sharePeer,
+  sharePlace,
   shareProcess,
 } from "../../jetstream/seen-server.ts";
 import { isStillThere, type KnownSite, type Question, type Stay, serversOf } from "../../repository/known-site.ts";
@@ -50,7 +51,7 @@ export async function judgeSite(
   const names = kinship.isInPlace ? "same" : compareNames(known, live);
   // Snapshots of earlier releases tell no address, and those of the first one no name either.
   const hasNoAddress = known.every(({ addresses }) => addresses.length === 0);
-  const isAtAddress = shareAddress(known, live) || sharePeer(known, live) || (hasNoAddress && names === "same");
+  const isAtAddress = sharePlace(known, live) || (hasNoAddress && names === "same");
   const isAnonymous =
     hasNoAddress && site.stays.some(({ isGuessed }) => isGuessed) && known.every(({ name }) => name === undefined);
   const verdict = (kind: Verdict["kind"]): Verdict => ({ kind, kinship });
@@ -81,8 +82,8 @@ function hasLeft({ left = [], stays }: KnownSite, live: Servers, kinship: Kinshi
   if (compareNames(left, live) === "same" && names !== "same") return true;
   // The new servers may have taken the old address. Only they have messages from after the move.
   if (sharedUntil > Date.parse(stays[0]?.since ?? "")) return false;
-  const isMember = shareAddress(known, live) || sharePeer(known, live) || (isSameCluster && names === "same");
-  const isWhereLeft = shareAddress(left, live) || sharePeer(left, live);
+  const isMember = sharePlace(known, live) || (isSameCluster && names === "same");
+  const isWhereLeft = sharePlace(left, live);
   return isWhereLeft && compareNames(left, live) !== "different" && !isMember;
 }
 
@@ -147,7 +148,7 @@ async function earlierStay(
     const isOneDisk = hadLastMessages(kinship) && (hasLater || (!wasRestored && (tookTurns || lacksNothing)));
     if (byName >= 0 && !isOneDisk) return byName;
   }
-  const isAtAddressOf = (servers: Servers): boolean => shareAddress(servers, live) || sharePeer(servers, live);
+  const isAtAddressOf = (servers: Servers): boolean => sharePlace(servers, live);
   const byAddress = isAtAddressOf(last) ? -1 : lastWith(isAtAddressOf);
   const replaced = stays.findLastIndex(({ isRestored }) => isRestored) - 1;
   // They are where the site was before a failover, and have no message from since then.

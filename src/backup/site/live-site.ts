@@ -4,6 +4,7 @@ import { accountName } from "../../jetstream/accounts/account-name.ts";
 import { streamsOfSite } from "../../jetstream/accounts/site.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { isTemporary } from "../../jetstream/restore-leftovers.ts";
+import { runningServers } from "../../jetstream/running-servers.ts";
 import { type SeenServer, seenServer } from "../../jetstream/seen-server.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Context } from "../../system/context.ts";
@@ -58,6 +59,14 @@ export class LiveSite implements AsyncDisposable {
     }
     if (failure && found.length === 0) throw failure;
     return found;
+  }
+
+  /** See `runningServers`. The system account asks if there is one: a site may have no account with a stream. */
+  async runningServers(awaited: readonly string[]): Promise<readonly string[]> {
+    const source = this.#source;
+    const [connection] = connectionsOf(source);
+    if (connection === undefined || "connection" in source) return [];
+    return await runningServers(this.#context, connection, "survey" in source ? "system" : "account", awaited);
   }
 
   async #findWays(): Promise<ReadonlyMap<string, () => Promise<Session>>> {

@@ -1,5 +1,12 @@
 import { isRelightError, type RelightError } from "../../errors.ts";
-import { compareNames, type SeenServer, shareAddress, sharePeer, shareProcess } from "../../jetstream/seen-server.ts";
+import {
+  compareNames,
+  type SeenServer,
+  shareAddress,
+  sharePeer,
+  sharePlace,
+  shareProcess,
+} from "../../jetstream/seen-server.ts";
 import { isStillThere, isUnseen, type KnownSite, serversOf } from "../../repository/known-site.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { hasBackups } from "../../repository/sites/site-list.ts";
@@ -114,7 +121,7 @@ export const hasSameNames = (site: KnownSite, live: readonly SeenServer[]): bool
 function weightOf({ site, kind, kinship, displacedAt }: Match, live: readonly SeenServer[]): number {
   if (kinship && isContrary(kinship) && !displacedAt && !shareProcess(serversOf(site), live)) return 0;
   const known = serversOf(site);
-  const isAtAddress = shareAddress(known, live) || sharePeer(known, live);
+  const isAtAddress = sharePlace(known, live);
   const hasMessages = kinship !== undefined && isRelated(kinship);
   const signs = [
     shareProcess(known, live) || kinship?.isSameCluster === true,

@@ -1,7 +1,6 @@
 import { ignoring } from "../../errors.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
-import { runningServers } from "../../jetstream/running-servers.ts";
-import { type SeenServer, seenServer } from "../../jetstream/seen-server.ts";
+import type { SeenServer } from "../../jetstream/seen-server.ts";
 import { currentServers } from "../../repository/known-site.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
@@ -52,13 +51,8 @@ export async function siteKinship(
 ): Promise<Kinship> {
   const runs = await lastRuns(repository, { until });
   const entries = mergeEntries(runs);
-  if (entries.size === 0) {
-    // A restore has made the site, and its next run may reach another server of the cluster.
-    const clusters = repository.site ? currentServers(repository.site).map(({ cluster }) => cluster) : [];
-    const isAsked = !until && live.servers.some(({ cluster }) => cluster && clusters.includes(cluster));
-    const [account] = isAsked ? await live.accounts(new Set()) : [];
-    return { kind: "no-backups", ...(await byProcesses(context, repository, account)) };
-  }
+  // A restore has made the site, and its next run may reach another server of the cluster.
+  if (entries.size === 0) return { kind: "no-backups", ...(!until && (await byProcesses(repository, live))) };
   const byAccount = Map.groupBy(entries.values(), ({ account }) => account);
   const accounts = await live.accounts(new Set(byAccount.keys()));
   const restores = until ? [] : await readRestores(repository, { after: [...entries.values()] });
@@ -109,27 +103,24 @@ export async function siteKinship(
   const isSame = areSame.length > 0 ? areSame.includes(true) : undefined;
   const isOfLeftServers = repository.site?.left?.some(({ id }) => serverIds.includes(id));
   const byGroups = isOfLeftServers ? { isLeftCluster: isSame } : { isSameCluster: isSame };
-  const hasPeers = accounts[0] && seenServer(accounts[0].session.api.connection)?.peers;
   // A stream that was created again has another Raft group in the same cluster.
-  const isAsked = !isSame && !until && !hasPeers;
-  const cluster = { ...byGroups, ...(isAsked && (await byProcesses(context, repository, accounts[0]))) };
+  const isAsked = !isSame && !until && !live.servers[0]?.peers;
+  const cluster = { ...byGroups, ...(isAsked && (await byProcesses(repository, live))) };
   return { kind: sumUp(relations, { hasStrangers, lacksSome }), ...cluster, isInPlace, sharedUntil };
 }
 
 /** With no Raft group in common, the processes that run beside the connected one can still show a known cluster. */
 async function byProcesses(
-  context: Context,
   { site }: Repository,
-  account: LiveAccount | undefined,
+  live: LiveSite,
 ): Promise<Pick<Kinship, "isSameCluster" | "isLeftCluster">> {
-  const api = account?.session.api;
-  const own = api && seenServer(api.connection);
-  if (!site || !api || !own?.cluster) return {};
+  const [own] = live.servers;
+  if (!site || !own?.cluster) return {};
   // Leaf nodes and clusters behind gateways answer too, and may be sites of their own.
   const idsIn = (servers: readonly SeenServer[]): readonly string[] =>
     servers.filter(({ cluster }) => cluster === own.cluster).map(({ id }) => id);
   const [current, left] = [idsIn(currentServers(site)), idsIn(site.left ?? [])];
-  const running = current.length + left.length > 0 ? await runningServers(context, api, current) : [];
+  const running = current.length + left.length > 0 ? await live.runningServers(current) : [];
   if (running.some((id) => current.includes(id))) return { isSameCluster: true };
   return running.some((id) => left.includes(id)) ? { isLeftCluster: true } : {};
 }

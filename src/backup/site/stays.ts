@@ -1,4 +1,4 @@
-import { compareNames, type SeenServer, shareAddress, sharePeer, shareProcess } from "../../jetstream/seen-server.ts";
+import { compareNames, type SeenServer, shareAddress, sharePlace, shareProcess } from "../../jetstream/seen-server.ts";
 import { currentServers, isUnseen, type KnownSite, type Stay, serversOf } from "../../repository/known-site.ts";
 import { isRelated, type Kinship } from "./site-kinship.ts";
 
@@ -24,7 +24,7 @@ export function withStay(stays: readonly Stay[], now: Stay, kinship: Kinship | u
 export function hasOtherServers(before: KnownSite, now: KnownSite): boolean {
   const [former, present] = [currentServers(before), currentServers(now)];
   const isUnknown = former.every(({ addresses }) => addresses.length === 0);
-  const isNearby = shareProcess(former, present) || shareAddress(former, present) || sharePeer(former, present);
+  const isNearby = shareProcess(former, present) || sharePlace(former, present);
   return !isUnknown && !isNearby && former[0]?.domain === present[0]?.domain;
 }
 

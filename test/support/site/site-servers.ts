@@ -19,7 +19,7 @@ export interface ServerChoices {
   /** Further options of a server, by its name. */
   readonly server?: (
     name: string,
-  ) => Pick<LocalServerOptions, "name" | "tags" | "maxFileStore" | "maxMemoryStore" | "maxPayload">;
+  ) => Pick<LocalServerOptions, "name" | "args" | "tags" | "maxFileStore" | "maxMemoryStore" | "maxPayload">;
 }
 
 /** What the servers' configuration files say about accounts. */
