@@ -16,7 +16,10 @@ async function installed(name: keyof typeof versions, install: (into: string) =>
   const scratch = await mkdtemp(`${directory}.partial-`);
   try {
     await install(scratch);
-    await rename(scratch, directory);
+    await rename(scratch, directory).catch((error: unknown) => {
+      // Another test file may have installed the program meanwhile.
+      if (!existsSync(directory)) throw error;
+    });
   } finally {
     await rm(scratch, { recursive: true, force: true });
   }
