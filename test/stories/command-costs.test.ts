@@ -116,7 +116,9 @@ describe(`with ten times the history and the keys, and ${lostKeys} lost ones`, {
     return { requests: requests.length, bytes, memory: 1024 * Number(readFileSync(server.path("peak"), "utf8")) };
   }
 
-  it("relight snapshots shows the newest on a terminal, and says how many more there are", async () => {
+  it("relight snapshots shows the newest on a terminal, and says how many more there are", async (test) => {
+    if (process.env.RELIGHT_TEST_BINARY)
+      return test.skip("the one file ignores NODE_OPTIONS, which fakes the terminal");
     const { server, store, repository } = scenes[0]?.story ?? assert.fail();
     const ids = (await repository.snapshots()).map(({ id }) => id);
     const onTerminal = {
