@@ -1,5 +1,5 @@
 # promtool test rules scripts/deploy/alerts.yaml: when the alerts of deploy/prometheus fire.
-rule_files: [../deploy/../../deploy/prometheus/relight.rules.yaml]
+rule_files: [../../deploy/prometheus/relight.rules.yaml]
 evaluation_interval: 1m
 
 tests:
