@@ -69,7 +69,7 @@ export async function createConsumer(
  * the stream, its peers or its deletion yet. It also removes an account's directory after the last stream is deleted,
  * even if a new stream needs it.
  */
-async function settingUp<T>(nc: NatsConnection, subject: string, body: object): Promise<T> {
+export async function settingUp<T>(nc: NatsConnection, subject: string, body: object): Promise<T> {
   const until = Date.now() + waitTimeoutMs;
   for (;;) {
     try {

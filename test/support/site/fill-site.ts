@@ -4,6 +4,7 @@ import { eventually } from "../eventually.ts";
 import { jsRequest } from "../js-request.ts";
 import { publishAll } from "../publish.ts";
 import type { StreamFacts } from "../stream-info.ts";
+import { settingUp } from "../stream-setup.ts";
 import type { SitePart, TestSite } from "./test-site.ts";
 
 /** A stream of a test site, as "account/stream" in the hub or "account/leaf/stream". */
@@ -20,7 +21,7 @@ const prefixOf = (path: StreamPath): string => `${split(path).part}.${split(path
 /** Creates a stream with subjects of its own, and publishes `messages` to it. */
 export async function addStream(site: TestSite, path: StreamPath, messages = 0, config: object = {}): Promise<void> {
   const { account, part, name } = split(path);
-  await jsRequest(await site.connect(account, part), `STREAM.CREATE.${name}`, {
+  await settingUp(await site.connect(account, part), `STREAM.CREATE.${name}`, {
     name,
     subjects: [`${prefixOf(path)}.>`],
     ...config,
