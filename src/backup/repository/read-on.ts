@@ -21,8 +21,8 @@ export interface ReadStream extends ExactState, Pick<StreamRecord, "through" | "
   readonly incomplete?: string | undefined;
 }
 
-/** A server may say that no message is left while it stores the next one. So one pass can still miss a key. */
-const mostPasses = 12;
+/** An object is put in many steps, so a pass can end between them. */
+const mostObjectPasses = 12;
 /** Publishers that never pause can be inside a batch at the end of many passes. */
 const mostBatchPasses = 40;
 /** A reader that is slower than the publishers must stop somewhere: this long after its planned end. */
@@ -58,17 +58,14 @@ export async function readOn(
 }
 
 /**
- * "whole": no message was skipped, so the pass has whatever replaced the messages that earlier passes missed.
- * "caught-up": the server had no message left for a moment. "behind": the publishers are faster.
+ * Reads what came since the last pass, and what comes meanwhile. `until` ends the pass early. Returns whether the sink
+ * now has all that the stream had at one moment, and so whatever replaced the messages that it missed before.
  */
-type PassEnd = "whole" | "caught-up" | "behind";
-
-/** Reads what came since the last pass, and what comes meanwhile. `until` ends the pass early. */
 async function readPass(
   context: StoreContext,
   { sink, through, info: { config } }: ReadStream,
   until?: MessageSink & { readonly isDone: boolean },
-): Promise<PassEnd> {
+): Promise<boolean> {
   const { session, signal, now } = context;
   const clock = clockOf(context);
   const { info } = await seeStream(session, config.name, now, context);
@@ -81,8 +78,7 @@ async function readPass(
   const further = overwritesMessages(config) ? 2 ** 32 : 0;
   const isAll = await readFromSequence(session, info, last + 1, { sink: until ?? sink, signal, further, isEnough });
   const read = sink.taken.above(last);
-  if (read.count >= Math.max(info.state.last_seq, read.last) - last) return "whole";
-  return isAll ? "caught-up" : "behind";
+  return isAll || read.count >= Math.max(info.state.last_seq, read.last) - last;
 }
 
 /** Gets a value of every key. Returns what may be missing. */
@@ -91,9 +87,7 @@ async function readKeys(context: StoreContext, read: ReadStream): Promise<string
   const { sink, info, through } = read;
   const except = new Set<string>();
   sink.writes.subjects = except;
-  let end: PassEnd = "caught-up";
-  for (let pass = 0; pass < mostPasses && end === "caught-up"; pass++) end = await readPass(context, read);
-  if (end !== "behind") return undefined;
+  if (await readPass(context, read)) return undefined;
   const batcher = new EntryBatcher(Kernels.create(), (batch) => sink.messages(batch));
   const after = Math.max(through, sink.taken.last);
   const hasAll = await readBySubject(session.api, info, { except, after, sink: batcher, signal }).catch(
@@ -110,14 +104,12 @@ async function readKeys(context: StoreContext, read: ReadStream): Promise<string
 async function readObjects(context: StoreContext, read: ReadStream): Promise<string | undefined> {
   const { sink, info, through } = read;
   let names: readonly string[] = [];
-  let caughtUp = 0;
-  for (let pass = 0; pass < mostPasses; pass++) {
-    const end = await readPass(context, read);
+  let hasCaughtUp = false;
+  for (let pass = 0; pass < mostObjectPasses; pass++) {
+    hasCaughtUp = (await readPass(context, read)) || hasCaughtUp;
     names = (await sink.writes.objects?.unfinished(context.session.api, info.config.name, through)) ?? [];
-    if (end === "caught-up") caughtUp++;
-    if (names.length === 0 && (end === "whole" || caughtUp > 2)) return undefined;
+    if (names.length === 0 && hasCaughtUp) return undefined;
   }
-  if (names.length === 0 && caughtUp > 0) return undefined;
   const which = names.length > 0 ? `: ${shortNameList(names)}` : "";
   return `objects may be missing, because they are put again faster than they can be read${which}`;
 }

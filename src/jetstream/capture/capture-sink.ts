@@ -30,6 +30,8 @@ export interface CaptureRange extends Context {
   readonly consumer?: ConsumerConfig | undefined;
   readonly from: number;
   readonly through: number;
+  /** The last sequence that the stream had before the reading. */
+  readonly lastBefore?: number | undefined;
   /** Behind a leaf connection: messages after this sequence may be too large to request. Otherwise Infinity. */
   readonly fitsThrough: number;
   /** Average size of a message, which decides how much is requested at a time. */

@@ -18,7 +18,7 @@ export interface CaptureOptions extends Pick<CaptureRange, "sink" | "inboxPrefix
   readonly exact?: boolean;
   /** Read few messages without a consumer, if that works. */
   readonly sparesConsumer?: boolean | undefined;
-  /** Also read up to this many messages that come meanwhile, until none is left. */
+  /** Also read up to this many messages that come meanwhile, until the reading has all that the stream had at one moment. */
   readonly further?: number | undefined;
   /** How long the server may be silent before the rest is requested again, in milliseconds. Default 4,000. */
   readonly silenceMs?: number | undefined;
@@ -117,6 +117,7 @@ async function read(api: JetStreamApi, info: StreamInfo, options: Reading): Prom
       stream: name,
       config: info.config,
       from: next,
+      lastBefore: state.last_seq,
       averageBytes: state.bytes / state.messages,
       silenceMs: options.silenceMs ?? 4_000,
     }).catch((error: unknown) => interruptionOf(error, next));

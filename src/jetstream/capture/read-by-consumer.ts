@@ -3,11 +3,13 @@ import { isRelightError, RelightError } from "../../errors.ts";
 import type { Deliveries } from "../../formats/kernels/kernels.ts";
 import { clockOf } from "../../system/context.ts";
 import type { ConsumerInfo } from "../api-types.ts";
+import { overwritesMessages } from "../limit-of.ts";
 import { permissionDenied } from "../permission-denied.ts";
 import { Silence } from "../silence.ts";
 import { DeliveryScanner } from "../wire/protocol-reader.ts";
 import { onRefusedPublish, type Wire, type WireMessage } from "../wire/wire.ts";
 import type { CaptureEnd, CaptureRange } from "./capture-sink.ts";
+import { CatchUp } from "./catch-up.ts";
 import { captureConsumerDescription, readerConfig } from "./own-consumers.ts";
 import { headerOf, parseDelivery, rawMessage } from "./raw-message.ts";
 
@@ -56,7 +58,7 @@ export async function readByConsumer(range: CaptureRange): Promise<CaptureEnd> {
     });
     if (!made || reading.hasBegun) return await reading.ended();
     if (made instanceof RelightError) return unsuitable(range.from, made);
-    if (made.num_pending === 0 && !range.isEndless) return { outcome: "done", next: range.through + 1 };
+    reading.notePending(made.num_pending);
     return await reading.ended();
   } finally {
     reading.stop();
@@ -103,6 +105,7 @@ class OrderedReading {
   #scanner: DeliveryScanner | undefined;
   readonly #end = Promise.withResolvers<CaptureEnd>();
   readonly #silence: Silence;
+  readonly #catchUp: CatchUp | undefined;
   #next: number;
   #delivery = 1;
   #stopped = false;
@@ -120,6 +123,8 @@ class OrderedReading {
     // Prevents an unhandled rejection if it fails before anyone awaits it.
     this.#end.promise.catch(() => {});
     this.#silence = new Silence(range.silenceMs, (tooLong) => this.#check(tooLong), range);
+    const listener = { caughtUp: () => this.#done(), failed: (error: unknown) => this.#interruptFor(error) };
+    this.#catchUp = overwritesMessages(range.config) ? new CatchUp(range, listener) : undefined;
   }
 
   get hasBegun(): boolean {
@@ -134,6 +139,17 @@ class OrderedReading {
   stop(): void {
     this.#stopped = true;
     this.#silence[Symbol.dispose]();
+    this.#catchUp?.moveTo(undefined);
+  }
+
+  /** Ends the reading if nothing is left. `pending`: the messages that the server counts after those that arrived. */
+  notePending(pending: number): void {
+    const { through, isEndless } = this.#range;
+    if (this.#stopped) return;
+    if (this.#next > through) this.#done();
+    else if (isEndless) return;
+    else if (this.#catchUp) this.#catchUp.moveTo({ next: this.#next, count: this.#delivery - 1, isPaused: !pending });
+    else if (pending === 0) this.#done();
   }
 
   /** The server stops if its flow-control requests are not answered. */
@@ -157,8 +173,8 @@ class OrderedReading {
         const last = batch.rows.sequence[batch.count - 1] as number;
         sink.batch?.(batch);
         this.#next = last + 1;
-        if (this.#isLast(last, pending)) this.#done();
-        else this.#holdBack();
+        this.notePending(pending);
+        if (!this.#stopped) this.#holdBack();
       } catch (cause) {
         this.stop();
         this.#end.reject(cause);
@@ -210,13 +226,9 @@ class OrderedReading {
     if (delivery.streamSequence <= through) {
       const { subject, headers, payload } = rawMessage(message);
       sink.take(delivery.streamSequence, delivery.time, subject, headers, payload);
-      this.#next = delivery.streamSequence + 1;
     }
-    if (this.#isLast(delivery.streamSequence, delivery.pending)) this.#done();
-  }
-
-  #isLast(sequence: number, pending: number): boolean {
-    return sequence >= this.#range.through || (pending === 0 && !this.#range.isEndless);
+    this.#next = delivery.streamSequence + 1;
+    this.notePending(delivery.pending);
   }
 
   /**
@@ -264,7 +276,7 @@ class OrderedReading {
         this.#finish("unsuitable", `the server sends nothing from sequence ${this.#next} on`);
       }
     } catch (error) {
-      this.#interrupt(error instanceof Error ? error.message : String(error));
+      this.#interruptFor(error);
     } finally {
       this.#asking = false;
     }
@@ -284,6 +296,10 @@ class OrderedReading {
 
   #interrupt(reason: string): void {
     this.#finish("interrupted", reason);
+  }
+
+  #interruptFor(error: unknown): void {
+    this.#interrupt(error instanceof Error ? error.message : String(error));
   }
 
   #finish(outcome: "interrupted" | "unsuitable", reason: string): void {
