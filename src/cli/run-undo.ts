@@ -15,11 +15,11 @@ import { Accidents } from "../restore/choose/find-accidents.ts";
 import { RestoreLog } from "../restore/job/restore-log.ts";
 import { RepositoryJournal } from "../restore/journal/repository-journal.ts";
 import { cancelUndo } from "../restore/merge/cancel-undo.ts";
-import { entryWord } from "../restore/plan/keys-plan.ts";
+import { entryWord, type KeysPlan } from "../restore/plan/keys-plan.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../restore/plan/restore-plan.ts";
 import { restoreSources } from "../restore/restore-sources.ts";
 import { exitCodeOfRestore } from "../results/restore-result-json.ts";
-import { type StreamState, statesAt } from "../source/choose-state.ts";
+import type { StreamState } from "../source/choose-state.ts";
 import type { Context } from "../system/context.ts";
 import { nameList } from "../text/text.ts";
 import { engineOptions } from "./engine-options.ts";
@@ -87,17 +87,16 @@ export async function undoStream(
   const skipped = results[0]?.status === "skipped" ? results[0].plan : undefined;
   const limits = skipped ? limitsWithoutRoom(chosen, skipped) : [];
   const refusal = limits.length > 0 ? noRoom(name, limits, to) : undefined;
-  const isBucketWhole = skipped?.keys && !skipped.config.mirror && accidents.length === 0;
-  const nextTry = isBucketWhole && !to ? await beforeLastWrite(session, repository, entry, skipped, keys) : undefined;
+  const wholeBucket = !to && accidents.length === 0 && !skipped?.config.mirror ? skipped?.keys : undefined;
   return {
     kind: "undone",
     name,
     accidents,
     results,
     refusal,
-    nextTry:
-      nextTry ??
-      (skipped && (to ? await beforeAccident(session, repository, entry, to) : beforeQueuePurge(entry, skipped))),
+    nextTry: wholeBucket
+      ? askForTime(wholeBucket)
+      : skipped && (to ? await beforeAccident(session, repository, entry, to) : beforeQueuePurge(entry, skipped)),
     exitCode: refusal?.exitCode ?? exitCodeOfRestore(results),
   };
 }
@@ -148,21 +147,13 @@ function beforeQueuePurge({ takenAt }: StreamEntry, { merge, config }: RestorePl
   return { why: "If it was purged all the same, name a time before that, such as that of a backup", to: takenAt };
 }
 
-/** The last backup that is older than the bucket's last write. */
-async function beforeLastWrite(
-  { api }: Session,
-  repository: Repository,
-  last: StreamEntry,
-  plan: RestorePlan,
-  keys: readonly string[] | undefined,
-): Promise<NextTry | undefined> {
-  if (!plan.keys) return undefined;
-  const { state } = await api.streamInfo(last.stream);
-  const before = (await statesAt(repository, new Date(Date.parse(state.last_ts) - 1))).get(keyOf(last));
+/** Nothing tells an accident from the other writes of a bucket, and a wrong time would take good values back. */
+function askForTime({ kind }: KeysPlan): NextTry {
+  const words = `${entryWord(kind)}s`;
   return {
-    why: `To undo ${entryWord(plan.keys.kind)}s that were overwritten or deleted, name a time with ${Flag.at}, such as that of a backup`,
-    to: (before?.entry ?? last).takenAt,
-    keys,
+    why:
+      `To undo ${words} that were overwritten or deleted, add ${Flag.at} with a time before that. ` +
+      `All ${words} then go back to that time, or those that ${Flag.key} selects`,
   };
 }
 

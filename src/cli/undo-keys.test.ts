@@ -62,9 +62,9 @@ describe("relight undo of buckets and object stores", () => {
     const undo = ["undo", "KV_conf", "--to", (await thisMoment()).toISOString(), "--key", "db.*"];
     await kv.putAll({ "db.host": "bad", "db.new": "bad", other: "new" });
     await kv.delete("db.port");
-    const [, suggested = ""] =
-      /overwritten.*\n {2}relight (undo KV_conf --at \S+)/.exec(await run(0, "undo", "KV_conf")) ?? [];
-    assert.match(await run(0, ...suggested.split(" "), "--dry-run"), /2 keys are changed back/);
+    const asking = await run(0, "undo", "KV_conf");
+    assert.match(asking, /overwritten or deleted, add --at/);
+    assert.doesNotMatch(asking, /--at \d/);
     assert.match(await run(2, ...undo), /changed back:\n +db\.host .*brought back:\n +db\.port .*then:\n +db\.new\n/s);
 
     const result = await json(0, ...undo, "--yes");

@@ -36,8 +36,8 @@ export interface ListedAccidents {
 export interface NextTry {
   /** A sentence without its end. */
   readonly why: string;
-  readonly to: string;
-  readonly keys?: readonly string[] | undefined;
+  /** Undefined if only a person can know the time. */
+  readonly to?: string;
 }
 
 export interface UndoneStream extends StreamAccidents {
@@ -118,9 +118,9 @@ function printListed({ streams }: ListedAccidents): void {
 function printUndone(undone: UndoneStream): void {
   printEarlier(undone);
   if (!undone.nextTry) return;
-  const { why, to, keys = [] } = undone.nextTry;
-  const typed = keys.flatMap((key) => [Flag.key, key]);
-  printText(suggest(hintWith`${why}:\n  ${suggested`relight undo ${undone.name} --at ${to} ${{ typed }}`}\n`));
+  const { why, to } = undone.nextTry;
+  if (to === undefined) printText(`${why}.\n`);
+  else printText(suggest(hintWith`${why}:\n  ${suggested`relight undo ${undone.name} --at ${to}`}\n`));
 }
 
 function printEarlier({ name, accidents }: StreamAccidents): void {
