@@ -168,7 +168,8 @@ export class RawObjectStore extends RawStream {
     const before = await this.description(description.name);
     const payload = JSON.stringify({ bucket: this.bucket, mtime: "0001-01-01T00:00:00Z", ...description });
     await this.publish(this.#subjectOf(description.name), payload, { "Nats-Rollup": "sub" });
-    if (before) await purgeStream(this.nc, this.stream, { filter: this.chunksOf(before.nuid) });
+    const isKept = before?.nuid === description.nuid && !description.deleted;
+    if (before && !isKept) await purgeStream(this.nc, this.stream, { filter: this.chunksOf(before.nuid) });
   }
 
   /** The content of each object, after a check of its digest, or "-> target" for a link. */

@@ -1,4 +1,4 @@
-import type { BucketKind } from "../../../archive/read/bucket-content.ts";
+import { type BucketKind, objectDescription } from "../../../archive/read/bucket-content.ts";
 import type { ReadOptions } from "../../../archive/read/message-source.ts";
 import {
   type CopiedBatch,
@@ -15,7 +15,7 @@ import type { CaptureSink } from "../../../jetstream/capture/capture-sink.ts";
 import { type CaptureOptions, captureHeaders, captureStream } from "../../../jetstream/capture/capture-stream.ts";
 import { chooseMethods, isImported } from "../../../jetstream/capture/choose-method.ts";
 import { passingTo } from "../../../jetstream/capture/passing-to.ts";
-import { getMessage } from "../../../jetstream/capture/read-by-message-get.ts";
+import { getMessage, take as takeStored } from "../../../jetstream/capture/read-by-message-get.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
 import { borrowKernels, drain } from "../../../source/read-edited.ts";
@@ -23,6 +23,7 @@ import { GarbageNudge } from "../../../system/files/garbage-nudge.ts";
 import { readAhead } from "../../../system/in-parallel.ts";
 import { BucketContents, type BucketOrigin, type KeptKeys } from "./bucket-contents.ts";
 import { nuidOf } from "./bucket-entry.ts";
+import { isPlainNuid, ObjectChunks } from "./object-chunks.ts";
 
 /** Passes copies of messages to `use`, in ascending order, and reads on when `use` is done with them. */
 export type MessageFeed = (use: (messages: readonly Message[]) => Promise<void> | void) => Promise<void>;
@@ -68,16 +69,44 @@ const capturedFeed =
     await room();
   };
 
-/** The messages of an object store, without the payloads of its chunks. */
-function descriptionFeed(api: JetStreamApi, info: StreamInfo, { signal, further = 0 }: LiveReading): MessageFeed {
+/**
+ * Passes on the messages of an object store in ascending order, without the payloads of its chunks. Returns the nuids
+ * of the objects that were put meanwhile and came last, whose chunks it may not have seen.
+ */
+async function readDescriptions(
+  api: JetStreamApi,
+  info: StreamInfo,
+  { signal, further = 0 }: LiveReading,
+  add: (message: PassingMessage) => void,
+): Promise<readonly string[]> {
+  const { name } = info.config;
   const options = { signal, through: info.state.last_seq + further, inboxPrefix: api.inboxPrefix };
+  const overwritten = new Set<string>();
   const withPayload = async (message: Message): Promise<readonly Message[]> => {
     if (nuidOf(message.subject) !== undefined) return [message];
-    const stored = await getMessage(api, info.config.name, { seq: message.sequence });
+    const stored = await getMessage(api, name, { seq: message.sequence });
+    if (!stored) overwritten.add(message.subject);
     return stored ? [{ ...message, payload: Buffer.from(stored.data ?? "", "base64") }] : [];
   };
-  const feed = capturedFeed((sink) => captureHeaders(api, info, { ...options, sink }));
-  return (use) => feed(async (some) => use((await Array.fromAsync(readAhead(some, atOnce, withPayload))).flat()));
+  let last = 0;
+  await capturedFeed((sink) => captureHeaders(api, info, { ...options, sink }))(async (some) => {
+    for (const one of (await Array.fromAsync(readAhead(some, atOnce, withPayload))).flat())
+      add({ ...one, subject: subjectBytes(one.subject) });
+    last = some.at(-1)?.sequence ?? last;
+  });
+  // Without its next description, such an object would look absent.
+  const lastOf = (subject: string) => getMessage(api, name, { last_by_subj: subject });
+  const newest = await Array.fromAsync(readAhead([...overwritten], atOnce, lastOf));
+  const later = newest.flatMap((one) => (one && one.seq > last ? one : [])).sort((a, b) => a.seq - b.seq);
+  const nuids: string[] = [];
+  const sink: Pick<CaptureSink, "take"> = {
+    take: (sequence, time, subject, headers, payload) => {
+      add({ sequence, time, subject, headers, payload });
+      nuids.push(objectDescription({ payload })?.nuid ?? "");
+    },
+  };
+  for (const message of later) takeStored({ sink }, message);
+  return nuids.filter(isPlainNuid);
 }
 
 export interface ContentsOptions extends Pick<ReadOptions, "select" | "signal" | "onRead"> {
@@ -113,13 +142,11 @@ export async function readLiveContents(
   const reading = { signal, further: mostFurther };
   const methods = chooseMethods(info, api.serverVersion, { imported: isImported(api.prefix), exact: true });
   if (kind === "objects" && methods.includes("consumer")) {
-    await descriptionFeed(
-      api,
-      info,
-      reading,
-    )((messages) => {
-      for (const one of messages) add({ ...one, subject: subjectBytes(one.subject) });
-    });
+    const chunks = new ObjectChunks(api, config.name);
+    for (const nuid of await readDescriptions(api, info, reading, add)) {
+      const count = await chunks.count(nuid);
+      if (count > 0) contents.chunks.set(nuid, count);
+    }
   } else {
     await captureStream(api, info, { ...reading, ...passingTo(add, info, dedicate), inboxPrefix: api.inboxPrefix });
   }

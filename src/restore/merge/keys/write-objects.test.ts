@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { after, before, describe, it } from "node:test";
+import { after, before, describe, it, type TestContext } from "node:test";
 import { RawObjectStore } from "../../../../test/support/bucket-clients.ts";
 import { actionsOf, bucketBackup, thisMoment } from "../../../../test/support/keys-story.ts";
 import { StoryServer } from "../../../../test/support/story-server.ts";
@@ -107,6 +107,51 @@ for (const version of testedVersions(["2.10", "2.15"], "2.9", "2.11", "2.12", "2
       await execute(await prepare(store, options));
       assert.deepEqual(await store.orphans(), [store.chunksOf("UPLOADING")]);
       assert.deepEqual(await store.contents(), { a: "the old content" });
+    });
+
+    /** Writes just before each description is fetched by its sequence. */
+    function beforeEachFetch(test: TestContext, write: () => Promise<void>): void {
+      const { api } = story.session;
+      const request = api.request.bind(api);
+      test.mock.method(api, "request", async (...[subject, body, ...rest]: Parameters<typeof request>) => {
+        if (subject.startsWith("STREAM.MSG.GET.") && "seq" in Object(body)) await write();
+        return await request(subject, body, ...rest);
+      });
+    }
+
+    it("KY-06: keeps the chunks that it once wrote, while their description is updated", async (test) => {
+      const store = await RawObjectStore.create(story.nc, "updated");
+      for (const name of ["a", "b"]) await store.put(name, `old ${name}`);
+      const options = { backups: [await backUp(store)], to: await thisMoment() };
+      for (const name of ["a", "b"]) await store.delete(name);
+      await execute(await prepare(store, { ...options, keys: ["a"] }));
+      const description = (await store.description("a")) ?? assert.fail();
+      beforeEachFetch(test, () => store.describe(description));
+      await execute(await prepare(store, { ...options, keys: ["b"] }));
+      assert.deepEqual(await store.contents(), { a: "old a", b: "old b" });
+    });
+
+    it("KY-06: purges no chunks of earlier runs while the store is written to", async (test) => {
+      const store = await RawObjectStore.create(story.nc, "written");
+      await store.put("a", "old a");
+      const options = { backups: [await backUp(store)], to: await thisMoment() };
+      await store.delete("a");
+      await store.publish(store.chunksOf("relight0123456789abcde"), "half");
+      const prepared = await prepare(store, options);
+      beforeEachFetch(test, async () => void (await store.publish(store.chunksOf("UPLOADING"), "half")));
+      await execute(prepared);
+      assert.ok((await store.orphans()).includes(store.chunksOf("relight0123456789abcde")));
+    });
+
+    it("sees an object that is put again while the store is read, and takes it for whole", async (test) => {
+      const store = await RawObjectStore.create(story.nc, "hot");
+      await store.put("hot", "old");
+      const options = { backups: [await backUp(store)], to: await thisMoment() };
+      await store.put("hot", "new");
+      let puts = 0;
+      beforeEachFetch(test, () => store.put("hot", `put ${++puts}`));
+      assert.deepEqual(actionsOf((await prepare(store, options)).plan), { hot: "change-back" });
+      assert.deepEqual(actionsOf((await prepare(store, { backups: options.backups })).plan), {});
     });
 
     it("keeps the live object if the old one does not fit", async () => {

@@ -70,7 +70,10 @@ class ObjectWrites {
     const planned = new Set(orphanNuids(prepared.live));
     if (planned.size === 0) return;
     // They may belong to another run, which has written their description since.
-    const orphans = orphanNuids(await readLiveContents(api, info, { kind: "objects", signal }));
+    const before = await api.streamInfo(info.config.name);
+    const orphans = orphanNuids(await readLiveContents(api, before, { kind: "objects", signal }));
+    // Only a reading of a store that stood still proves that no description has them.
+    if ((await api.streamInfo(info.config.name)).state.last_seq !== before.state.last_seq) return;
     for (const nuid of orphans) if (planned.has(nuid)) await this.chunks.purge(nuid);
   }
 
