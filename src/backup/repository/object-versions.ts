@@ -65,13 +65,13 @@ export class ObjectVersions {
   }
 
   /**
-   * Returns the names of the objects that were put after a sequence, and of which no version is stored whole. Throws
-   * what the API throws.
+   * Returns the names of the objects that were put after a sequence, and are stored whole neither as they were then
+   * nor later. Throws what the API throws.
    */
   async unfinished(api: JetStreamApi, stream: string, through: number): Promise<readonly string[]> {
     const names: string[] = [];
     for (const versions of this.#putAfter(through)) {
-      if (versions.some(({ isWhole }) => isWhole)) continue;
+      if (wholeVersion(versions, through)) continue;
       const newest = versions.at(-1) as Version;
       // An earlier backup may have the chunks. If the stream still has them all, no reading can have missed one.
       const { state } = await api.request<StreamInfo>(`STREAM.INFO.${stream}`, {
@@ -84,12 +84,21 @@ export class ObjectVersions {
     return names;
   }
 
-  /** Changes the messages up to a sequence, so that each object that was put after it has its first whole version. */
+  /** Changes the messages up to a sequence, so that each object that was put after it has a whole version. */
   withWholeObjects(live: SequenceRanges, through: number): SequenceRanges {
-    const objects = this.#putAfter(through);
-    const whole = objects.flatMap((versions) => versions.find(({ isWhole }) => isWhole) ?? []);
-    return live.difference(sequencesOf(objects.flat())).union(sequencesOf(whole));
+    const objects = this.#putAfter(through).map((versions) => ({ versions, whole: wholeVersion(versions, through) }));
+    const replaced = objects.flatMap(({ versions, whole }) => (whole && whole.sequence <= through ? [] : versions));
+    return live.difference(sequencesOf(replaced)).union(sequencesOf(objects.flatMap(({ whole }) => whole ?? [])));
   }
+}
+
+/**
+ * The version that an object had at a sequence if that is whole, or else the first whole one after it. Earlier ones do
+ * not count: nats.js updates a description without a rollup, so they stay in the stream.
+ */
+function wholeVersion(versions: readonly Version[], through: number): Version | undefined {
+  const then = versions.findLast(({ sequence }) => sequence <= through);
+  return then?.isWhole ? then : versions.find(({ sequence, isWhole }) => sequence > through && isWhole);
 }
 
 function sequencesOf(versions: readonly Version[]): SequenceRanges {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { jsRequest } from "../../../test/support/js-request.ts";
 import { headerBlock, publishAll, publishOne } from "../../../test/support/publish.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
@@ -82,6 +83,30 @@ for (const version of testedVersions(["2.15"], "2.12", "2.14")) {
         assert.equal(metas.length, 1);
         const { nuid } = JSON.parse(metas[0]?.payload ?? "");
         assert.equal(messages.filter(({ subject }) => subject === `$O.f.C.${nuid}`).length, 3);
+      }
+    });
+
+    it("RP-43: has the newest description of an object that is updated without a rollup", async () => {
+      await using story = await RepositoryStory.start(version);
+      const { nc } = story.server;
+      await createStream(nc, { name: "OBJ_f", subjects: ["$O.f.C.>", "$O.f.M.>"], allow_rollup_hdrs: true });
+      const describeDoc = (fields: object) =>
+        publishOne(nc, { subject: "$O.f.M.ZG9j", payload: JSON.stringify({ name: "doc", nuid: "doc", ...fields }) });
+      await describeDoc({ deleted: true });
+      await publishOne(nc, { subject: "$O.f.C.doc", payload: "content" });
+      const { session } = await story.server.through({ delayMs: 15 });
+      const backups = await backUpDuring(story, { session, runs: 2 }, async (round) => {
+        await describeDoc({ chunks: 1, description: `${round}` });
+        const payload = JSON.stringify({ name: "hot", nuid: `v${round}`, chunks: 0 });
+        await publishOne(nc, { subject: "$O.f.M.aG90", payload, headers: [["Nats-Rollup", "sub"]] });
+        await sleep(5);
+      });
+      let before = 0;
+      for (const { messages, round } of backups) {
+        const newest = JSON.parse(messages.findLast(({ subject }) => subject === "$O.f.M.ZG9j")?.payload ?? "");
+        assert.ok(Number(newest.description) >= before, JSON.stringify(newest));
+        assert.equal(messages.filter(({ subject }) => subject === "$O.f.C.doc").length, 1);
+        before = round - 1;
       }
     });
 
