@@ -19,6 +19,7 @@ describe("RP-41: what is not exact at a time between two backups", () => {
   const missing = /up to 1 message may be missing \(sequence 2\)/;
   const purged = /up to 20 messages may have been gone at that time \(sequences 1 to 20\)/;
   const broken = /object "file" is not whole: only 1 of its 2 chunks exist/;
+  const shared = /object "new" shares its chunks with "old"/;
 
   before(async () => {
     story = await RepositoryStory.start("2.15", { encrypted: false });
@@ -41,6 +42,9 @@ describe("RP-41: what is not exact at a time between two backups", () => {
     await story.publish("LOG", 5);
     for (const chunk of ["a", "b"]) await put("$O.O.C.id", chunk);
     await put("$O.O.M.ZmlsZQ==", JSON.stringify({ name: "file", nuid: "id", size: 2, chunks: 2 }));
+    await put("$O.O.C.other", "c");
+    for (const name of ["old", "new"])
+      await put(`$O.O.M.${btoa(name)}`, JSON.stringify({ name, nuid: "other", size: 1, chunks: 1 }));
     at = await story.moment();
     await story.moment();
     await put("$KV.K.key", "third");
@@ -59,7 +63,7 @@ describe("RP-41: what is not exact at a time between two backups", () => {
     assert.equal(cat.stdout, "first");
     assert.match(cat.stderr, missing);
     const { stdout, stderr } = await relight("export", "latest", "--at", at);
-    for (const warning of [missing, purged, broken]) assert.match(stderr, warning);
+    for (const warning of [missing, purged, broken, shared]) assert.match(stderr, warning);
     assert.doesNotMatch(stderr, /LOG/);
     const lines = stdout
       .trim()
@@ -75,7 +79,7 @@ describe("RP-41: what is not exact at a time between two backups", () => {
     assert.match(JSON.stringify((await json(0, "diff", at, "latest", ...place)).warnings), purged);
     const { warnings } = await json(0, "export-dir", at, story.server.path("all"), ...place);
     const texts = (warnings as { text: string }[]).map(({ text }) => text).join();
-    for (const warning of [missing, purged, broken]) assert.match(texts, warning);
+    for (const warning of [missing, purged, broken, shared]) assert.match(texts, warning);
   });
 
   it("is told to the page and to users of the library", async () => {

@@ -154,6 +154,12 @@ export class RawObjectStore extends RawStream {
     await this.describe({ ...before, deleted: true, size: 0, chunks: 0, digest: "" });
   }
 
+  async rename(name: string, to: string): Promise<void> {
+    const before = (await this.description(name)) ?? assert.fail(`no object ${name}`);
+    await this.describe({ ...before, name: to });
+    await purgeStream(this.nc, this.stream, { filter: this.#subjectOf(name) });
+  }
+
   chunksOf(nuid: string): string {
     return `$O.${this.bucket}.C.${nuid}`;
   }

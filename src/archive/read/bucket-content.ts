@@ -43,6 +43,8 @@ export interface BucketObject {
   readonly digest: string | undefined;
   /** What is wrong with the object; undefined if all chunks exist and the digest matches. */
   readonly problem: string | undefined;
+  /** Another name of the same chunks, as in the middle of a rename. A client that deletes one destroys both. */
+  readonly sharesChunksWith?: string;
 }
 
 interface Chunks {
@@ -105,9 +107,13 @@ export class ObjectList {
 
   objects(): readonly BucketObject[] {
     const used = new Set<string>();
+    const owners = new Map<string | undefined, string>();
     const objects = [...this.#metas].map(([subject, { meta, message }]): BucketObject => {
       if (meta?.nuid) used.add(meta.nuid);
       const name = meta?.name ?? subject.slice(this.#metaPrefix.length);
+      const hasChunks = !meta?.deleted && (meta?.chunks ?? 0) > 0;
+      const owner = hasChunks ? owners.get(meta?.nuid) : undefined;
+      if (hasChunks) owners.set(meta?.nuid, name);
       return {
         name,
         bytes: meta?.size ?? 0,
@@ -117,6 +123,7 @@ export class ObjectList {
         time: message.time,
         digest: meta?.digest,
         problem: meta ? this.#problem(meta) : "its description is not JSON",
+        ...(owner !== undefined && { sharesChunksWith: owner }),
       };
     });
     const orphans = [...this.#chunks].filter(([nuid]) => !used.has(nuid));
@@ -163,12 +170,20 @@ const most = 10;
 export const objectListFor = (config: BucketConfig | undefined): ObjectList | undefined =>
   config && bucketKind(config) === "objects" ? new ObjectList(config) : undefined;
 
-/** Warnings about objects that a client would see but could not read. Pure. */
+/** Warnings about objects that a client would see but could not read, or could destroy by deleting another. Pure. */
 export function brokenObjectWarnings(objects: readonly BucketObject[] = []): readonly string[] {
   // Chunks without a description are an upload that had not ended. No client sees them.
   const broken = objects.filter(({ problem, sequence }) => problem !== undefined && sequence > 0);
-  const named = broken.slice(0, most).map(({ name, problem }) => `object "${name}" is not whole: ${problem}`);
-  return broken.length > most ? [...named, `the same is true of ${broken.length - most} more`] : named;
+  const shared = objects.filter(({ sharesChunksWith }) => sharesChunksWith !== undefined);
+  return [
+    broken.map(({ name, problem }) => `object "${name}" is not whole: ${problem}`),
+    shared.map(
+      ({ name, sharesChunksWith }) =>
+        `object "${name}" shares its chunks with "${sharesChunksWith}": deleting or replacing one destroys the other`,
+    ),
+  ].flatMap((all) =>
+    all.length > most ? [...all.slice(0, most), `the same is true of ${all.length - most} more`] : all,
+  );
 }
 
 /** Reads the keys of a KV bucket. Throws what reading its messages throws. */

@@ -4,7 +4,7 @@ import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 
-/** One put of an object: its description, which follows its chunks. */
+/** One description of an object, which follows its chunks. A rename or an update describes the same chunks again. */
 interface Version {
   readonly name: string;
   readonly subject: string;
@@ -14,6 +14,13 @@ interface Version {
   /** The chunks that arrived. */
   readonly chunks: readonly number[];
   isWhole: boolean;
+}
+
+/** The versions under one name, oldest first. */
+interface Named {
+  readonly own: readonly Version[];
+  /** Their chunks now belong to another name. */
+  readonly left: readonly Version[];
 }
 
 /** A put that is forgotten counts as unfinished, until the server confirms its chunks. */
@@ -58,47 +65,69 @@ export class ObjectVersions {
     return chunks;
   }
 
-  /** The versions of each object that was put after a sequence, oldest first. */
-  #putAfter(through: number): readonly (readonly Version[])[] {
-    const objects = [...Map.groupBy(this.#versions, ({ subject }) => subject).values()];
-    return objects.filter((versions) => versions.some(({ sequence }) => sequence > through));
+  /** The names that were written after a sequence, or that an object has left since. */
+  #changedAfter(through: number): readonly Named[] {
+    const later = this.#versions.filter(({ sequence, chunkCount }) => sequence > through && chunkCount > 0);
+    const lastNames = new Map(later.map(({ chunkSubject, subject }) => [chunkSubject, subject]));
+    const hasStayed = ({ chunkSubject, subject }: Version): boolean =>
+      (lastNames.get(chunkSubject) ?? subject) === subject;
+    return [...Map.groupBy(this.#versions, ({ subject }) => subject).values()]
+      .filter((all) => all.some((version) => version.sequence > through || !hasStayed(version)))
+      .map((all) => ({ own: all.filter(hasStayed), left: all.filter((version) => !hasStayed(version)) }));
   }
 
   /**
    * Returns the names of the objects that were put after a sequence, and are stored whole neither as they were then
    * nor later. Throws what the API throws.
    */
-  async unfinished(api: JetStreamApi, stream: string, through: number): Promise<readonly string[]> {
-    const names: string[] = [];
-    for (const versions of this.#putAfter(through)) {
-      if (wholeVersion(versions, through)) continue;
-      const newest = versions.at(-1) as Version;
-      // An earlier backup may have the chunks. If the stream still has them all, no reading can have missed one.
-      const { state } = await api.request<StreamInfo>(`STREAM.INFO.${stream}`, {
-        subjects_filter: newest.chunkSubject,
-      });
+  async unfinished(api: Pick<JetStreamApi, "request">, stream: string, through: number): Promise<readonly string[]> {
+    // An earlier backup may have the chunks. If the stream still has them all, no reading can have missed one.
+    const confirm = async (version: Version | undefined): Promise<void> => {
+      if (!version || version.isWhole) return;
+      const query = { subjects_filter: version.chunkSubject };
+      const { state } = await api.request<StreamInfo>(`STREAM.INFO.${stream}`, query);
       const counts = (state.subjects ?? {}) as Readonly<Record<string, number>>;
-      newest.isWhole = counts[newest.chunkSubject] === newest.chunkCount;
+      version.isWhole = counts[version.chunkSubject] === version.chunkCount;
+    };
+    const names: string[] = [];
+    for (const { own, left } of this.#changedAfter(through)) {
+      await confirm(renamedVersion(own, through));
+      const newest = own.at(-1);
+      const isWanted = newest && newest.sequence > Math.max(through, left.at(-1)?.sequence ?? 0);
+      if (!isWanted || wholeVersion(own, through)) continue;
+      await confirm(newest);
       if (!newest.isWhole) names.push(newest.name);
     }
     return names;
   }
 
-  /** Changes the messages up to a sequence, so that each object that was put after it has a whole version. */
+  /** Changes the messages up to a sequence, so that each object that changed after it has one name and is whole. */
   withWholeObjects(live: SequenceRanges, through: number): SequenceRanges {
-    const objects = this.#putAfter(through).map((versions) => ({ versions, whole: wholeVersion(versions, through) }));
-    const replaced = objects.flatMap(({ versions, whole }) => (whole && whole.sequence <= through ? [] : versions));
-    return live.difference(sequencesOf(replaced)).union(sequencesOf(objects.flatMap(({ whole }) => whole ?? [])));
+    const names = this.#changedAfter(through).map((named) => ({ ...named, whole: wholeVersion(named.own, through) }));
+    const kept = names.flatMap(({ whole }) => whole ?? []);
+    const usedChunks = new Set(kept.filter(({ chunkCount }) => chunkCount > 0).map((one) => one.chunkSubject));
+    const dropped = names
+      .flatMap(({ own, left, whole }) => (whole && whole.sequence <= through ? left : [...left, ...own]))
+      .map((version) => (usedChunks.has(version.chunkSubject) ? { ...version, chunks: [] } : version));
+    return live.difference(sequencesOf(dropped)).union(sequencesOf(kept));
   }
 }
 
+/** The last object that existed at a sequence and got this name after it. No other name has its chunks. */
+function renamedVersion(versions: readonly Version[], through: number): Version | undefined {
+  const then = versions.findLast(({ sequence }) => sequence <= through);
+  const isOld = ({ chunks, chunkCount }: Version): boolean => chunkCount > 0 && (chunks.at(-1) ?? 0) <= through;
+  return versions.findLast((one) => one.sequence > through && isOld(one) && one.chunkSubject !== then?.chunkSubject);
+}
+
 /**
- * The version that an object had at a sequence if that is whole, or else the first whole one after it. Earlier ones do
- * not count: nats.js updates a description without a rollup, so they stay in the stream.
+ * The object that was renamed to this name, or the version that the name had at a sequence, or the first one after it:
+ * whichever is whole. Earlier ones do not count: nats.js updates without a rollup, so they stay in the stream.
  */
 function wholeVersion(versions: readonly Version[], through: number): Version | undefined {
   const then = versions.findLast(({ sequence }) => sequence <= through);
-  return then?.isWhole ? then : versions.find(({ sequence, isWhole }) => sequence > through && isWhole);
+  const later = versions.filter(({ sequence }) => sequence > through);
+  return [renamedVersion(versions, through), then, ...later].find((version) => version?.isWhole);
 }
 
 function sequencesOf(versions: readonly Version[]): SequenceRanges {

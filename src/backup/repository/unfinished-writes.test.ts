@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { RawObjectStore } from "../../../test/support/bucket-clients.ts";
 import { jsRequest } from "../../../test/support/js-request.ts";
 import { headerBlock, publishAll, publishOne } from "../../../test/support/publish.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
@@ -21,10 +22,17 @@ interface Backup {
   readonly round: number;
 }
 
+interface Backups {
+  readonly session: Session;
+  readonly runs: number;
+  /** One more backup follows when the writes have ended. */
+  readonly thenQuiet?: boolean;
+}
+
 /** Makes backups while `write` is called again and again, and returns the messages that each one restores. */
 async function backUpDuring(
   story: RepositoryStory,
-  { session, runs }: { readonly session: Session; readonly runs: number },
+  { session, runs, thenQuiet }: Backups,
   write: (round: number) => Promise<unknown>,
 ): Promise<readonly Backup[]> {
   await write(0);
@@ -33,16 +41,18 @@ async function backUpDuring(
     for (; busy.writes; busy.round++) await write(busy.round);
   })();
   const made: { readonly id: string; readonly round: number }[] = [];
+  const backUp = async (): Promise<void> => {
+    const { snapshot } = await backupToRepository(story.repository, session, { tool: "test" });
+    assert.deepEqual(snapshot.unexpected, []);
+    made.push({ id: snapshot.id, round: busy.round });
+  };
   try {
-    for (let run = 0; run < runs; run++) {
-      const { snapshot } = await backupToRepository(story.repository, session, { tool: "test" });
-      assert.deepEqual(snapshot.unexpected, []);
-      made.push({ id: snapshot.id, round: busy.round });
-    }
+    for (let run = 0; run < runs; run++) await backUp();
   } finally {
     busy.writes = false;
     await writing;
   }
+  if (thenQuiet) await backUp();
   const [name = ""] = await story.server.session.api.streamNames();
   await story.server.session.api.deleteStream(name);
   const all: Backup[] = [];
@@ -107,6 +117,27 @@ for (const version of testedVersions(["2.15"], "2.12", "2.14")) {
         assert.ok(Number(newest.description) >= before, JSON.stringify(newest));
         assert.equal(messages.filter(({ subject }) => subject === "$O.f.C.doc").length, 1);
         before = round - 1;
+      }
+    });
+
+    it("RP-43: has an object that is renamed again and again under one name, and so has the next backup", async () => {
+      await using story = await RepositoryStory.start(version);
+      const { nc } = story.server;
+      const store = await RawObjectStore.create(nc, "f");
+      await store.put("0", "content");
+      const { session } = await story.server.through({ delayMs: 15 });
+      const backups = await backUpDuring(story, { session, runs: 2, thenQuiet: true }, async (round) => {
+        await store.rename(`${round}`, `${round + 1}`);
+        await store.put("hot", `${round}`);
+      });
+      for (const [index, { messages, round }] of backups.entries()) {
+        const described = messages.filter(({ subject }) => subject.startsWith("$O.f.M."));
+        const renamed = described.map(({ payload }) => JSON.parse(payload)).filter(({ name }) => name !== "hot");
+        const names = renamed.map(({ name }) => name);
+        // The stream itself has two names in the middle of a rename.
+        assert.ok(names.length === 1 || (names.length === 2 && names[1] - names[0] === 1), `${names}`);
+        assert.equal(messages.filter(({ subject }) => subject === store.chunksOf(renamed[0].nuid)).length, 2);
+        if (index === 2) assert.deepEqual(names, [`${round}`]);
       }
     });
 

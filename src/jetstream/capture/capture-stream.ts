@@ -18,7 +18,7 @@ export interface CaptureOptions extends Pick<CaptureRange, "sink" | "inboxPrefix
   readonly exact?: boolean;
   /** Read few messages without a consumer, if that works. */
   readonly sparesConsumer?: boolean | undefined;
-  /** Also read up to this many messages that come meanwhile, until the reading has all that the stream had at one moment. */
+  /** How many messages beyond the end may be read, to catch up with those that are overwritten meanwhile. */
   readonly further?: number | undefined;
   /** How long the server may be silent before the rest is requested again, in milliseconds. Default 4,000. */
   readonly silenceMs?: number | undefined;
