@@ -154,10 +154,15 @@ export class RawObjectStore extends RawStream {
     await this.describe({ ...before, deleted: true, size: 0, chunks: 0, digest: "" });
   }
 
-  async rename(name: string, to: string): Promise<void> {
+  /** The same name makes it an update. nats.go sends a rollup, and nats.js does not. */
+  async rename(name: string, to: string, { rollsUp = true } = {}): Promise<void> {
     const before = (await this.description(name)) ?? assert.fail(`no object ${name}`);
-    await this.describe({ ...before, name: to });
-    await purgeStream(this.nc, this.stream, { filter: this.#subjectOf(name) });
+    await this.publish(
+      this.#subjectOf(to),
+      JSON.stringify({ ...before, name: to }),
+      rollsUp ? { "Nats-Rollup": "sub" } : {},
+    );
+    if (to !== name) await purgeStream(this.nc, this.stream, { filter: this.#subjectOf(name) });
   }
 
   chunksOf(nuid: string): string {

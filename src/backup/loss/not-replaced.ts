@@ -82,23 +82,25 @@ function lostObjects(change: StreamChange, evicted: number, { rollups, unknown }
   const unowned = isOutlined || rollups.length > 0 ? [] : [{ lost: gone.count - evicted, of: known.live.count }];
   const successors = new Map<number, number>();
   for (const { subject } of rollups) successors.set(subject, (successors.get(subject) ?? 0) + 1);
+  const chunks = chunksBefore(known.live, objects);
+  // A delete marker, an update and a new name follow no chunks, and one successor replaces any number of them.
+  const isPut = (sequence: number): boolean => chunks.get(sequence) !== sequence;
   const isReplaced = ({ sequence, subject }: Rollup): boolean => {
     const left = gone.has(sequence) ? (successors.get(subject) ?? 0) : 0;
     // A backup that read on may have several versions of an object.
-    if (left > 0 && known.exactThrough === undefined) successors.set(subject, left - 1);
+    if (left > 0 && isPut(sequence) && known.exactThrough === undefined) successors.set(subject, left - 1);
     return left > 0;
   };
   const touched = objects.filter(({ sequence }) => gone.countUpTo(sequence) > evicted);
   const others = touched.filter((one) => !isReplaced(one));
   // The chunks of objects that were put at the same time are mixed, so those of a replaced one may be anywhere.
   const noneReplaced = isOutlined && others.length === touched.length;
-  const chunks = chunksBefore(known.live, objects);
   const newNames = [...successors.values()].reduce((sum, count) => sum + count, 0);
   let [withoutChunks, withoutName, messages] = [0, 0, 0];
   for (const { sequence } of others) {
     const goneChunks = countBetween(gone, chunks.get(sequence) ?? sequence, sequence - 1);
     const isGone = gone.has(sequence);
-    if (isGone) withoutName++;
+    if (isGone && isPut(sequence)) withoutName++;
     if (goneChunks > 0 && (isGone || noneReplaced)) withoutChunks++;
     if (noneReplaced) messages += goneChunks;
   }

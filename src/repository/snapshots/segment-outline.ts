@@ -14,7 +14,7 @@ export interface SegmentOutline {
   readonly slices?: readonly number[];
   /**
    * One number for each rollup message. It is the sum of three parts: 512 × the distance from the rollup before, 256 if
-   * it rolls up "all", and the hash of its subject.
+   * it rolls up "all", and the hash of its subject. Each description of an object counts: nats.js renames without a rollup.
    */
   readonly rollups?: readonly number[];
   /** How many of its messages mark a key or an object as deleted by a client. */
@@ -53,7 +53,7 @@ const mostSlicedSegments = 128;
 const rollupHeader = Buffer.from("\nNats-Rollup:");
 const keyHeader = Buffer.from("\nKV-Operation:");
 const deletedObject = Buffer.from('"deleted":true');
-const [dollar, space] = [36, 32];
+const [dollar, space, dot, letterM, letterO] = [36, 32, 46, 77, 79];
 
 /** Collects the outline of one segment. */
 export class OutlineBuilder {
@@ -80,10 +80,11 @@ export class OutlineBuilder {
       const size = (nameLength[row] as number) + headers + (payloadLength[row] as number);
       slice.bytes += size;
       if (size > this.#largest) this.#largest = size;
-      if (headers === 0) continue;
-      const subjectEnd = (offset[row] as number) + (nameLength[row] as number);
-      const kind = rollupIn(bytes, subjectEnd, subjectEnd + headers);
       const isOfBucket = bytes[offset[row] as number] === dollar;
+      const subjectEnd = (offset[row] as number) + (nameLength[row] as number);
+      const describes = isOfBucket && isDescription(bytes, offset[row] as number, subjectEnd);
+      if (headers === 0 && !describes) continue;
+      const kind = rollupIn(bytes, subjectEnd, subjectEnd + headers) ?? (describes ? "sub" : undefined);
       if (isOfBucket && isDeletion(bytes, subjectEnd, headers, kind ? (payloadLength[row] as number) : 0))
         this.#deletions++;
       if (kind === undefined) continue;
@@ -132,6 +133,14 @@ export function rollupIn(bytes: Uint8Array, from: number, to: number): "sub" | "
   if (at === undefined) return undefined;
   const value = String.fromCharCode(...bytes.subarray(at, at + 3)).toLowerCase();
   return value === "all" || value === "sub" ? value : undefined;
+}
+
+/** Whether a subject that begins with "$" is `$O.<bucket>.M.<name>`. */
+function isDescription(bytes: Uint8Array, from: number, to: number): boolean {
+  if (bytes[from + 1] !== letterO || bytes[from + 2] !== dot) return false;
+  let at = from + 3;
+  while (at < to && bytes[at] !== dot) at++;
+  return at + 2 < to && bytes[at + 1] === letterM && bytes[at + 2] === dot;
 }
 
 /** A key has a header for that, and an object a field in its description, which has so many bytes. */
