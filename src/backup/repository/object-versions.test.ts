@@ -122,22 +122,21 @@ async function backUp(earlier: readonly Write[], before: readonly Write[], durin
   );
   return {
     unfinished,
-    atStart,
     atEnd: store.messages,
     stored: store.written.filter(({ sequence }) => live.has(sequence)),
   };
 }
 
-/** Each object is whole. One that the store had throughout is there. */
-function assertNothingLost({ atStart, atEnd, stored }: Awaited<ReturnType<typeof backUp>>): void {
+/** Each object is whole, and those that the store had in the end are there under their names. */
+function assertNothingLost({ unfinished, atEnd, stored }: Awaited<ReturnType<typeof backUp>>): void {
   const objects = objectsIn(stored);
   for (const { nuid } of objects) assert.equal(stored.filter(({ subject }) => subject === chunksOf(nuid)).length, 2);
-  const has = (messages: readonly Stored[], nuid: string): boolean =>
-    objectsIn(messages).some((one) => one.nuid === nuid);
-  assert.deepEqual(
-    objectsIn(atStart).filter(({ nuid }) => has(atEnd, nuid) && !has(stored, nuid)),
-    [],
-  );
+  for (const object of objectsIn(atEnd))
+    assert.deepEqual(
+      objects.find(({ name }) => name === object.name),
+      object,
+    );
+  assert.deepEqual(unfinished, []);
 }
 
 describe("the objects of a store that is written to during its backup", () => {
@@ -147,7 +146,6 @@ describe("the objects of a store that is written to during its backup", () => {
     const property = fc.asyncProperty(writes, steps, async (before, during) => {
       const backup = await backUp([], before, during);
       assertNothingLost(backup);
-      assert.deepEqual(backup.unfinished, []);
       const nuids = objectsIn(backup.stored).map(({ nuid }) => nuid);
       assert.equal(new Set(nuids).size, nuids.length);
     });

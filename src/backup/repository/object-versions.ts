@@ -16,11 +16,10 @@ interface Version {
   isWhole: boolean;
 }
 
-/** The versions under one name, oldest first. */
+/** The versions under one name, oldest first. `own`: those since an object last left it for another name. */
 interface Named {
+  readonly all: readonly Version[];
   readonly own: readonly Version[];
-  /** Their chunks now belong to another name. */
-  readonly left: readonly Version[];
 }
 
 /** A put that is forgotten counts as unfinished, until the server confirms its chunks. */
@@ -69,66 +68,51 @@ export class ObjectVersions {
   #changedAfter(through: number): readonly Named[] {
     const later = this.#versions.filter(({ sequence, chunkCount }) => sequence > through && chunkCount > 0);
     const lastNames = new Map(later.map(({ chunkSubject, subject }) => [chunkSubject, subject]));
-    const hasStayed = ({ chunkSubject, subject }: Version): boolean =>
-      (lastNames.get(chunkSubject) ?? subject) === subject;
+    const hasLeft = ({ chunkSubject, subject }: Version): boolean =>
+      (lastNames.get(chunkSubject) ?? subject) !== subject;
     return [...Map.groupBy(this.#versions, ({ subject }) => subject).values()]
-      .filter((all) => all.some((version) => version.sequence > through || !hasStayed(version)))
-      .map((all) => ({ own: all.filter(hasStayed), left: all.filter((version) => !hasStayed(version)) }));
+      .filter((all) => all.some((version) => version.sequence > through || hasLeft(version)))
+      .map((all) => ({ all, own: all.slice(all.findLastIndex(hasLeft) + 1) }));
   }
 
-  /**
-   * Returns the names of the objects that were put after a sequence, and are stored whole neither as they were then
-   * nor later. Throws what the API throws.
-   */
+  /** Returns the objects that changed after a sequence, and whose last version is not whole. Throws what the API throws. */
   async unfinished(api: Pick<JetStreamApi, "request">, stream: string, through: number): Promise<readonly string[]> {
-    // An earlier backup may have the chunks. If the stream still has them all, no reading can have missed one.
-    const confirm = async (version: Version | undefined): Promise<void> => {
-      if (!version || version.isWhole) return;
-      const query = { subjects_filter: version.chunkSubject };
-      const { state } = await api.request<StreamInfo>(`STREAM.INFO.${stream}`, query);
-      const counts = (state.subjects ?? {}) as Readonly<Record<string, number>>;
-      version.isWhole = counts[version.chunkSubject] === version.chunkCount;
+    const count = async (subject: string): Promise<number> => {
+      const { state } = await api.request<StreamInfo>(`STREAM.INFO.${stream}`, { subjects_filter: subject });
+      return ((state.subjects ?? {}) as Readonly<Record<string, number>>)[subject] ?? 0;
     };
     const names: string[] = [];
-    for (const { own, left } of this.#changedAfter(through)) {
-      await confirm(renamedVersion(own, through));
+    for (const { own } of this.#changedAfter(through)) {
       const newest = own.at(-1);
-      const isWanted = newest && newest.sequence > Math.max(through, left.at(-1)?.sequence ?? 0);
-      if (!isWanted || wholeVersion(own, through)) continue;
-      await confirm(newest);
-      if (!newest.isWhole) names.push(newest.name);
+      if (!newest || newest.isWhole) continue;
+      // An earlier backup may have the chunks. If the stream still has them all, no reading can have missed one.
+      newest.isWhole = (await count(newest.chunkSubject)) === newest.chunkCount;
+      if (!newest.isWhole && (await count(newest.subject)) > 0) names.push(newest.name);
     }
     return names;
   }
 
-  /** Changes the messages up to a sequence, so that each object that changed after it has one name and is whole. */
+  /**
+   * Changes the messages up to a sequence, so that each name that changed after it has its last whole version. Together
+   * these are what the store had when the reading caught up. Earlier versions would mix moments, and so lose objects.
+   */
   withWholeObjects(live: SequenceRanges, through: number): SequenceRanges {
-    const names = this.#changedAfter(through).map((named) => ({ ...named, whole: wholeVersion(named.own, through) }));
-    const kept = names.flatMap(({ whole }) => whole ?? []);
-    const usedChunks = new Set(kept.filter(({ chunkCount }) => chunkCount > 0).map((one) => one.chunkSubject));
+    const names = this.#changedAfter(through).map((one) => ({
+      ...one,
+      last: one.own.findLast(({ isWhole }) => isWhole),
+    }));
+    const kept = names.flatMap(({ last }) => last ?? []);
+    const used = new Set(kept.flatMap(({ chunkCount, chunkSubject }) => (chunkCount > 0 ? chunkSubject : [])));
     const dropped = names
-      .flatMap(({ own, left, whole }) => (whole && whole.sequence <= through ? left : [...left, ...own]))
-      .map((version) => (usedChunks.has(version.chunkSubject) ? { ...version, chunks: [] } : version));
+      .flatMap(({ all, last }) => all.filter((version) => !last || isReplaced(version, last)))
+      .map((version) => (used.has(version.chunkSubject) ? { ...version, chunks: [] } : version));
     return live.difference(sequencesOf(dropped)).union(sequencesOf(kept));
   }
 }
 
-/** The last object that existed at a sequence and got this name after it. No other name has its chunks. */
-function renamedVersion(versions: readonly Version[], through: number): Version | undefined {
-  const then = versions.findLast(({ sequence }) => sequence <= through);
-  const isOld = ({ chunks, chunkCount }: Version): boolean => chunkCount > 0 && (chunks.at(-1) ?? 0) <= through;
-  return versions.findLast((one) => one.sequence > through && isOld(one) && one.chunkSubject !== then?.chunkSubject);
-}
-
-/**
- * The object that was renamed to this name, or the version that the name had at a sequence, or the first one after it:
- * whichever is whole. Earlier ones do not count: nats.js updates without a rollup, so they stay in the stream.
- */
-function wholeVersion(versions: readonly Version[], through: number): Version | undefined {
-  const then = versions.findLast(({ sequence }) => sequence <= through);
-  const later = versions.filter(({ sequence }) => sequence > through);
-  return [renamedVersion(versions, through), then, ...later].find((version) => version?.isWhole);
-}
+/** Other descriptions may still be in the stream, because nats.js updates and renames without a rollup. */
+const isReplaced = ({ chunkCount, chunkSubject }: Version, last: Version): boolean =>
+  chunkCount > 0 && (chunkSubject !== last.chunkSubject || last.chunkCount === 0);
 
 function sequencesOf(versions: readonly Version[]): SequenceRanges {
   const sequences = new Set(versions.flatMap(({ sequence, chunks }) => [...chunks, sequence]));

@@ -104,9 +104,8 @@ async function readKeys(context: StoreContext, read: ReadStream): Promise<string
 async function readObjects(context: StoreContext, read: ReadStream): Promise<string | undefined> {
   const { sink, info, through } = read;
   let names: readonly string[] = [];
-  let hasCaughtUp = false;
   for (let pass = 0; pass < mostObjectPasses; pass++) {
-    hasCaughtUp = (await readPass(context, read)) || hasCaughtUp;
+    const hasCaughtUp = await readPass(context, read);
     names = (await sink.writes.objects?.unfinished(context.session.api, info.config.name, through)) ?? [];
     if (names.length === 0 && hasCaughtUp) return undefined;
   }
