@@ -113,7 +113,7 @@ export function keysShortfall({ stream, kind, to }: KeysPlan, left: readonly Lef
       context: { stream, left: short.length },
       hint: short.every(({ outcome }) => outcome === "changed")
         ? "To overwrite the newer values too, run the same command again."
-        : "Correct what is listed with each, then run the same command again.",
+        : "Look at the reason of each. If you can remove it, run the same command again; if not, write that one yourself.",
     },
   );
 }
