@@ -82,40 +82,48 @@ function lostObjects(change: StreamChange, evicted: number, { rollups, unknown }
   const unowned = isOutlined || rollups.length > 0 ? [] : [{ lost: gone.count - evicted, of: known.live.count }];
   const successors = new Map<number, number>();
   for (const { subject } of rollups) successors.set(subject, (successors.get(subject) ?? 0) + 1);
-  const chunks = chunksBefore(known.live, objects);
-  // A delete marker, an update and a new name follow no chunks, and one successor replaces any number of them.
-  const isPut = (sequence: number): boolean => chunks.get(sequence) !== sequence;
-  const isReplaced = ({ sequence, subject }: Rollup): boolean => {
+  const described = withChunks(known.live, objects);
+  const isReplaced = ({ sequence, subject, isPut }: Described): boolean => {
     const left = gone.has(sequence) ? (successors.get(subject) ?? 0) : 0;
     // A backup that read on may have several versions of an object.
-    if (left > 0 && isPut(sequence) && known.exactThrough === undefined) successors.set(subject, left - 1);
-    return left > 0;
+    if (left > 0 && isPut && known.exactThrough === undefined) successors.set(subject, left - 1);
+    return left > 0 || (!isPut && gone.has(sequence) && successors.has(subject));
   };
-  const touched = objects.filter(({ sequence }) => gone.countUpTo(sequence) > evicted);
+  const touched = described.filter(({ sequence }) => gone.countUpTo(sequence) > evicted);
   const others = touched.filter((one) => !isReplaced(one));
   // The chunks of objects that were put at the same time are mixed, so those of a replaced one may be anywhere.
   const noneReplaced = isOutlined && others.length === touched.length;
   const newNames = [...successors.values()].reduce((sum, count) => sum + count, 0);
+  const goneNames = new Set<number>();
   let [withoutChunks, withoutName, messages] = [0, 0, 0];
-  for (const { sequence } of others) {
-    const goneChunks = countBetween(gone, chunks.get(sequence) ?? sequence, sequence - 1);
+  for (const { sequence, subject, isPut, after, runFirst } of others) {
     const isGone = gone.has(sequence);
-    if (isGone && isPut(sequence)) withoutName++;
-    if (goneChunks > 0 && (isGone || noneReplaced)) withoutChunks++;
+    const goneChunks = countBetween(gone, runFirst, sequence - 1);
+    if (isGone && (isPut || !goneNames.has(subject))) withoutName++;
+    if (isGone) goneNames.add(subject);
+    if (isGone ? countBetween(gone, after + 1, sequence - 1) > 0 : goneChunks > 0 && noneReplaced) withoutChunks++;
     if (noneReplaced) messages += goneChunks;
   }
   const lost = Math.max(withoutName - newNames, withoutChunks);
   return [...subjects, ...unowned, { lost, of: objects.length }, { lost: messages, of: known.live.count }];
 }
 
-/** For each description, where the run of chunks before it begins. */
-function chunksBefore(live: SequenceRanges, objects: readonly Rollup[]): ReadonlyMap<number, number> {
+interface Described extends Rollup {
+  /** The sequence of the description before it. A rename leaves a gap between the chunks and their description. */
+  readonly after: number;
+  /** Where the chunks begin that it follows without a gap. Those before a gap may belong to no object. */
+  readonly runFirst: number;
+  /** It follows chunks. One name can have any number of other descriptions: a delete marker and updates. */
+  readonly isPut: boolean;
+}
+
+function withChunks(live: SequenceRanges, descriptions: readonly Rollup[]): readonly Described[] {
   const run = live.cursor();
   run.next();
-  return new Map(
-    objects.map(({ sequence }, index) => {
-      while (run.last < sequence && run.next());
-      return [sequence, Math.max(run.first, (objects[index - 1]?.sequence ?? 0) + 1)];
-    }),
-  );
+  return descriptions.map((one, index) => {
+    while (run.last < one.sequence && run.next());
+    const after = descriptions[index - 1]?.sequence ?? 0;
+    const isPut = countBetween(live, after + 1, one.sequence - 1) > 0;
+    return { ...one, after, runFirst: Math.max(run.first, after + 1), isPut };
+  });
 }

@@ -33,4 +33,20 @@ for (const [client, rollsUp] of [
     await purgeStream(story.server.nc, store.stream, { filter: "$O.f.M.>" });
     assert.match(String(await reported()), /it lost/);
   });
+
+  it(`RP-45: a purge of objects that ${client} has renamed is a loss, although new ones follow`, async () => {
+    await using story = await RepositoryStory.start("2.15");
+    const store = await RawObjectStore.create(story.server.nc, "f");
+    for (let name = 0; name < 10; name++) {
+      await store.put("upload", "content");
+      await store.rename("upload", `old${name}`, { rollsUp });
+    }
+    await story.backUp();
+    await purgeStream(story.server.nc, store.stream, {});
+    for (let name = 0; name < 7; name++) await store.put(`new${name}`, "content");
+    assert.deepEqual(
+      (await story.backUp()).snapshot.unexpected.map(({ code }) => code),
+      ["messages-lost"],
+    );
+  });
 }

@@ -217,7 +217,7 @@ function obstacleTo({ planned, old }: KeyWrite, { kind, info, now, maxPayload }:
   if (!isWrite(planned)) return undefined;
   if (kind === "key-value" && !isText(planned.key)) return "its name is not valid UTF-8";
   if (!old) return undefined;
-  if (!old.from.isWhole(old.entry)) return "no backup has all of its chunks";
+  if (!old.from.isWhole(old.entry)) return "its backup lacks some of its chunks; an earlier time may have them";
   const bytes = old.entry.messageBytes + conditionalHeaders(planned.revision, ttlField(old.entry, info, now)).length;
   const most = Math.min(maxPayload, limitOf(info.config.max_msg_size));
   if (bytes <= most) return undefined;
