@@ -14,6 +14,8 @@ import { type CurrentStream, deletionsAfter, type Markers, markersOf } from "./s
 /** The keys or objects of a bucket at one moment. */
 export interface KeyCount {
   readonly keys: number;
+  /** The last sequence at that moment, which can be later than the backup's. The deletions are counted up to it too. */
+  readonly through: number;
   readonly markers: Markers;
   /** At most how many of them clients have deleted since the last backup. */
   readonly deletions: number;
@@ -45,27 +47,33 @@ export async function countKeys(
   const { config, state } = info;
   const [since, subjects, before] = [known?.through ?? 0, state.num_subjects ?? 0, known ? markersOf(known) : 0];
   const fresh = segments && live && deletionsAfter(segments, live, since);
+  const through = Math.max(state.last_seq, live?.last ?? 0);
   if (bucketKind(config) === "objects") {
-    const keys = await countObjects(session.api, config.name);
+    const { keys, state: now } = await countObjects(session.api, config.name);
     // An object has a subject for its chunks, and one for its description. A deleted one keeps the second.
-    const all = Math.max(0, subjects - 2 * keys);
-    return { keys, markers: { all, fresh: fresh ?? 0 }, deletions: fresh ?? Math.max(0, all - before), error: 0 };
+    const all = Math.max(0, (now.num_subjects ?? 0) - 2 * keys);
+    const later = Math.max(0, now.last_seq - through);
+    const deletions = Math.max(fresh ?? 0, Math.min(all - before, (fresh ?? all) + later));
+    return { keys, through: through + later, markers: { all, fresh: fresh ?? 0 }, deletions, error: 0 };
   }
   if (fresh !== undefined && !isExact) {
     // A new value or a limit may have removed an old marker.
     const changed = state.last_seq - since + Math.max(0, (known?.state.num_subjects ?? 0) - subjects);
     const error = (known?.keyLevel?.error ?? before) + fresh + Math.min(before, changed);
     const all = Math.min(subjects, before + fresh);
-    const estimate = { keys: subjects - all, markers: { all, fresh }, deletions: fresh, error };
+    const estimate = { keys: subjects - all, through, markers: { all, fresh }, deletions: fresh, error };
     if (error === 0 || (state.messages > smallMessages && error < mostError * estimate.keys)) return estimate;
   }
-  const found = [...(await readMarkers(context, session, info)).values()];
+  // A backup that has read on has deletions that `info` does not show.
+  const counted = through > state.last_seq ? await session.api.streamInfo(config.name) : info;
+  const found = [...(await readMarkers(context, session, counted)).values()];
   const recent = found.filter(({ sequence }) => sequence > since);
   const times = recent.flatMap(({ isOfClient, timeMs }) => (isOfClient ? timeMs : [])).sort((a, b) => a - b);
   const firsts = [...new Set([times[0], times[Math.floor(times.length / 10)]])];
   return {
     moments: firsts.flatMap((timeMs) => (timeMs ? new Date(timeMs - 1).toISOString() : [])),
-    keys: Math.max(0, subjects - found.length),
+    keys: Math.max(0, (counted.state.num_subjects ?? 0) - found.length),
+    through: counted.state.last_seq,
     markers: { all: found.length, fresh: recent.length },
     deletions: times.length,
     error: 0,
@@ -76,11 +84,18 @@ interface Exactness {
   readonly isExact?: boolean | undefined;
 }
 
-async function countObjects(api: JetStreamApi, stream: string): Promise<number> {
+/** The number of objects, and the stream's state at the same moment. */
+async function countObjects(
+  api: JetStreamApi,
+  stream: string,
+): Promise<Pick<KeyCount, "keys"> & Pick<StreamInfo, "state">> {
   // An offset behind the last subject leaves only their number.
   const request = { subjects_filter: `$O.${stream.slice("OBJ_".length)}.C.>`, offset: 2 ** 30 };
-  const { total = 0 } = await api.request<{ readonly total?: number }>(`STREAM.INFO.${stream}`, request);
-  return total;
+  const { total = 0, state } = await api.request<StreamInfo & { readonly total?: number }>(
+    `STREAM.INFO.${stream}`,
+    request,
+  );
+  return { keys: total, state };
 }
 
 interface Marker {

@@ -46,7 +46,6 @@ export function lastLevelOf({
 }
 
 export interface Counted extends KeyCount {
-  readonly through: number;
   /** RFC 3339. */
   readonly at: string;
 }

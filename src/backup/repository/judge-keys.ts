@@ -37,7 +37,7 @@ type Context = Pick<StoreContext, "session" | "repository" | "signal" | "expectP
 export async function judgeKeys(
   context: Context,
   last: LastBackup | undefined,
-  current: CurrentStream & { readonly through: number },
+  current: CurrentStream & { readonly through: number; readonly takenAt?: string },
 ): Promise<JudgedKeys> {
   const { info, through } = current;
   if (!hasKeys(info)) return {};
@@ -47,7 +47,7 @@ export async function judgeKeys(
     return ignoring()(error);
   });
   if (!count) return { level: last?.record.keyLevel };
-  const now = { ...count, through, at: context.now() };
+  const now = { ...count, at: context.now() };
   if (!last || streamMatcher(context.expectPurges)(last.record)) return { level: firstLevel(now) };
   const before = lastLevelOf(last);
   // An undo shows that the fall was an accident, and no level to remember.
@@ -61,7 +61,9 @@ export async function judgeKeys(
   const { deleted: keys, of, isReported } = deletion;
   const things = info.config.name.startsWith("OBJ_") ? "objects" : "keys";
   const text = `${groupDigits(keys)} of its ${groupDigits(of)} ${things} were deleted, far more than is usual for it`;
-  const found = { keys, upTo: info.state.last_seq, during: isInSteps ? last.entry.takenAt : undefined };
+  // This backup may be the only one with keys that were deleted between its reading and the count.
+  const during = count.through > through ? current.takenAt : isInSteps ? last.entry.takenAt : undefined;
+  const found = { keys, upTo: count.through, during };
   if (isReported) return { level, deletion: found, reason: text };
   const start = isInSteps ? await keptBackup(context, last, deletion) : undefined;
   const earlier = isInSteps && !start && context.run ? (before.level.fall?.deleted ?? 0) : 0;

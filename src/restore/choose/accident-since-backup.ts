@@ -61,7 +61,7 @@ export async function accidentSinceBackup(
       ...(await lastStates(search, last)),
     ]);
     const found = accident("messages-lost", keys.start, states);
-    return withDeletion(found, { keys: keys.deleted, upTo: info.state.last_seq });
+    return withDeletion(found, { keys: keys.deleted, upTo: count.through });
   }
   if (kind) return accident(kind, last, await lastStates(search, last));
   if (!last.record.followed || !(isQueue || evenSmall) || (restored?.at ?? "") > last.record.followed.since)

@@ -35,7 +35,7 @@ export function deletionSince(
 ): MassDeletion | undefined {
   const { level, isReleased } = lastLevelOf({ entry: backup, record });
   const usual = isNamed ? { keys: level.keys, since: backup.takenAt } : level.usual;
-  const now = { ...count, through: record.through, at: currentDate().toISOString() };
+  const now = { ...count, at: currentDate().toISOString() };
   const { deletion } = nextLevel({ level: { ...level, usual }, backup, isReleased }, now);
   const deleted = Math.min(level.keys, count.deletions);
   const isEmptied = isNamed && count.keys === 0 && deleted >= 3;
