@@ -94,24 +94,28 @@ function lostObjects(change: StreamChange, evicted: number, { rollups, unknown }
   // The chunks of objects that were put at the same time are mixed, so those of a replaced one may be anywhere.
   const noneReplaced = isOutlined && others.length === touched.length;
   const newNames = [...successors.values()].reduce((sum, count) => sum + count, 0);
+  // A renamed object keeps its chunks.
+  const renamed = Math.min(newNames, known.live.count - gone.count);
   const goneNames = new Set<number>();
   let [withoutChunks, withoutName, messages] = [0, 0, 0];
   for (const { sequence, subject, isPut, after, runFirst } of others) {
     const isGone = gone.has(sequence);
-    const goneChunks = countBetween(gone, runFirst, sequence - 1);
+    // A backup that read on can have chunks of replaced objects, which lie before a gap too.
+    const first = isGone || known.exactThrough === undefined ? after + 1 : runFirst;
+    const goneChunks = countBetween(gone, first, sequence - 1);
     if (isGone && (isPut || !goneNames.has(subject))) withoutName++;
     if (isGone) goneNames.add(subject);
-    if (isGone ? countBetween(gone, after + 1, sequence - 1) > 0 : goneChunks > 0 && noneReplaced) withoutChunks++;
+    if (goneChunks > 0 && (isGone || noneReplaced)) withoutChunks++;
     if (noneReplaced) messages += goneChunks;
   }
-  const lost = Math.max(withoutName - newNames, withoutChunks);
+  const lost = Math.max(withoutName - renamed, withoutChunks);
   return [...subjects, ...unowned, { lost, of: objects.length }, { lost: messages, of: known.live.count }];
 }
 
 interface Described extends Rollup {
   /** The sequence of the description before it. A rename leaves a gap between the chunks and their description. */
   readonly after: number;
-  /** Where the chunks begin that it follows without a gap. Those before a gap may belong to no object. */
+  /** Where the chunks begin that it follows without a gap. */
   readonly runFirst: number;
   /** It follows chunks. One name can have any number of other descriptions: a delete marker and updates. */
   readonly isPut: boolean;

@@ -34,19 +34,29 @@ for (const [client, rollsUp] of [
     assert.match(String(await reported()), /it lost/);
   });
 
-  it(`RP-45: a purge of objects that ${client} has renamed is a loss, although new ones follow`, async () => {
-    await using story = await RepositoryStory.start("2.15");
-    const store = await RawObjectStore.create(story.server.nc, "f");
-    for (let name = 0; name < 10; name++) {
-      await store.put("upload", "content");
-      await store.rename("upload", `old${name}`, { rollsUp });
-    }
-    await story.backUp();
-    await purgeStream(story.server.nc, store.stream, {});
-    for (let name = 0; name < 7; name++) await store.put(`new${name}`, "content");
-    assert.deepEqual(
-      (await story.backUp()).snapshot.unexpected.map(({ code }) => code),
-      ["messages-lost"],
-    );
-  });
+  for (const [what, filter] of [
+    ["store", ">"],
+    ["chunks", "C.>"],
+  ]) {
+    it(`RP-45: a purge of the ${what} is a loss after renames by ${client}, although new objects follow`, async () => {
+      await using story = await RepositoryStory.start("2.15");
+      const { nc } = story.server;
+      const [each, bulk] = [await RawObjectStore.create(nc, "each"), await RawObjectStore.create(nc, "bulk")];
+      for (let name = 0; name < 10; name++) {
+        for (const store of [each, bulk]) await store.put(`upload${name}`, "content");
+        await each.rename(`upload${name}`, `old${name}`, { rollsUp });
+      }
+      for (let name = 0; name < 10; name++) await bulk.rename(`upload${name}`, `old${name}`, { rollsUp });
+      await story.backUp();
+      for (const store of [each, bulk]) {
+        await purgeStream(nc, store.stream, { filter: `$O.${store.bucket}.${filter}` });
+        for (let name = 0; name < 12; name++) await store.put(`new${name}`, "content");
+      }
+      const { unexpected } = (await story.backUp()).snapshot;
+      assert.deepEqual(unexpected.map(({ code, stream }) => `${code} ${stream}`).sort(), [
+        "messages-lost OBJ_bulk",
+        "messages-lost OBJ_each",
+      ]);
+    });
+  }
 }
