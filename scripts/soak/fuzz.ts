@@ -1,4 +1,4 @@
-// npm run soak -- fuzz: runs the fuzz tests of the decoders with a million inputs each. Takes about half an hour on two
+// npm run soak -- fuzz: runs the fuzz tests of the decoders with a million inputs each. Takes about 40 minutes on two
 // cores. Options: --runs N.
 
 import { globSync } from "node:fs";

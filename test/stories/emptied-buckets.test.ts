@@ -107,10 +107,13 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     assert.deepEqual(await bucket.values(), valuesOf(keys.slice(25)));
   });
 
-  it("brings back keys that only a follower has", async () => {
+  it("brings back keys and objects that only a follower has", async () => {
     await using own = await UndoStage.start({ version: "2.15" });
     const [bucket, keys] = [await RawBucket.create(own.nc, "users"), names("k", 130)];
     await bucket.putAll(valuesOf(keys.slice(0, 100)));
+    const stores = [await RawObjectStore.create(own.nc, "docs"), await RawObjectStore.create(own.nc, "files")] as const;
+    const objects = names("o", 13);
+    for (const store of stores) for (const name of objects.slice(1)) await store.put(name, "old");
     const settings = [
       `server: ${own.url}`,
       `repository: ${own.path("repository")}`,
@@ -119,22 +122,28 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
     ];
     await using agent = new AgentProcess(own.path(""), own.path("agent.yaml"), [...settings, "listen: 127.0.0.1:0"]);
     await agent.says("following");
-    const hasFollowed = (text: RegExp): Promise<void> =>
+    const hasFollowed = (stream: string, text: RegExp): Promise<void> =>
       eventually(
         async () =>
-          assert.match(
-            (await runRelight(own.path(""), ["export", "latest", "KV_users", ...own.repository])).stdout,
-            text,
-          ),
+          assert.match((await runRelight(own.path(""), ["export", "latest", stream, ...own.repository])).stdout, text),
         500,
       );
     await bucket.putAll(valuesOf(keys.slice(100)));
-    await hasFollowed(/k129/);
+    for (const store of stores) for (const name of ["o1", "o0"]) await store.put(name, `${name}!`);
+    const contents = await stores[0].contents();
+    await hasFollowed("KV_users", /k129/);
+    for (const { stream } of stores) await hasFollowed(stream, /M\.bzA=/);
     await sleep(5);
     for (const key of keys) await bucket.delete(key);
-    await hasFollowed(/k129.*DEL/);
+    for (const store of stores) for (const name of objects) await store.delete(name);
+    await hasFollowed("KV_users", /k129.*DEL/);
     await own.expect(0, "undo", "users", "--yes");
     assert.deepEqual(await bucket.values(), valuesOf(keys));
+    await own.expect(0, "undo", "docs", "--yes");
+    // The other store is undone after a backup has seen its deletions. That may be the agent's.
+    await runRelight(own.path(""), ["backup", "files", ...own.repository, "--server", own.url]);
+    await own.expect(0, "undo", "files", "--yes");
+    for (const store of stores) assert.deepEqual(await store.contents(), contents, store.stream);
   });
 
   it("commands take the name of a bucket where it means one stream", async () => {

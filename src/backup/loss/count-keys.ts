@@ -9,6 +9,7 @@ import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import type { Context } from "../../system/context.ts";
+import { momentsBefore } from "./deletion-moments.ts";
 import { type CurrentStream, deletionsAfter, type Markers, markersOf } from "./stream-change.ts";
 
 /** The keys or objects of a bucket at one moment. */
@@ -21,7 +22,7 @@ export interface KeyCount {
   readonly deletions: number;
   /** By how many keys the count may be off. 0: the server was asked. */
   readonly error: number;
-  /** Just before the first of those deletions, and before a tenth of them; RFC 3339. Only if the server was asked. */
+  /** Of those deletions. Only if the count has read their markers. */
   readonly moments?: readonly string[] | undefined;
 }
 
@@ -68,10 +69,9 @@ export async function countKeys(
   const counted = through > state.last_seq ? await session.api.streamInfo(config.name) : info;
   const found = [...(await readMarkers(context, session, counted)).values()];
   const recent = found.filter(({ sequence }) => sequence > since);
-  const times = recent.flatMap(({ isOfClient, timeMs }) => (isOfClient ? timeMs : [])).sort((a, b) => a - b);
-  const firsts = [...new Set([times[0], times[Math.floor(times.length / 10)]])];
+  const times = recent.flatMap(({ isOfClient, timeMs }) => (isOfClient ? timeMs : []));
   return {
-    moments: firsts.flatMap((timeMs) => (timeMs ? new Date(timeMs - 1).toISOString() : [])),
+    moments: momentsBefore(times),
     keys: Math.max(0, (counted.state.num_subjects ?? 0) - found.length),
     through: counted.state.last_seq,
     markers: { all: found.length, fresh: recent.length },

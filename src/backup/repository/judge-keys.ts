@@ -5,6 +5,7 @@ import { type EarlierStream, type KeyLevel, packsOfRecord } from "../../reposito
 import { throwIfCancelled } from "../../system/context.ts";
 import { groupDigits } from "../../text/text.ts";
 import { countKeys, hasKeys } from "../loss/count-keys.ts";
+import { objectDeletionMoments } from "../loss/deletion-moments.ts";
 import { firstLevel, lastLevelOf, type MassDeletion, nextLevel } from "../loss/key-level.ts";
 import type { CurrentStream } from "../loss/stream-change.ts";
 import type { LastBackup } from "./check-backup.ts";
@@ -70,7 +71,8 @@ export async function judgeKeys(
   const lacking =
     earlier > 0 ? `; an undo cannot bring back the first ${groupDigits(earlier)}, whose backup is gone` : "";
   const loss = { code: "messages-lost", text: text + lacking } as const;
-  return { level, deletion: { ...found, keys: keys - earlier, moments: count.moments }, loss, start };
+  const moments = count.moments ?? (await objectDeletionMoments(context, context.session, info, last.record.through));
+  return { level, deletion: { ...found, keys: keys - earlier, moments }, loss, start };
 }
 
 /** Undefined if retention has deleted that backup, or if another loss lies after it. */

@@ -1,6 +1,7 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import type { LossKind } from "../../backup/loss/compare-states.ts";
 import type { KeyCount } from "../../backup/loss/count-keys.ts";
+import { objectDeletionMoments } from "../../backup/loss/deletion-moments.ts";
 import { exactState } from "../../backup/repository/live-messages.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
@@ -52,7 +53,10 @@ export async function accidentSinceBackup(
   const keys = mayHaveDeletions && (await massDeletion(search, last, base, count, evenSmall));
   if (keys) {
     const during = keys.start === base.entry ? [] : await backupsBetween(search.repository, keys.start, last.takenAt);
-    const followed = last.record.followed ? await followedAround(search.repository, base.entry, count.moments) : [];
+    const moments =
+      last.record.followed &&
+      (count.moments ?? (await objectDeletionMoments({}, search.session, info, base.record.through)));
+    const followed = await followedAround(search.repository, base.entry, moments);
     const states = inTimeOrder([
       { entry: keys.start },
       ...during,
