@@ -94,8 +94,8 @@ function lostObjects(change: StreamChange, evicted: number, { rollups, unknown }
   // The chunks of objects that were put at the same time are mixed, so those of a replaced one may be anywhere.
   const noneReplaced = isOutlined && others.length === touched.length;
   const newNames = [...successors.values()].reduce((sum, count) => sum + count, 0);
-  // A renamed object keeps its chunks.
-  const renamed = Math.min(newNames, known.live.count - gone.count);
+  // A renamed object keeps its chunks, if it has any.
+  const renamed = known.live.count > objects.length ? Math.min(newNames, known.live.count - gone.count) : newNames;
   const goneNames = new Set<number>();
   let [withoutChunks, withoutName, messages] = [0, 0, 0];
   for (const { sequence, subject, isPut, after, runFirst } of others) {
@@ -105,7 +105,8 @@ function lostObjects(change: StreamChange, evicted: number, { rollups, unknown }
     const goneChunks = countBetween(gone, first, sequence - 1);
     if (isGone && (isPut || !goneNames.has(subject))) withoutName++;
     if (isGone) goneNames.add(subject);
-    if (goneChunks > 0 && (isGone || noneReplaced)) withoutChunks++;
+    const isPurged = isGone && goneChunks === countBetween(known.live, first, sequence - 1);
+    if (goneChunks > 0 && (isPurged || noneReplaced)) withoutChunks++;
     if (noneReplaced) messages += goneChunks;
   }
   const lost = Math.max(withoutName - renamed, withoutChunks);

@@ -25,6 +25,8 @@ for (const [client, rollsUp] of [
       "put the renamed one": () => store.put("y", "new content"),
       delete: () => store.delete("c"),
       "rename to the deleted name": () => rename("d", "c"),
+      rotate: () => rename("e", "old e"),
+      "rotate the next": () => store.delete("old e").then(() => rename("f", "old f")),
     };
     for (const [name, step] of Object.entries(steps)) {
       await step();
