@@ -128,6 +128,7 @@ describe("KY-08: a clean-up script deletes the keys of a bucket", () => {
           assert.match((await runRelight(own.path(""), ["export", "latest", stream, ...own.repository])).stdout, text),
         500,
       );
+    for (const lock of names("lock", 20)) await bucket.delete(lock);
     await bucket.putAll(valuesOf(keys.slice(100)));
     for (const store of stores) for (const name of ["o1", "o0"]) await store.put(name, `${name}!`);
     const contents = await stores[0].contents();

@@ -10,13 +10,27 @@ import { inParallel } from "../../system/in-parallel.ts";
 const atOnce = 64;
 
 /**
- * Just before the first of some deletions, and before a tenth of them, as the first may be an ordinary one; RFC 3339.
- * A follower's log has the bucket as it was then. Pure.
+ * Just before the first of some deletions, a tenth of them, and their largest burst, as ordinary ones may have come
+ * first; RFC 3339. A follower's log has the bucket as it was then. Pure.
  */
 export function momentsBefore(timesMs: readonly number[]): readonly string[] {
   const times = timesMs.toSorted((a, b) => a - b);
-  const firsts = [...new Set([times[0], times[Math.floor(times.length / 10)]])];
+  // The average rate finds a slow accident after a pause, and twice that finds a fast one among steady deletions.
+  const bursts = [1, 2].map((factor) => beginningOfBurst(times, factor));
+  const firsts = [...new Set([times[0], times[Math.floor(times.length / 10)], ...bursts])];
   return firsts.flatMap((timeMs) => (timeMs ? new Date(timeMs - 1).toISOString() : []));
+}
+
+/** Of the run that is the furthest ahead of a multiple of the average rate. `times`: ascending. */
+function beginningOfBurst(times: readonly number[], factor: number): number | undefined {
+  const stepMs = ((times.at(-1) ?? 0) - (times[0] ?? 0)) / times.length / factor;
+  let [start, most, found] = [0, 0, times[0]];
+  for (const [at, time] of times.entries()) {
+    const aheadMs = (at - start) * stepMs - (time - (times[start] as number));
+    if (aheadMs < 0) start = at;
+    else if (aheadMs > most) [most, found] = [aheadMs, times[start]];
+  }
+  return found;
 }
 
 /**

@@ -45,6 +45,7 @@ export function deletionDoubts(
     warnings.push(
       `${countText(stale.length, word)} may get too old a value: ${countText(unseen.count, "later write")} before the deletion ${unseen.count === 1 ? "is" : "are"} in no backup; ` +
         `for all as they were at one moment, ${advice(backedUp + 1)}`,
+      `any ${word} that those writes created stays deleted; if a follower ran then, pass ${Flag.at} with a time just before the accident`,
     );
   }
   if (lastWords.length > 0) {
