@@ -21,14 +21,13 @@ export function momentsBefore(timesMs: readonly number[]): readonly string[] {
   return firsts.flatMap((timeMs) => (timeMs ? new Date(timeMs - 1).toISOString() : []));
 }
 
-/** Of the run that is the furthest ahead of a multiple of the average rate. `times`: ascending. */
+/** Of the longest run that keeps ahead of a multiple of the average rate. `times`: ascending. */
 function beginningOfBurst(times: readonly number[], factor: number): number | undefined {
   const stepMs = ((times.at(-1) ?? 0) - (times[0] ?? 0)) / times.length / factor;
   let [start, most, found] = [0, 0, times[0]];
   for (const [at, time] of times.entries()) {
-    const aheadMs = (at - start) * stepMs - (time - (times[start] as number));
-    if (aheadMs < 0) start = at;
-    else if (aheadMs > most) [most, found] = [aheadMs, times[start]];
+    if (time - (times[start] as number) > (at - start) * stepMs) start = at;
+    else if (at - start > most) [most, found] = [at - start, times[start]];
   }
   return found;
 }
