@@ -95,7 +95,9 @@ function lostObjects(change: StreamChange, evicted: number, { rollups, unknown }
   const noneReplaced = isOutlined && others.length === touched.length;
   const newNames = [...successors.values()].reduce((sum, count) => sum + count, 0);
   // A renamed object keeps its chunks, if it has any.
-  const renamed = known.live.count > objects.length ? Math.min(newNames, known.live.count - gone.count) : newNames;
+  const renamed = gone.count === known.live.count && gone.count > objects.length ? 0 : newNames;
+  // The chunks of a replaced object that had been renamed lie before another description.
+  const misplaced = touched.filter(({ isPut }) => !isPut).length - others.filter(({ isPut }) => !isPut).length;
   const goneNames = new Set<number>();
   let [withoutChunks, withoutName, messages] = [0, 0, 0];
   for (const { sequence, subject, isPut, after, runFirst } of others) {
@@ -109,7 +111,7 @@ function lostObjects(change: StreamChange, evicted: number, { rollups, unknown }
     if (goneChunks > 0 && (isPurged || noneReplaced)) withoutChunks++;
     if (noneReplaced) messages += goneChunks;
   }
-  const lost = Math.max(withoutName - renamed, withoutChunks);
+  const lost = Math.max(withoutName - renamed, withoutChunks) - misplaced;
   return [...subjects, ...unowned, { lost, of: objects.length }, { lost: messages, of: known.live.count }];
 }
 

@@ -36,6 +36,22 @@ for (const [client, rollsUp] of [
     assert.match(String(await reported()), /it lost/);
   });
 
+  it(`RP-45: renames by ${client} are no loss in a small store, also of links`, async () => {
+    await using story = await RepositoryStory.start("2.15");
+    const { nc } = story.server;
+    const [pair, links] = [await RawObjectStore.create(nc, "pair"), await RawObjectStore.create(nc, "links")];
+    for (const name of "ab") await pair.put(name, "content");
+    await pair.rename("a", "a", { rollsUp });
+    await pair.rename("b", "b2", { rollsUp });
+    await links.put("data", "content");
+    for (const name of "abcdefgh") await links.link(name, "data");
+    await story.backUp();
+    await pair.rename("a", "a2", { rollsUp });
+    await pair.put("b2", "new content");
+    for (const name of "abcdefgh") await links.rename(name, `${name}2`, { rollsUp });
+    assert.deepEqual((await story.backUp()).snapshot.unexpected, []);
+  });
+
   for (const [what, filter] of [
     ["store", ">"],
     ["chunks", "C.>"],
