@@ -10,8 +10,8 @@ import { inParallel } from "../../system/in-parallel.ts";
 const atOnce = 64;
 
 /**
- * Just before the first of some deletions, a tenth of them, and their largest burst, as ordinary ones may have come
- * first; RFC 3339. A follower's log has the bucket as it was then. Pure.
+ * The times at which an undo reads a follower's log; RFC 3339. Ordinary deletions may precede the accident, so there are
+ * several: before the first deletion, after a tenth of them, and before the longest burst. Pure.
  */
 export function momentsBefore(timesMs: readonly number[]): readonly string[] {
   const times = timesMs.toSorted((a, b) => a - b);
@@ -21,7 +21,7 @@ export function momentsBefore(timesMs: readonly number[]): readonly string[] {
   return firsts.flatMap((timeMs) => (timeMs ? new Date(timeMs - 1).toISOString() : []));
 }
 
-/** Of the longest run that keeps ahead of a multiple of the average rate. `times`: ascending. */
+/** A burst is a run of deletions at `factor` times the average rate, or faster. `times`: ascending. */
 function beginningOfBurst(times: readonly number[], factor: number): number | undefined {
   const stepMs = ((times.at(-1) ?? 0) - (times[0] ?? 0)) / times.length / factor;
   let [start, most, found] = [0, 0, times[0]];

@@ -96,13 +96,13 @@ function lostObjects(change: StreamChange, evicted: number, { rollups, unknown }
   const newNames = [...successors.values()].reduce((sum, count) => sum + count, 0);
   // A renamed object keeps its chunks, if it has any.
   const renamed = gone.count === known.live.count && gone.count > objects.length ? 0 : newNames;
-  // The chunks of a replaced object that had been renamed lie before another description.
+  // The chunks of a replaced object that had been renamed are stored before another description.
   const misplaced = touched.filter(({ isPut }) => !isPut).length - others.filter(({ isPut }) => !isPut).length;
   const goneNames = new Set<number>();
   let [withoutChunks, withoutName, messages] = [0, 0, 0];
   for (const { sequence, subject, isPut, after, runFirst } of others) {
     const isGone = gone.has(sequence);
-    // A backup that read on can have chunks of replaced objects, which lie before a gap too.
+    // A backup that read on can have chunks of replaced objects, which also precede a gap.
     const first = isGone || known.exactThrough === undefined ? after + 1 : runFirst;
     const goneChunks = countBetween(gone, first, sequence - 1);
     if (isGone && (isPut || !goneNames.has(subject))) withoutName++;

@@ -75,7 +75,7 @@ export class ObjectVersions {
       .map((all) => ({ all, own: all.slice(all.findLastIndex(hasLeft) + 1) }));
   }
 
-  /** Returns the objects that changed after a sequence, and whose last version is not whole. Throws what the API throws. */
+  /** Names the changed objects whose last version is not whole. Throws what the API throws. */
   async unfinished(api: Pick<JetStreamApi, "request">, stream: string, through: number): Promise<readonly string[]> {
     const count = async (subject: string): Promise<number> => {
       const { state } = await api.request<StreamInfo>(`STREAM.INFO.${stream}`, { subjects_filter: subject });

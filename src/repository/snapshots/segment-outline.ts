@@ -14,7 +14,9 @@ export interface SegmentOutline {
   readonly slices?: readonly number[];
   /**
    * One number for each rollup message. It is the sum of three parts: 512 × the distance from the rollup before, 256 if
-   * it rolls up "all", and the hash of its subject. Each description of an object counts: nats.js renames without a rollup.
+   * it rolls up "all", and the hash of its subject.
+   *
+   * The description of an object always counts as a rollup, because nats.js renames without that header.
    */
   readonly rollups?: readonly number[];
   /** How many of its messages mark a key or an object as deleted by a client. */
