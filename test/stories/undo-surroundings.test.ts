@@ -278,15 +278,18 @@ describe("the surroundings of an undo", () => {
     await stage.create("EARLY", { republish: { src: "EARLY.>", dest: "HELD.>" } });
     await purged(stage, "HELD");
     await createConsumer(stage.nc, "HELD", { durable_name: "work" });
-    stage.nc.subscribe("held", { callback: () => {} });
-    stage.nc.publish("$JS.API.CONSUMER.MSG.NEXT.HELD.work", JSON.stringify({ batch: 9, expires: 8e9 }), {
-      reply: "held",
-    });
-    stage.nc.subscribe("$JS.API.CONSUMER.CREATE.HELD.work", {
-      max: 2,
-      callback: () => stage.nc.publish("EARLY.new", "new"),
-    });
-    assert.doesNotMatch(await stage.expect(0, "undo", "HELD", "--yes"), /WRONG/);
+    // The hold lasts as long as this pull waits.
+    const waiting = stage.nc.subscribe("held");
+    stage.nc.publish("$JS.API.CONSUMER.MSG.NEXT.HELD.work", JSON.stringify({ batch: 9 }), { reply: "held" });
+    const undoing = stage.expect(0, "undo", "HELD", "--yes");
+    await eventually(async () => assert.equal((await consumerOf("HELD")).config.max_expires, 1e6), 10);
+    await stage.publish("EARLY.new", "new", 1);
+    // A message from the last half second before the block is reported too, and a slow answer widens that margin.
+    await sleep(4_000);
+    waiting.unsubscribe();
+    const said = await undoing;
+    assert.match(said, /20 messages are back, of 21 in all/);
+    assert.doesNotMatch(said, /WRONG/);
   });
 
   it("MG-47: a queue in which an append has filled a subject makes the exit code 3", async () => {
