@@ -49,7 +49,8 @@ for (const version of ["2.10", "2.14", "2.15"]) {
     });
 
     const relight = async (...args: readonly string[]): Promise<void> => {
-      const run = await runRelight(home, [...args, "--server", server.url, "--no-progress"]);
+      // A server on a busy disk can be silent for longer than the default while it restores 45 streams.
+      const run = await runRelight(home, [...args, "--server", server.url, "--no-progress", "--timeout", "60s"]);
       assert.equal(run.code, 0, `relight ${args.join(" ")}: ${run.stderr}${run.stdout}`);
     };
     const emptyAccount = async (): Promise<void> => {

@@ -71,7 +71,8 @@ export async function buildLongHistory(
     if (key % 1_000 > 0 && key < size.keys) server.nc.publish(subject, value);
     else await server.nc.request(subject, value, { timeout: 120_000 });
   }
-  await story.backUp(await story.open(), { exclude: ["SKIPPED"] });
+  // Each checkpoint closes a pack, so their number would depend on the machine's speed.
+  await story.backUp(await story.open(), { exclude: ["SKIPPED"], noteEveryMs: Number.POSITIVE_INFINITY });
   return { early: timeText(at(3, 100)), late: timeText(at(size.snapshots - 1, 100)) };
 }
 

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "@nats-io/transport-node";
+import { eventually } from "../../../test/support/eventually.ts";
 import { jsRequest } from "../../../test/support/js-request.ts";
 import { publishAll } from "../../../test/support/publish.ts";
 import { runRelight } from "../../../test/support/relight-process.ts";
@@ -69,7 +70,8 @@ describe("the restore of a site", () => {
       .join("\n");
     assert.match(told, /^EXPIRED: its JWT expired at .*\nKEYLESS\/ORDERS: no key below/);
     await site.updateAccount("EXPIRED", { expires: undefined, issued: inSeconds(1) });
-    const { jwts } = await readSite(site);
+    // Each server enables JetStream for a pushed account in its own time.
+    const { jwts } = await eventually(() => readSite(site));
     for (const server of ["n1", "n2", "n3"]) {
       assert.deepEqual([jwts.get(`${server}/NEWER`), jwts.get(`${server}/OLDER`)], [site.account("NEWER").jwt, stored]);
     }
