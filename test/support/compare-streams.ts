@@ -36,6 +36,8 @@ export const comparedState = [
   "num_subjects",
 ] as const;
 
+const isUnused = ({ info: { state } }: StreamContents): boolean => state.last_seq === 0 && state.first_seq <= 1;
+
 /**
  * Returns all differences between a stream and its earlier state: configuration, state, every message (sequence, time,
  * subject, headers, payload) and every consumer (configuration, delivered, acknowledgement floor, pending). Empty if
@@ -60,6 +62,8 @@ export function compareStreams(before: StreamContents, after: StreamContents, to
     if (was === is || tolerate.streamState?.includes(field)) continue;
     // For a stream without messages, servers report the year 1 or 1970. Both mean nothing.
     if (field === "first_ts" && before.info.state.messages === 0 && after.info.state.messages === 0) continue;
+    // A stream that never had a message begins at 0, or after a purge at 1. Its next message gets 1 either way.
+    if (field === "first_seq" && [before, after].every(isUnused)) continue;
     differences.push({ kind: "stream-state", field, before: was, after: is });
   }
   differences.push(...compareMessages(before.messages, after.messages, tolerate));

@@ -52,7 +52,7 @@ export function isServersOwn(
   after: StreamContents,
   pair: RestorePair,
 ): boolean {
-  if (difference.kind === "stream-state") return isOwnState(difference.field, before, after, pair);
+  if (difference.kind === "stream-state") return isOwnState(difference.field, before, pair);
   if (difference.kind === "stream-config") {
     // Servers before 2.14 give every stream a duplicate window. Later ones do not if the stream sources others.
     return difference.field === "duplicate_window" && difference.before === undefined;
@@ -73,11 +73,9 @@ export function isServersOwn(
   return pair.from.startsWith("2.10.") && notBegun && standing;
 }
 
-function isOwnState(field: string, before: StreamContents, after: StreamContents, pair: RestorePair): boolean {
+function isOwnState(field: string, before: StreamContents, pair: RestorePair): boolean {
   const { from, to, clustered = false, asItIs = false } = pair;
   const { state } = before.info;
-  // A stream that never had a message begins at 0 or at 1. Both mean the same.
-  if (field === "first_seq") return state.last_seq === 0 && after.info.state.first_seq === 1;
   if (field !== "last_ts") return false;
   // For a stream without messages, servers report the year 1, 1754 or 1970.
   if (state.messages === 0) return true;
