@@ -2,15 +2,16 @@ import { ignoring } from "../../errors.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
+import { timings } from "../../jetstream/timings.ts";
 import { type Context, uncancelled } from "../../system/context.ts";
 import { type Patience, until } from "../../system/until.ts";
-import { awaitLeaders } from "./read-back.ts";
+import { awaitConsumers } from "./await-consumers.ts";
 
 /** A replica that is about to start looks like one that never will, so it gets this long. */
 const starting: Patience = { withinMs: 1_500, everyMs: 10, longestPauseMs: 500 };
 
 /**
- * The consumers of a restored stream that never start on the server that got the archive, because somebody else has
+ * The durable consumers of a restored stream that never start on the server that got the archive, because somebody else has
  * created them while it arrived. Throws what the API throws for the stream.
  *
  * A client gets only the first answer, so either of two signs counts. That server answers without `cluster`. The
@@ -22,7 +23,13 @@ export async function findHalfStarted(
   stream: string,
   names: readonly string[],
 ): Promise<string[]> {
-  await awaitLeaders(api, stream, names, context);
+  // Such a consumer lacks a vote, so its election often takes several seconds.
+  await awaitConsumers(uncancelled(context), api, {
+    stream,
+    names,
+    withinMs: timings.election.withinMs,
+    isReady: isLed,
+  });
   const receiver = (await api.findStream(stream).catch(ignoring("TIMEOUT")))?.cluster?.leader;
   const isHalfStarted = async (name: string): Promise<boolean> => {
     let seemsSo = false;

@@ -15,7 +15,10 @@ export async function proveWorkQueue(context: Context, session: Session, prepare
   const { api } = session;
   const { plan, facts } = prepared;
   const mayBeHalfStarted = versionRules(api.serverVersion).dropsRestoredConsumers;
-  const halfStarted = mayBeHalfStarted ? await findHalfStarted(context, api, plan.stream, plan.expected.consumers) : [];
+  const durables = facts.consumers.flatMap(({ name, config }) =>
+    config.durable_name && plan.expected.consumers.includes(name) ? name : [],
+  );
+  const halfStarted = mayBeHalfStarted ? await findHalfStarted(context, api, plan.stream, durables) : [];
   // Those count their deliveries from 0.
   const consumers = facts.consumers.map((one) => (halfStarted.includes(one.name) ? { ...one, state: undefined } : one));
   const {
