@@ -5,6 +5,7 @@ import { RawBucket } from "../../test/support/bucket-clients.ts";
 import { pasteIntoShell } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../test/support/stream-setup.ts";
+import { testedCases } from "../../test/support/tested-versions.ts";
 
 const variablesOf = ({ store, server }: RepositoryStory): Record<string, string> => ({
   RELIGHT_REPOSITORY: store.address,
@@ -22,10 +23,7 @@ describe("a command with little memory", { skip: process.platform !== "linux" },
     assert.equal((await story.server.session.api.streamInfo("COPY")).state.messages, 40 * 64);
   });
 
-  for (const [count, keys] of [
-    [16, 8_100],
-    [120, 900],
-  ] as const)
+  for (const [count, keys] of testedCases<readonly [number, number]>([[16, 8_100]], [120, 900]))
     it(`refuses some of ${count} buckets that do not fit together, restores the other streams, and gives advice that works`, async () => {
       await using story = await RepositoryStory.start("2.10", { encrypted: false });
       const { nc, session, directory } = story.server;
