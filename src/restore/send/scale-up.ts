@@ -91,9 +91,19 @@ export async function scaleUp(
 const namesOf = (consumers: readonly { readonly name: string }[]): string[] => consumers.map(({ name }) => name);
 
 /**
- * Waits until the consumers have their replicas and a leader among them. A new replica can win that election without the
- * consumer's position, and reading the stream back shows this only afterwards.
+ * Waits until the consumers have their replicas and a leader among them, and returns those that do not. A new replica can
+ * win that election without the consumer's position, and reading the stream back shows this only afterwards.
  */
+export function awaitReplicas(
+  context: Context,
+  api: JetStreamApi,
+  config: StreamConfig,
+  names: readonly string[],
+): Promise<string[]> {
+  const isReady = (info: ConsumerInfo): boolean => hasReplicas(info, config);
+  return awaitConsumers(context, api, { stream: config.name, names, withinMs: timings.election.withinMs, isReady });
+}
+
 async function requireReplicas(
   context: Context,
   api: JetStreamApi,
@@ -101,12 +111,7 @@ async function requireReplicas(
   names: readonly string[],
 ): Promise<void> {
   const stream = config.name;
-  const late = await awaitConsumers(context, api, {
-    stream,
-    names,
-    withinMs: timings.election.withinMs,
-    isReady: (info) => hasReplicas(info, config),
-  });
+  const late = await awaitReplicas(context, api, config, names);
   if (late.length === 0) return;
   throw new RelightError("RESTORE_FAILED", `the cluster did not add the replicas of ${nameList(late)} in "${stream}"`, {
     context: { stream, isScaleUp: true },

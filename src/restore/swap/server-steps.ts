@@ -46,6 +46,7 @@ export class ServerSteps implements SwapSteps {
   readonly #keeper: NameKeeper;
   readonly #workers: Workers;
   #kept: Partial<Findings> = {};
+  #checked: Partial<Findings> = {};
 
   constructor(context: SwapContext, job: SwapJob, order: SwapOrder) {
     this.facts = [plannedFact(order)];
@@ -66,7 +67,7 @@ export class ServerSteps implements SwapSteps {
         ? []
         : [releaseOrigins(uncancelled(this.#context), api, entry.config), resumeMirrorOfQueue(api, entry.config)];
     const notes = (await Promise.all(origins)).flat();
-    return joinFindings([await this.#workers.awaitReturn(), { notes }, this.#kept]);
+    return joinFindings([await this.#workers.awaitReturn(), { notes }, this.#kept, this.#checked]);
   }
 
   get order(): SwapOrder {
@@ -82,6 +83,7 @@ export class ServerSteps implements SwapSteps {
     const isOwnChange =
       this.order.isContinued || since(this.facts, "planned").some(({ kind }) => kind === "news" || kind === "saved");
     const isOutgrown = stateOf(this.facts, this.#live) === "outgrown";
+    this.#checked = {};
     const order = await this.order.planAgain(this.info, isOutgrown ? "growth" : isOwnChange ? "restore" : "foreign");
     this.facts.push(plannedFact(order));
   }
@@ -195,15 +197,7 @@ export class ServerSteps implements SwapSteps {
     const config = first ? withoutAside(first.info.config) : (this.order.content as SwapContent).openConfig(restored);
     const { num_replicas = 1, retention = "limits" } = config;
     const hasToOpen = keeps || (first ? this.#isTight : holderOf(restored).stage !== undefined);
-    // A killed run may have restored it on one server.
-    if (work === "open" && (restored.config.num_replicas ?? 1) < num_replicas) {
-      await addReplicas(
-        session,
-        { ...restored.config, num_replicas },
-        restored.state.bytes,
-        uncancelled(this.#context),
-      );
-    }
+    if (work === "open") await this.#finishScaleUp(restored, num_replicas);
     // Publishers should not wait longer because one of these fails.
     await Promise.allSettled([
       hasToOpen && num_replicas > 1 && awaitQuorum(session.api, this.#stream, replicaWait(), this.#context),
@@ -244,6 +238,20 @@ export class ServerSteps implements SwapSteps {
       kind: "gave-up",
       error: last?.kind === "setback" ? last.error : stillChanging(this.#stream, isBlocked),
     });
+  }
+
+  /** A killed run may have restored the stream on one server, and may not have compared its consumers. */
+  async #finishScaleUp({ config, state }: StreamInfo, num_replicas: number): Promise<void> {
+    const context = uncancelled(this.#context);
+    if ((config.num_replicas ?? 1) < num_replicas)
+      await addReplicas(this.#job.session, { ...config, num_replicas }, state.bytes, context);
+    const checked = await this.order.content?.checkConsumers?.(context);
+    if (checked?.toRestoreAgain.length && mayRestoreAgain(this.facts)) {
+      this.facts.push({ kind: "news" });
+      const message = `consumers of "${this.#stream}" were reset while it got its replicas`;
+      throw new RelightError("RESTORE_MISMATCH", message, { context: { overtaken: checked.toRestoreAgain } });
+    }
+    this.#checked = checked ?? {};
   }
 
   /** A safety backup has the consumers as the swap has held them. */

@@ -1,6 +1,8 @@
 import type { ConsumerInfo, StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import type { Context } from "../../system/context.ts";
 import type { SavedStream } from "../journal/safety/saved-stream.ts";
 import type { BegunSwap } from "../journal/swap-journal.ts";
+import type { Findings } from "../plan/fault.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import type { LiveStream } from "./next-step.ts";
@@ -50,6 +52,12 @@ export interface Sending {
   readonly findLatecomer: () => Promise<Latecomer | undefined>;
 }
 
+/** What has become of the consumers of a stream that a killed run has restored. */
+export interface ConsumerCheck extends Findings {
+  /** They have lost their positions, and a new plan gives those back. */
+  readonly toRestoreAgain: readonly string[];
+}
+
 /** What a swap restores. Methods throw what the sources throw. */
 export interface SwapContent {
   /** The server and the account, as the plan has seen them. */
@@ -64,6 +72,8 @@ export interface SwapContent {
   prepare(sending: Sending): Promise<PreparedRestore>;
   /** Called once the name is free, when no copy can move. `isPutBack`: the old stream is what comes. */
   whileMissing(prepared: PreparedRestore, taken: readonly TakenStream[], isPutBack: boolean): Promise<PreparedRestore>;
+  /** For a stream that only has to be opened, once it has its replicas. Undefined: nothing is in doubt. Never throws. */
+  checkConsumers?(context: Context): Promise<ConsumerCheck | undefined>;
   /** The configuration that opens the restored stream. */
   openConfig(restored: StreamInfo): StreamConfig;
 }

@@ -36,6 +36,7 @@ export const excuseReasons = {
   "last acknowledgements": "they came between the last look at a consumer and the deletion of its stream",
   "killed run": "a consumer acknowledged messages while a run was at work that was then killed",
   "controller first": "a controller made a consumer before the restore did, and the result said so",
+  "empty election": "a consumer began again after a kill, before 2.15, and the result named it",
   "needed --to": "the purge of a queue looked like work that was done",
   "no room": "publishers took the room of an append, which said so with the exit code 3",
   "named bystander": "the result named what was wrong with a bystander, and had the exit code 3",
@@ -157,8 +158,14 @@ function changedSettings(before: object, after: object): string[] {
     .map((key) => `${key} from ${JSON.stringify(was.get(key))} to ${JSON.stringify(is.get(key))}`);
 }
 
-/** The faults of a consumer that has nothing left to deliver. `twice`: what the command said of it. */
-export function judgeWorker(evidence: Evidence, worker: Worker, { messages }: LeaderContents, twice: number): string[] {
+/** The faults of a consumer that has nothing left to deliver. `twice` and `mayBeReset`: what the command said of it. */
+export function judgeWorker(
+  evidence: Evidence,
+  worker: Worker,
+  { messages }: LeaderContents,
+  twice: number,
+  mayBeReset = false,
+): string[] {
   const { name } = worker.plan;
   const isQueue = "retention" in evidence.round.config;
   const all = [...messages.map((one) => ({ ...one, text: textOf(one) })), ...(isQueue ? owed(evidence) : [])];
@@ -171,7 +178,10 @@ export function judgeWorker(evidence: Evidence, worker: Worker, { messages }: Le
   const isCounted = ({ confirmed }: { readonly confirmed: number }): boolean =>
     worker.repeats.length <= twice ||
     !evidence.uncounted.some(([from, to, why]) => isExcused(evidence, why, from <= confirmed && confirmed <= to));
-  const repeats = worker.repeats.filter(isCounted).map(({ text }) => text);
+  const counted = worker.repeats.filter(isCounted).map(({ text }) => text);
+  const [first = ""] = worker.got.keys();
+  const hasBegunAgain = counted.length > twice && counted.includes(first);
+  const repeats = isExcused(evidence, "empty election", hasBegunAgain && mayBeReset) ? [] : counted;
   isExcused(evidence, Number.isFinite(twice) ? "announced repeats" : "controller first", repeats.length > 0);
   return [
     ...fault([...new Set(missed.map(({ text }) => text))], `messages were never acknowledged by ${name}`),

@@ -98,6 +98,12 @@ export class Operator {
     return said.reduce((sum, { twice }) => sum + twice, 0);
   }
 
+  /** Whether a run that followed a kill has said that an election has reset the consumer, or may have. */
+  mayBeReset(consumer: string): boolean {
+    const said = /it is unknown whether consumer.* repeated messages|was reset while the stream got its replicas/;
+    return this.story.some((line) => said.test(line) && line.includes(consumer));
+  }
+
   #notePlan({ stdout, stderr }: RelightRun): void {
     if (stderr) this.story.push(`  stderr: ${stderr.trim()}`);
     let last: unknown;

@@ -126,7 +126,15 @@ export async function playRound(
     const [contents] = replicas.values();
     await Promise.all(workers.map((worker) => application.drain(worker)));
     for (const worker of workers)
-      faults.push(...judgeWorker(evidence, worker, contents as LeaderContents, operator.twice(worker.plan.name)));
+      faults.push(
+        ...judgeWorker(
+          evidence,
+          worker,
+          contents as LeaderContents,
+          operator.twice(worker.plan.name),
+          operator.mayBeReset(worker.plan.name),
+        ),
+      );
   } catch (error) {
     faults.push(error instanceof Error ? error.message : String(error));
   }

@@ -1,0 +1,107 @@
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import { eventually } from "../../../test/support/eventually.ts";
+import { jsRequest } from "../../../test/support/js-request.ts";
+import { RepositoryStory } from "../../../test/support/repository-story.ts";
+import { StoryCluster } from "../../../test/support/story-cluster.ts";
+import { createConsumer } from "../../../test/support/stream-setup.ts";
+import { mergeOf, UndoScene } from "../../../test/support/undo-scene.ts";
+import { RelightError } from "../../errors.ts";
+import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
+import { asideStage } from "../../jetstream/aside.ts";
+import { DiskStore } from "../../repository/store/disk/disk-store.ts";
+import type { StreamRestoreResult } from "../job/restore-result.ts";
+import { toRestoreAgain } from "./lost-positions.ts";
+
+// An empty replica wins an election only now and then. A consumer that is created again looks the same.
+describe("a merge that continues one which was cut off around adding the replicas, on 2.14", () => {
+  let cluster: StoryCluster;
+  let story: RepositoryStory;
+  before(async () => {
+    [cluster, story] = await Promise.all([StoryCluster.start("2.14"), RepositoryStory.start("2.14")]);
+  });
+  after(() => Promise.all([cluster[Symbol.asyncDispose](), story[Symbol.asyncDispose]()]));
+
+  /** A deleted stream with 10 messages, of which 4 are acknowledged, is left closed with so many replicas. */
+  async function cutOff(name: string, replicas: 1 | 3): Promise<{ scene: UndoScene; texts: string[] }> {
+    const { api } = cluster.session;
+    const repository = await story.init(new DiskStore(story.server.path(name)));
+    const scene = await new UndoScene(name, cluster.session, repository).create();
+    await createConsumer(scene.nc, name, { durable_name: "work" });
+    const texts = await scene.publish(10);
+    await scene.consume("work", 4);
+    await scene.backUp();
+    await api.deleteStream(name);
+    const { updateStream, findStream } = api;
+    const dead = (): Promise<never> => Promise.reject(new RelightError("CANCELLED", "the run was cut off"));
+    api.updateStream = (config: StreamConfig) => {
+      if (replicas === 3 && asideStage(config)) return updateStream.call(api, config);
+      api.findStream = dead;
+      return dead();
+    };
+    await scene.mergeLatest().catch(() => {});
+    Object.assign(api, { updateStream, findStream });
+    const { config } = await api.streamInfo(name);
+    assert.deepEqual([asideStage(config), config.num_replicas], ["restored", replicas]);
+    return { scene, texts };
+  }
+
+  async function reset({ nc, name }: UndoScene): Promise<void> {
+    await eventually(() => jsRequest(nc, `CONSUMER.DELETE.${name}.work`));
+    await createConsumer(nc, name, { durable_name: "work" });
+  }
+
+  const outcomeOf = (result: StreamRestoreResult) =>
+    result.status === "restored" ? result.done.outcome : assert.fail();
+
+  it("MG-21: restores again if a consumer was reset before", async () => {
+    const { scene, texts } = await cutOff("BEFORE", 3);
+    await reset(scene);
+    const result = await scene.mergeLatest();
+    assert.equal(mergeOf(result).returning.messages, 10);
+    assert.match(JSON.stringify(result), /work\\": reset while the stream got its replicas/);
+    texts.push(...(await scene.publish(1)));
+    assert.deepEqual(await scene.consumeAll("work", 7), texts.slice(4));
+  });
+
+  it("MG-21: restores again if its own update resets a consumer", async ({ mock }) => {
+    const { scene, texts } = await cutOff("OWN", 1);
+    const { api } = cluster.session;
+    const update = api.updateStream.bind(api);
+    const withReset: typeof update = async (config) => {
+      await reset(scene);
+      return await update(config);
+    };
+    mock.method(api, "updateStream", withReset, { times: 1 });
+    assert.deepEqual(outcomeOf(await scene.mergeLatest()).faults, []);
+    assert.equal((await api.streamInfo("OWN")).config.num_replicas, 3);
+    assert.deepEqual(await scene.consumeAll("work", 6), texts.slice(4));
+  });
+
+  it("MG-21: leaves a reset consumer that has delivered since, and names it as wrong", async () => {
+    const { scene, texts } = await cutOff("BEGUN", 3);
+    await reset(scene);
+    await scene.consume("work", 2);
+    const { faults = [] } = outcomeOf(await scene.mergeLatest());
+    assert.match(faults.map(({ text }) => text).join(), /^consumer "work" was reset/);
+    assert.deepEqual(await scene.consumeAll("work", 8), texts.slice(2));
+  });
+
+  it("MG-21: only opens the stream if no reset shows, and says what it cannot know", async () => {
+    const { scene, texts } = await cutOff("WORKED", 3);
+    await scene.consume("work", 3);
+    const { faults, notes } = outcomeOf(await scene.mergeLatest());
+    assert.deepEqual(faults, []);
+    assert.match(notes.join(), /it is unknown whether consumer "work" repeated messages/);
+    assert.deepEqual(await scene.consumeAll("work", 3), texts.slice(7));
+  });
+});
+
+it("a stream is not restored again while a pull waits, or if it has messages that no backup has", () => {
+  const deliveries = new Map([["work", 4]]);
+  const consumer = (name: string, num_waiting: number) =>
+    ({ name, num_waiting, delivered: { consumer_seq: 0 } }) as ConsumerInfo;
+  const chosen = (isRepeatable: boolean, waiting: number): string[] =>
+    toRestoreAgain({ deliveries, isRepeatable }, [consumer("work", 0), consumer("other", waiting)]);
+  assert.deepEqual([chosen(true, 0), chosen(true, 1), chosen(false, 0)], [["work"], [], []]);
+});
