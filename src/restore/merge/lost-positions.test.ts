@@ -2,16 +2,16 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { eventually } from "../../../test/support/eventually.ts";
 import { jsRequest } from "../../../test/support/js-request.ts";
+import { fetchMessages } from "../../../test/support/pull.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { StoryCluster } from "../../../test/support/story-cluster.ts";
 import { createConsumer } from "../../../test/support/stream-setup.ts";
-import { mergeOf, UndoScene } from "../../../test/support/undo-scene.ts";
+import { UndoScene } from "../../../test/support/undo-scene.ts";
 import { RelightError } from "../../errors.ts";
-import type { ConsumerInfo, StreamConfig } from "../../jetstream/api-types.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { asideStage } from "../../jetstream/aside.ts";
 import { DiskStore } from "../../repository/store/disk/disk-store.ts";
 import type { StreamRestoreResult } from "../job/restore-result.ts";
-import { toRestoreAgain } from "./lost-positions.ts";
 
 // An empty replica wins an election only now and then. A consumer that is created again looks the same.
 describe("a merge that continues one which was cut off around adding the replicas, on 2.14", () => {
@@ -23,12 +23,17 @@ describe("a merge that continues one which was cut off around adding the replica
   after(() => Promise.all([cluster[Symbol.asyncDispose](), story[Symbol.asyncDispose]()]));
 
   /** A deleted stream with 10 messages, of which 4 are acknowledged, is left closed with so many replicas. */
-  async function cutOff(name: string, replicas: 1 | 3): Promise<{ scene: UndoScene; texts: string[] }> {
+  async function cutOff(
+    name: string,
+    replicas: 1 | 3,
+    isStuck = false,
+  ): Promise<{ scene: UndoScene; texts: string[] }> {
     const { api } = cluster.session;
     const repository = await story.init(new DiskStore(story.server.path(name)));
     const scene = await new UndoScene(name, cluster.session, repository).create();
-    await createConsumer(scene.nc, name, { durable_name: "work" });
+    await createConsumer(scene.nc, name, { durable_name: "work", ack_wait: 3_600e9 });
     const texts = await scene.publish(10);
+    if (isStuck) await fetchMessages(scene.nc, name, "work", 1);
     await scene.consume("work", 4);
     await scene.backUp();
     await api.deleteStream(name);
@@ -54,18 +59,22 @@ describe("a merge that continues one which was cut off around adding the replica
   const outcomeOf = (result: StreamRestoreResult) =>
     result.status === "restored" ? result.done.outcome : assert.fail();
 
-  it("MG-21: restores again if a consumer was reset before", async () => {
+  const lost = /^consumer "work" has lost its position after sequence 4,/;
+  const faultsOf = (result: StreamRestoreResult): string =>
+    (outcomeOf(result).faults ?? []).map(({ text }) => text).join();
+
+  it("MG-21: names a consumer that was reset before, and leaves all consumers as they are", async () => {
     const { scene, texts } = await cutOff("BEFORE", 3);
     await reset(scene);
-    const result = await scene.mergeLatest();
-    assert.equal(mergeOf(result).returning.messages, 10);
-    assert.match(JSON.stringify(result), /work\\": reset while the stream got its replicas/);
+    await createConsumer(scene.nc, "BEFORE", { durable_name: "fresh" });
+    await scene.consume("fresh", 3);
+    assert.match(faultsOf(await scene.mergeLatest()), lost);
     texts.push(...(await scene.publish(1)));
-    assert.deepEqual(await scene.consumeAll("work", 7), texts.slice(4));
+    assert.deepEqual(await scene.consumeAll("fresh", 8), texts.slice(3));
   });
 
-  it("MG-21: restores again if its own update resets a consumer", async ({ mock }) => {
-    const { scene, texts } = await cutOff("OWN", 1);
+  it("MG-21: names a consumer that its own update resets", async ({ mock }) => {
+    const { scene } = await cutOff("OWN", 1);
     const { api } = cluster.session;
     const update = api.updateStream.bind(api);
     const withReset: typeof update = async (config) => {
@@ -73,17 +82,21 @@ describe("a merge that continues one which was cut off around adding the replica
       return await update(config);
     };
     mock.method(api, "updateStream", withReset, { times: 1 });
-    assert.deepEqual(outcomeOf(await scene.mergeLatest()).faults, []);
+    assert.match(faultsOf(await scene.mergeLatest()), lost);
     assert.equal((await api.streamInfo("OWN")).config.num_replicas, 3);
-    assert.deepEqual(await scene.consumeAll("work", 6), texts.slice(4));
   });
 
-  it("MG-21: leaves a reset consumer that has delivered since, and names it as wrong", async () => {
+  it("MG-21: names a reset consumer whose first message was not acknowledged", async () => {
+    const { scene } = await cutOff("STUCK", 3, true);
+    await reset(scene);
+    assert.match(faultsOf(await scene.mergeLatest()), /^consumer "work" has lost its position after sequence 0,/);
+  });
+
+  it("MG-21: names a reset consumer that has delivered since", async () => {
     const { scene, texts } = await cutOff("BEGUN", 3);
     await reset(scene);
     await scene.consume("work", 2);
-    const { faults = [] } = outcomeOf(await scene.mergeLatest());
-    assert.match(faults.map(({ text }) => text).join(), /^consumer "work" was reset/);
+    assert.match(faultsOf(await scene.mergeLatest()), lost);
     assert.deepEqual(await scene.consumeAll("work", 8), texts.slice(2));
   });
 
@@ -92,16 +105,7 @@ describe("a merge that continues one which was cut off around adding the replica
     await scene.consume("work", 3);
     const { faults, notes } = outcomeOf(await scene.mergeLatest());
     assert.deepEqual(faults, []);
-    assert.match(notes.join(), /it is unknown whether consumer "work" repeated messages/);
+    assert.match(notes.join(), /it is unknown whether consumer "work" repeated or skipped messages/);
     assert.deepEqual(await scene.consumeAll("work", 3), texts.slice(7));
   });
-});
-
-it("a stream is not restored again while a pull waits, or if it has messages that no backup has", () => {
-  const deliveries = new Map([["work", 4]]);
-  const consumer = (name: string, num_waiting: number) =>
-    ({ name, num_waiting, delivered: { consumer_seq: 0 } }) as ConsumerInfo;
-  const chosen = (isRepeatable: boolean, waiting: number): string[] =>
-    toRestoreAgain({ deliveries, isRepeatable }, [consumer("work", 0), consumer("other", waiting)]);
-  assert.deepEqual([chosen(true, 0), chosen(true, 1), chosen(false, 0)], [["work"], [], []]);
 });

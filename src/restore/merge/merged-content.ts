@@ -4,13 +4,14 @@ import type { Session } from "../../jetstream/session.ts";
 import type { History } from "../../source/merge/history.ts";
 import { applyMerge, findMerge, type Merged } from "../../source/merge/merge-histories.ts";
 import type { Context } from "../../system/context.ts";
+import type { Findings } from "../plan/fault.ts";
 import { type PreparedRestore, prepareRestore } from "../plan/prepare-restore.ts";
 import { verifyRestore } from "../plan/read-content.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
 import { verifiesWhileSending } from "../send/send-backup.ts";
 import { closedConfig } from "../swap/closed-config.ts";
 import { planOutdated } from "../swap/swap-errors.ts";
-import type { ConsumerCheck, Sending, SwapContent, TakenStream } from "../swap/swap-order.ts";
+import type { Sending, SwapContent, TakenStream } from "../swap/swap-order.ts";
 import { withLatecomers } from "./latecomers.ts";
 import { noHistory } from "./live-history.ts";
 import { checkPositions } from "./lost-positions.ts";
@@ -83,9 +84,8 @@ export class MergedContent implements SwapContent {
     return prepared;
   }
 
-  async checkConsumers(context: Context): Promise<ConsumerCheck | undefined> {
-    const { sent, live, config } = this.#planned;
-    return sent && live && (await checkPositions(context, this.#session, sent, { live, config }));
+  checkConsumers(context: Context): Promise<Partial<Findings>> {
+    return checkPositions(context, this.#session, this.#planned);
   }
 
   openConfig(): StreamConfig {

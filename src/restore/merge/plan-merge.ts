@@ -16,7 +16,6 @@ import { withWorkers } from "../plan/workers-in-use.ts";
 import { planAppend } from "./append/plan-append.ts";
 import { appendCaseOf, chooseWay } from "./choose-way.ts";
 import { decideMerge, type MergeDecision } from "./decide-merge.ts";
-import { restoredAgainWarning } from "./lost-positions.ts";
 import type { MergeSteps } from "./merge-steps.ts";
 import { mergeWarnings, summaryOf } from "./merge-summary.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
@@ -88,7 +87,6 @@ function planSwap(
     backups,
     work,
     live,
-    sent: facts.sent,
     merge,
     merged,
     unfinished,
@@ -108,7 +106,7 @@ function withOutcome({ found, isPublished }: MergeFacts, outcome: MergeDecision[
 /** The plan of the merged stream's restore, with the changes, warnings and refusals that the swap adds. */
 function withFindings(
   { plan, facts: content }: PreparedRestore,
-  { situation, backups, live, ownConfig, config, steps, killed, reset, warnings: ofClients }: MergeFacts,
+  { situation, backups, live, ownConfig, config, steps, killed, warnings: ofClients }: MergeFacts,
   {
     merge,
     merged,
@@ -119,7 +117,6 @@ function withFindings(
   const { version, streams } = target;
   const warnings = [
     ...mergeWarnings({ merge, live, config, unfinished: killed, version }),
-    ...(reset.length > 0 ? [restoredAgainWarning(reset)] : []),
     ...ofClients.workers,
     ...fullWarnings(
       plan.config,

@@ -7,7 +7,6 @@ import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { PlannedAppend } from "./append/plan-append.ts";
 import type { MergeDecision } from "./decide-merge.ts";
 import type { LiveHistory } from "./live-history.ts";
-import type { SentPositions } from "./lost-positions.ts";
 
 /** A planned merge. Nothing has been changed yet. */
 export interface PlannedMerge extends BegunSwap {
@@ -20,8 +19,6 @@ export interface PlannedMerge extends BegunSwap {
   readonly hasReceipts: boolean;
   /** Undefined if there is none, or only what a killed merge left half-made. */
   readonly live: LiveHistory | undefined;
-  /** Set if the consumers of `live` have to be compared before it opens. */
-  readonly sent: SentPositions | undefined;
   readonly merge: Merge;
   readonly merged: Merged;
   readonly unfinished: UnfinishedMerge | undefined;

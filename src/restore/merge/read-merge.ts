@@ -25,7 +25,6 @@ import type { EarlierAppends } from "./append/earlier-appends.ts";
 import { decideMerge, type MergeSituation, mayBeConsumed } from "./decide-merge.ts";
 import { findLeftOut } from "./left-out.ts";
 import { type LiveHistory, liveHistory, noHistory } from "./live-history.ts";
-import { type SentPositions, sentPositions, toRestoreAgain } from "./lost-positions.ts";
 import { MergeSteps } from "./merge-steps.ts";
 import { owedByFilter } from "./owed-by-filter.ts";
 import type { Relatives } from "./relatives.ts";
@@ -70,9 +69,6 @@ export interface MergeFacts {
   readonly isAppendBegun: boolean;
   /** The merge that a kill has left unfinished, unless this run has taken the stream away itself. */
   readonly killed: UnfinishedMerge | undefined;
-  readonly sent: SentPositions | undefined;
-  /** The consumers that have lost their positions in what that merge has restored, so that it is restored again. */
-  readonly reset: readonly string[];
   /** What a swap would mean for workers, and with a controller. */
   readonly warnings: { readonly workers: readonly string[]; readonly controllers: readonly string[] };
   /** Ms since 1970. */
@@ -96,15 +92,13 @@ export async function readMerge(
       hint: `Pass ${Flag.ifExists} replace, once no restore runs.`,
     });
   }
-  const standing = info && !isUnfilled(holder) ? await liveHistory(session, info, options.signal) : undefined;
-  const olderThan = (live: LiveHistory | undefined): Promise<Older> =>
-    readOlder(session, order, { holder, live, version }, options);
-  const first = await olderThan(standing);
-  const sent = standing && unfinished && sentPositions(first.older, standing, unfinished.config, version);
-  const reset = sent ? toRestoreAgain(sent, standing.reported) : [];
-  // A stream with such consumers is half-made, as it would be for the run that has restored it.
-  const live = reset.length > 0 ? undefined : standing;
-  const { backups, steps, older, hasSaved, isPublished } = live === standing ? first : await olderThan(undefined);
+  const live = info && !isUnfilled(holder) ? await liveHistory(session, info, options.signal) : undefined;
+  const { backups, steps, older, hasSaved, isPublished } = await readOlder(
+    session,
+    order,
+    { holder, live, version },
+    options,
+  );
   const ownConfig = ownConfigOf(order, holder, live, older);
   const newer = live ? await steps.following(live) : noHistory(ownConfig);
   const chosenConfig = options.config ?? ownConfig;
@@ -165,8 +159,6 @@ export async function readMerge(
     hasReceipts,
     isAppendBegun,
     killed,
-    sent,
-    reset,
     warnings,
     now,
   };

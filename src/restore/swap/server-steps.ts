@@ -83,7 +83,6 @@ export class ServerSteps implements SwapSteps {
     const isOwnChange =
       this.order.isContinued || since(this.facts, "planned").some(({ kind }) => kind === "news" || kind === "saved");
     const isOutgrown = stateOf(this.facts, this.#live) === "outgrown";
-    this.#checked = {};
     const order = await this.order.planAgain(this.info, isOutgrown ? "growth" : isOwnChange ? "restore" : "foreign");
     this.facts.push(plannedFact(order));
   }
@@ -197,7 +196,16 @@ export class ServerSteps implements SwapSteps {
     const config = first ? withoutAside(first.info.config) : (this.order.content as SwapContent).openConfig(restored);
     const { num_replicas = 1, retention = "limits" } = config;
     const hasToOpen = keeps || (first ? this.#isTight : holderOf(restored).stage !== undefined);
-    if (work === "open") await this.#finishScaleUp(restored, num_replicas);
+    // A killed run may have restored it on one server.
+    if (work === "open" && (restored.config.num_replicas ?? 1) < num_replicas) {
+      await addReplicas(
+        session,
+        { ...restored.config, num_replicas },
+        restored.state.bytes,
+        uncancelled(this.#context),
+      );
+    }
+    this.#checked = (await this.order.content?.checkConsumers?.(uncancelled(this.#context))) ?? {};
     // Publishers should not wait longer because one of these fails.
     await Promise.allSettled([
       hasToOpen && num_replicas > 1 && awaitQuorum(session.api, this.#stream, replicaWait(), this.#context),
@@ -238,20 +246,6 @@ export class ServerSteps implements SwapSteps {
       kind: "gave-up",
       error: last?.kind === "setback" ? last.error : stillChanging(this.#stream, isBlocked),
     });
-  }
-
-  /** A killed run may have restored the stream on one server, and may not have compared its consumers. */
-  async #finishScaleUp({ config, state }: StreamInfo, num_replicas: number): Promise<void> {
-    const context = uncancelled(this.#context);
-    if ((config.num_replicas ?? 1) < num_replicas)
-      await addReplicas(this.#job.session, { ...config, num_replicas }, state.bytes, context);
-    const checked = await this.order.content?.checkConsumers?.(context);
-    if (checked?.toRestoreAgain.length && mayRestoreAgain(this.facts)) {
-      this.facts.push({ kind: "news" });
-      const message = `consumers of "${this.#stream}" were reset while it got its replicas`;
-      throw new RelightError("RESTORE_MISMATCH", message, { context: { overtaken: checked.toRestoreAgain } });
-    }
-    this.#checked = checked ?? {};
   }
 
   /** A safety backup has the consumers as the swap has held them. */

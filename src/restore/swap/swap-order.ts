@@ -52,12 +52,6 @@ export interface Sending {
   readonly findLatecomer: () => Promise<Latecomer | undefined>;
 }
 
-/** What has become of the consumers of a stream that a killed run has restored. */
-export interface ConsumerCheck extends Findings {
-  /** They have lost their positions, and a new plan gives those back. */
-  readonly toRestoreAgain: readonly string[];
-}
-
 /** What a swap restores. Methods throw what the sources throw. */
 export interface SwapContent {
   /** The server and the account, as the plan has seen them. */
@@ -72,8 +66,8 @@ export interface SwapContent {
   prepare(sending: Sending): Promise<PreparedRestore>;
   /** Called once the name is free, when no copy can move. `isPutBack`: the old stream is what comes. */
   whileMissing(prepared: PreparedRestore, taken: readonly TakenStream[], isPutBack: boolean): Promise<PreparedRestore>;
-  /** For a stream that only has to be opened, once it has its replicas. Undefined: nothing is in doubt. Never throws. */
-  checkConsumers?(context: Context): Promise<ConsumerCheck | undefined>;
+  /** What is wrong with the consumers that a killed run has restored. Called before the hold ends. Never throws. */
+  checkConsumers?(context: Context): Promise<Partial<Findings>>;
   /** The configuration that opens the restored stream. */
   openConfig(restored: StreamInfo): StreamConfig;
 }
