@@ -70,6 +70,8 @@ export interface VersionRules {
   readonly restoresClosed: boolean;
   /** A consumer that gets more replicas can elect a new one, which lacks its position (before 2.15). */
   readonly electsEmptyConsumers: boolean;
+  /** A mirror or a source that gets replicas often stops copying, until it has a new leader (2.10 to 2.15.0; not 2.15.3). */
+  readonly scaleUpStopsCopies: boolean;
   /** A cluster accepts both a restore and a creation of one stream if they come at the same moment (before 2.12.5). */
   readonly restoresCollide: boolean;
   /** Deleting that stream blocks the meta group on its servers until they restart (before 2.11.9). */
@@ -112,6 +114,7 @@ export function versionRules(version: ServerVersion): VersionRules {
     keepsAbandonedRestores: v2,
     restoresClosed: isAtLeast(version, 2, 10),
     electsEmptyConsumers: !v2,
+    scaleUpStopsCopies: isAtLeast(version, 2, 10) && !isAtLeast(version, 2, 15, 3),
     restoresCollide: !isAtLeast(version, 2, 12, 5),
     hangsAfterCollision: !isAtLeast(version, 2, 11, 9),
     namesUsers: isAtLeast(version, 2, 10),

@@ -15,6 +15,7 @@ import { type Context, uncancelled } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { nameList } from "../../text/text.ts";
 import { limitRefusals } from "../plan/account-limits.ts";
+import { originsOf } from "../plan/copying-rules.ts";
 import { lateConsumers } from "../plan/interest-last.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { awaitQuorum, mergeWait } from "../plan/replicas-behind.ts";
@@ -29,10 +30,14 @@ const atOnce = 16;
  * consumer repeats or skips messages: 2.15 drops its restored position, and older servers leave it two leaders.
  * A single replica has no stream until it has the archive. Source: nats-server `server/jetstream_cluster.go`.
  */
-export function withOneReplica({ facts, target: { account } }: PreparedRestore, config: StreamConfig): StreamConfig {
+export function withOneReplica(
+  { facts, target: { account, version } }: PreparedRestore,
+  config: StreamConfig,
+): StreamConfig {
   if ((config.num_replicas ?? 1) === 1 || facts.consumers.length === 0) return config;
   // The new replicas of a queue wait 10 s for its consumers on 2.15. Older servers stop answering updates.
   if (removesAcknowledged(config)) return config;
+  if (versionRules(version).scaleUpStopsCopies && originsOf(config).length > 0) return config;
   const single = { ...config, num_replicas: 1 };
   if (account.tiers && limitRefusals(single, facts, account, undefined).length > 0) return config;
   // After a kill, something must tell that the stream is incomplete.

@@ -1,4 +1,6 @@
 import { isRelightError, RelightError } from "../../../errors.ts";
+import { versionRules } from "../../../jetstream/version-rules.ts";
+import { originsOf } from "../../../restore/plan/copying-rules.ts";
 import type { StepKind } from "../../plan/cluster-plan.ts";
 import { backUpFirst, salvage } from "./back-up.ts";
 import { evacuate, removePeer, removeServer, rescueMeta } from "./change-members.ts";
@@ -6,6 +8,7 @@ import { deleteStub } from "./delete-stub.ts";
 import { moveStream } from "./move-stream.ts";
 import { restoreLost } from "./restore-lost.ts";
 import { accountOf, ask, type CarriedOut, type StepContext, streamOf, systemApi } from "./step-context.ts";
+import { wakeCopy } from "./wake-copy.ts";
 
 type Carrier = (context: StepContext) => Promise<CarriedOut>;
 
@@ -42,9 +45,13 @@ export async function scale(context: StepContext): Promise<CarriedOut> {
   const stream = streamOf(context);
   const { replicas } = context.step.arguments;
   if (replicas === null) throw new RelightError("INTERNAL", `${context.step.id} does not say how many replicas`);
-  const { config } = await api.streamInfo(stream);
+  const info = await api.streamInfo(stream);
+  const { config } = info;
+  const had = config.num_replicas ?? 1;
   const answer = await ask(api, `STREAM.UPDATE.${stream}`, { ...config, num_replicas: replicas });
-  return { evidence: [`it had num_replicas ${config.num_replicas ?? 1}`, answer] };
+  const mayStop =
+    had === 1 && replicas > 1 && originsOf(config).length > 0 && versionRules(api.serverVersion).scaleUpStopsCopies;
+  return { evidence: [`it had num_replicas ${had}`, answer, ...(mayStop ? [await wakeCopy(context, info)] : [])] };
 }
 
 /**
