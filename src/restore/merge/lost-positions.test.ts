@@ -59,7 +59,7 @@ describe("a merge that continues one which was cut off around adding the replica
   const outcomeOf = (result: StreamRestoreResult) =>
     result.status === "restored" ? result.done.outcome : assert.fail();
 
-  const lost = /^consumer "work" has lost its position after sequence 4,/;
+  const lost = /^consumer "work" has lost its position, .* at sequence 5$/;
   const faultsOf = (result: StreamRestoreResult): string =>
     (outcomeOf(result).faults ?? []).map(({ text }) => text).join();
 
@@ -89,7 +89,7 @@ describe("a merge that continues one which was cut off around adding the replica
   it("MG-21: names a reset consumer whose first message was not acknowledged", async () => {
     const { scene } = await cutOff("STUCK", 3, true);
     await reset(scene);
-    assert.match(faultsOf(await scene.mergeLatest()), /^consumer "work" has lost its position after sequence 0,/);
+    assert.match(faultsOf(await scene.mergeLatest()), /^consumer "work" has lost its position, .* at sequence 1$/);
   });
 
   it("MG-21: names a reset consumer that has delivered since", async () => {
@@ -98,6 +98,34 @@ describe("a merge that continues one which was cut off around adding the replica
     await scene.consume("work", 2);
     assert.match(faultsOf(await scene.mergeLatest()), lost);
     assert.deepEqual(await scene.consumeAll("work", 8), texts.slice(2));
+  });
+
+  it("MG-21: says nothing of a consumer that is where it was", async () => {
+    const { scene } = await cutOff("IDLE", 3);
+    assert.doesNotMatch(JSON.stringify(outcomeOf(await scene.mergeLatest())), /work/);
+  });
+
+  it("MG-21: names a consumer that an application was quicker with, also if nothing is killed", async ({ mock }) => {
+    const { api } = cluster.session;
+    const repository = await story.init(new DiskStore(story.server.path("COPY")));
+    const origin = await new UndoScene("ORIGIN", cluster.session, repository).create();
+    const scene = await new UndoScene("COPY", cluster.session, repository).create({
+      subjects: [],
+      mirror: { name: "ORIGIN" },
+    });
+    await origin.publish(10);
+    await createConsumer(scene.nc, "COPY", { durable_name: "work" });
+    await eventually(async () => assert.equal((await api.streamInfo("COPY")).state.messages, 10));
+    await scene.consume("work", 4);
+    await scene.backUp();
+    await api.deleteStream("COPY");
+    const list = api.consumers.bind(api);
+    const afterReset: typeof list = async (stream) => {
+      await reset(scene);
+      return await list(stream);
+    };
+    mock.method(api, "consumers", afterReset, { times: 1 });
+    assert.match(faultsOf(await scene.mergeLatest()), lost);
   });
 
   it("MG-21: only opens the stream if no reset shows, and says what it cannot know", async () => {

@@ -9,7 +9,7 @@ import type { Session } from "../../jetstream/session.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { Context } from "../../system/context.ts";
 import { consumerNames } from "../plan/consumer-names.ts";
-import type { Findings } from "../plan/fault.ts";
+import type { Fault, Findings } from "../plan/fault.ts";
 import { awaitReplicas } from "../send/scale-up.ts";
 import { reportedConsumers } from "../swap/find-led.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
@@ -36,19 +36,26 @@ export async function checkPositions(
   const sent = sentStates(planned);
   const reset = (now ?? electing).filter((one) => names.includes(one.name) && isReset(one, sent?.get(one.name)));
   // A worker may have taken all messages again meanwhile, and the counts are then as if nothing had happened.
-  const unknown = electing.filter(
-    ({ name, config: own }) =>
-      !reset.some((one) => one.name === name) && (!sent || !now || late.includes(name) || !isHeld(own)),
-  );
-  const faults = reset.map(({ name }) => ({
-    text: `consumer "${name}" has lost its position after sequence ${sent?.get(name)?.ackFloor.stream}, and repeats or skips messages`,
-    hint: `Stop its workers if that does harm, and create it again from there. See: ${shellCommand`nats consumer info ${config.name} ${name}`}`,
-  }));
-  const why = "before nats-server 2.15, adding replicas can reset a consumer, and nobody was watching";
-  const see = shellCommand`nats consumer report ${config.name}`;
-  const note = `it is unknown whether ${consumerNames(unknown)} repeated or skipped messages: ${why}. See: ${see}`;
+  const isKnown = (one: ConsumerInfo): boolean =>
+    Boolean(sent && now) && !late.includes(one.name) && (isHeld(one.config) || isIdle(one, sent?.get(one.name)));
+  const unknown = electing.filter((one) => !reset.some(({ name }) => name === one.name) && !isKnown(one));
+  const faults = reset.map(({ name }) => lostPosition(name, config.name, sent?.get(name)?.ackFloor.stream));
+  const why = "before nats-server 2.15, a restore can reset a consumer";
+  const note = `it is unknown whether ${consumerNames(unknown)} repeated or skipped messages after the kill: ${why}`;
   return { faults, notes: unknown.length > 0 ? [note] : [] };
 }
+
+/** `floor`: it had acknowledged all messages up to this sequence. Pure. */
+export const lostPosition = (consumer: string, stream: string, floor = 0): Fault => ({
+  text: `consumer "${consumer}" has lost its position, and repeats or skips messages. It should have gone on at sequence ${floor + 1}`,
+  hint: `If that does harm, stop its workers and create it again from there. See where it is: ${shellCommand`nats consumer info ${stream} ${consumer}`}`,
+});
+
+/** A worker that began again would not stop just where it had been. Pure. */
+const isIdle = ({ delivered, num_pending }: ConsumerInfo, sent: ConsumerState | undefined): boolean =>
+  num_pending > 0 &&
+  delivered.consumer_seq === (sent?.delivered.consumer ?? 0) &&
+  delivered.stream_seq === (sent?.delivered.stream ?? 0);
 
 /** Undefined if the plan has other backups than the killed merge had, whose consumers may be further on. Pure. */
 function sentStates({ unfinished, backups, merge }: PlannedMerge): ReadonlyMap<string, ConsumerState> | undefined {

@@ -11,6 +11,7 @@ import { planOutdated } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
 import type { Change, SwapOrder } from "../swap/swap-order.ts";
 import { hasLimits } from "./append/live-room.ts";
+import { lostPosition } from "./lost-positions.ts";
 import { MergedContent } from "./merged-content.ts";
 import { awaySince, type PlannedMerge } from "./planned-merge.ts";
 import { swapSummary } from "./swap-summary.ts";
@@ -82,11 +83,15 @@ export async function mergeStream(
   }
   const { merge, notes } = swapSummary(planned, content, swapped);
   const place = swapped.deleted[0]?.taken.saved.place;
+  const floors = new Map(planned.merged.consumers.map(({ name, state }) => [name, state?.ackFloor.stream]));
   const done: ExecutedRestore = {
     ...sent,
     outcome: {
       ...sent.outcome,
-      faults: swapped.faults,
+      faults: [
+        ...(sent.outcome.overtaken ?? []).map((name) => lostPosition(name, sent.plan.stream, floors.get(name))),
+        ...swapped.faults,
+      ],
       notes: [...notes, ...replicas, ...(await content.copies.wake(context)), ...sent.outcome.notes],
     },
     info,

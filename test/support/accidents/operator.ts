@@ -100,7 +100,7 @@ export class Operator {
 
   /** Whether a run that followed a kill has said that an election has reset the consumer, or may have. */
   mayBeReset(consumer: string): boolean {
-    const said = /it is unknown whether consumer.* repeated or skipped messages|has lost its position after/;
+    const said = /it is unknown whether consumer.* repeated or skipped messages|has lost its position/;
     return this.story.some((line) => said.test(line) && line.includes(consumer));
   }
 
