@@ -17,7 +17,7 @@ import type { AuditLog } from "./audit-log.ts";
 import { awaitEffect } from "./await-effect.ts";
 import type { ClusterObserver } from "./cluster-observer.ts";
 import { needsConfirmation } from "./next-step.ts";
-import type { RecoveryOptions, RecoveryRequest, StepRecord } from "./recovery-request.ts";
+import type { LeftOver, RecoveryOptions, RecoveryRequest, StepRecord } from "./recovery-request.ts";
 import { carryOut } from "./steps/carry-out.ts";
 import type { StepContext } from "./steps/step-context.ts";
 
@@ -47,6 +47,7 @@ export interface StepExecution {
 export interface StepResult {
   readonly record: StepRecord;
   readonly backups: readonly UsableBackup[];
+  readonly left: readonly LeftOver[];
   readonly error: RelightError | null;
 }
 
@@ -76,6 +77,7 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
   options.onEvent?.({ kind: "step-begun", step });
   const undoNote = await noteBefore(options, request.ledger, step);
   let backups: readonly UsableBackup[] = [];
+  let left: readonly LeftOver[] = [];
   let error: RelightError | null = null;
   let begun = false;
   let sent = false;
@@ -107,6 +109,7 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
     });
     sent = true;
     backups = done.backups ?? [];
+    left = done.left ?? [];
     evidence.push(...done.evidence);
     const effect = { step, before: view, request: planned, observer, onLack: say };
     if (step.verify.done !== "backup-proven")
@@ -144,7 +147,7 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
     outcome: error === null ? "done and verified" : `${error.code}: ${error.message}`,
   });
   options.onEvent?.({ kind: "step-ended", step: record });
-  return { record, backups, error };
+  return { record, backups, left, error };
 }
 
 /** A step-down counts as done even if no leader was elected. The next plan continues from there. */

@@ -107,3 +107,19 @@ describe("the backups of a recovery", () => {
     assert.equal(planWithDoubts(sketchRequest({ ...emptied, backups })).complete, false);
   });
 });
+
+it("a backup whose messages have all expired is refused, and is not called damaged", async () => {
+  await using expiring = await RepositoryStory.start("2.10", { systemAccount: true });
+  await createStream(expiring.server.nc, { name: "ONE", subjects: ["ONE.>"], max_age: 3_600e9 });
+  await expiring.publish("ONE", 20);
+  await expiring.backUp();
+  const gone = { servers: withSpare, ...n3Gone, streams: [unanswered("ONE")] };
+  const available = new RecoveryBackups(await findBackups([], expiring.repository), new Set());
+  const first = { ...gone, backups: await available.backups(sketchRequest(gone).clusterState.later, {}) };
+  const request = sketchRequest(first);
+  const later = { ...request.clusterState.later, takenAt: "2999-01-01T00:00:00.000Z" };
+  const aged = { ...request, clusterState: { ...request.clusterState, later } };
+  const { damaged, refused } = await available.secure(stepOf(first, "peer-remove:n3"), planCluster(request), aged, {});
+  assert.deepEqual(damaged, []);
+  assert.match(refused.map(({ text }) => text).join(), /max_age would remove/);
+});

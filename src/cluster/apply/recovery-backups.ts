@@ -61,15 +61,15 @@ export class RecoveryBackups {
 
   /**
    * Reads each backup that a plan relies on, before a step that cannot be undone. Backups in a repository are
-   * read also before a restore. Damaged ones are dropped. `changed`: a new plan is needed. Throws CANCELLED.
+   * read also before a restore. Damaged and refused ones are dropped. `changed`: a new plan is needed. Throws CANCELLED.
    */
   async secure(
     step: PlanStep,
     plan: ClusterPlan,
     planned: PlanRequest,
     options: RecoveryOptions,
-  ): Promise<{ readonly damaged: readonly LeftOver[]; readonly changed: boolean }> {
-    if (!needsConfirmation(step) && step.kind !== "restore") return { damaged: [], changed: false };
+  ): Promise<Record<"damaged" | "refused", readonly LeftOver[]> & { readonly changed: boolean }> {
+    if (!needsConfirmation(step) && step.kind !== "restore") return { damaged: [], refused: [], changed: false };
     const unread = new Set(reliedOn(plan, viewOf(planned)).filter((backup) => !this.#read.has(backup)));
     const remote = (this.#found.inRepository ?? []).filter(({ backup }) => unread.has(backup));
     const damaged: DamagedBackup[] = [];
@@ -90,14 +90,15 @@ export class RecoveryBackups {
     damaged.push(...(await damagedBackups(options, local)));
     for (const backup of local) this.#read.add(backup);
     for (const { backup } of damaged) this.#dropped.add(backup);
-    return {
-      changed: remote.length + damaged.length > 0,
-      damaged: damaged.map(({ backup, error }) => ({
-        step: `backup:${backup.path}`,
-        text: `not counted as a backup: ${error.message}`,
-        hint: error.hint,
-      })),
-    };
+    const { refused = [], broken = [] } = Object.groupBy(damaged, ({ error }) =>
+      error.code === "RESTORE_REFUSED" ? "refused" : "broken",
+    );
+    const leftOf = ({ backup, error }: DamagedBackup): LeftOver => ({
+      step: `backup:${backup.path}`,
+      text: `not counted as a backup: ${error.message}`,
+      hint: error.hint,
+    });
+    return { changed: remote.length + damaged.length > 0, damaged: broken.map(leftOf), refused: refused.map(leftOf) };
   }
 
   /**
@@ -163,7 +164,8 @@ async function verifyInRepository(
     { backups: [{ backup, cluster: null, stored, facts }], refused: [] },
     probe,
   ).refused;
-  if (refusal !== undefined) throw new RelightError("RESTORE_REFUSED", refusal);
+  if (refusal !== undefined)
+    throw new RelightError("RESTORE_REFUSED", refusal, { hint: "The plan does without that backup." });
   await drain(readEdited(source, { format: "v2", config, signal, begin: () => () => {} }));
 }
 

@@ -56,6 +56,8 @@ export class Recovery {
   readonly #consent: Consent;
   /** Leftovers that a person has to check although the next plan no longer mentions them. */
   readonly #asked = new Map<string, LeftOver>();
+  /** Whole backups that this cluster would not take. They matter only to a recovery that does not succeed. */
+  readonly #refused: LeftOver[] = [];
   readonly #backups: RecoveryBackups;
   readonly #shared: SharedRecovery | undefined;
   /** By account: the names of restored streams, with the last sequence in their backup. */
@@ -202,9 +204,10 @@ export class Recovery {
 
   /** True if the backups that the plan relies on have changed. A new plan is needed then. */
   async #secureBackups(step: PlanStep, plan: ClusterPlan, planned: PlanRequest): Promise<boolean> {
-    const { damaged, changed } = await this.#backups.secure(step, plan, planned, this.#options);
+    const { damaged, refused, changed } = await this.#backups.secure(step, plan, planned, this.#options);
     this.#ask(damaged);
-    for (const { text } of damaged) await this.#log.write({ event: "planned", outcome: text });
+    this.#refused.push(...refused);
+    for (const { text } of [...damaged, ...refused]) await this.#log.write({ event: "planned", outcome: text });
     return changed;
   }
 
@@ -267,7 +270,7 @@ export class Recovery {
     this.#restored.set(step.target.account ?? "", restored);
     const { repository, words } = this.#request;
     const isAskedFor = isNamed(words, streamOfStep(step.target) ?? "");
-    const { record, backups, error } = await performStep(step, {
+    const { record, backups, left, error } = await performStep(step, {
       request: { ...this.#request, account },
       target: account && (() => targetOf(account)),
       options: this.#options,
@@ -288,6 +291,7 @@ export class Recovery {
     });
     this.#steps.push(record);
     this.#backups.add(backups);
+    this.#ask(left);
     if (error !== null) return error;
     this.#tally.done.add(step.id);
     for (const { account: of, stream, backup } of step.givesUp)
@@ -311,7 +315,11 @@ export class Recovery {
   }
 
   async #outcome(status: RecoveryOutcome["status"], left: readonly LeftOver[]): Promise<RecoveryOutcome> {
-    const found = [...left, ...(await endSharedRecovery(this.#shared))];
+    const found = [
+      ...left,
+      ...(status === "recovered" ? [] : this.#refused),
+      ...(await endSharedRecovery(this.#shared)),
+    ];
     return outcomeOf(status, {
       missing: this.#missing(),
       released: [...this.#released].sort(),

@@ -51,7 +51,8 @@ export async function scale(context: StepContext): Promise<CarriedOut> {
   const answer = await ask(api, `STREAM.UPDATE.${stream}`, { ...config, num_replicas: replicas });
   const mayStop =
     had === 1 && replicas > 1 && originsOf(config).length > 0 && versionRules(api.serverVersion).scaleUpStopsCopies;
-  return { evidence: [`it had num_replicas ${had}`, answer, ...(mayStop ? [await wakeCopy(context, info)] : [])] };
+  const woken = mayStop ? await wakeCopy(context, info) : undefined;
+  return { ...woken, evidence: [`it had num_replicas ${had}`, answer, ...(woken?.evidence ?? [])] };
 }
 
 /**

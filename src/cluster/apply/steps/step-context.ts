@@ -16,6 +16,7 @@ import type { PlanStep } from "../../plan/cluster-plan.ts";
 import type { UsableBackup } from "../../plan/plan-request.ts";
 import type { View } from "../../plan/view.ts";
 import type { Ledger, PendingRestore } from "../../state/ledger.ts";
+import type { LeftOver } from "../recovery-request.ts";
 
 /** What a step needs to be carried out. */
 export interface StepContext extends Context {
@@ -53,6 +54,8 @@ export interface CarriedOut {
   readonly evidence: readonly string[];
   /** Backups that the step made. */
   readonly backups?: readonly UsableBackup[];
+  /** What a person has to see to, although no later plan shows it. */
+  readonly left?: readonly LeftOver[];
 }
 
 /** How long to wait for an answer, in ms. A request without an answer may still have taken effect. */

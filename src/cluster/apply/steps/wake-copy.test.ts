@@ -3,21 +3,22 @@ import { describe, it } from "node:test";
 import { eventually } from "../../../../test/support/eventually.ts";
 import { publishAll } from "../../../../test/support/publish.ts";
 import { StoryCluster } from "../../../../test/support/story-cluster.ts";
-import { createStream } from "../../../../test/support/stream-setup.ts";
+import { createStream, purgeStream } from "../../../../test/support/stream-setup.ts";
 import { testedVersions } from "../../../../test/support/tested-versions.ts";
+import { versionRules } from "../../../jetstream/version-rules.ts";
 import { scaleUpStep } from "../../plan/plan-scale-ups.ts";
 import { carryOut } from "./carry-out.ts";
 import type { StepContext } from "./step-context.ts";
 
-// Adding replicas stops about every second copy, so there are several.
+// Adding replicas stops copies mostly on a busy machine, so the requests are checked too.
 describe("copies that get their replicas back", () => {
   for (const version of testedVersions(["2.14"], "2.10", "2.15"))
-    it(`go on copying on ${version}`, async () => {
+    it(`go on copying on ${version}, and none copies a message again`, async () => {
       await using cluster = await StoryCluster.start(version);
       const { api } = cluster.session;
       const nc = api.connection;
       await createStream(nc, { name: "IN", subjects: ["in"] }, { replicas: 3 });
-      const names = ["M1", "S1", "M2", "S2", "M3", "S3", "M4", "S4"];
+      const names = ["M1", "S1", "M2", "S2"];
       const allHave = (messages: number): Promise<void> =>
         eventually(async () => {
           for (const name of names) assert.equal((await api.streamInfo(name)).state.messages, messages, name);
@@ -28,15 +29,25 @@ describe("copies that get their replicas back", () => {
         await createStream(nc, { name, subjects: [], ...link }, { replicas: 1 });
       }
       await allHave(1);
-      const said: string[] = [];
-      await Promise.all(
-        names.map((stream) => {
+      await createStream(nc, { name: "PURGED", subjects: [], sources: [{ name: "IN" }] }, { replicas: 1 });
+      await eventually(async () => assert.equal((await api.streamInfo("PURGED")).state.messages, 1));
+      await purgeStream(nc, "PURGED");
+      const steppedDown: string[] = [];
+      nc.subscribe("$JS.API.STREAM.LEADER.STEPDOWN.*", {
+        callback: (_error, { subject }) => void steppedDown.push(subject.split(".").at(-1) ?? ""),
+      });
+      const carried = await Promise.all(
+        [...names, "PURGED"].map((stream) => {
           const step = scaleUpStep({ key: stream, target: { account: "A", stream }, wanted: 3, after: [], safe: true });
-          return carryOut({ step, account: cluster.session, say: (text) => void said.push(text) } as StepContext);
+          return carryOut({ step, account: cluster.session } as StepContext);
         }),
       );
       await publishAll(nc, [{ subject: "in" }]);
-      assert.deepEqual(said, []);
+      const left = carried.flatMap(({ left = [] }) => left.map(({ step, text }) => `${step}: ${text}`));
+      if (versionRules(api.serverVersion).scaleUpStopsCopies) {
+        assert.match(left.join("\n"), /^ask:copy:A\/PURGED: .*could copy messages again[^\n]*$/);
+        assert.deepEqual(steppedDown.sort(), names.toSorted());
+      } else assert.deepEqual([left, steppedDown], [[], []]);
       await allHave(2);
     });
 });

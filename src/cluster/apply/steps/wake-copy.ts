@@ -1,24 +1,42 @@
-import { ignoring } from "../../../errors.ts";
+import { asRelightError } from "../../../errors.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
+import { sourcePositions } from "../../../jetstream/copies/source-positions.ts";
+import { onceKnown } from "../../../jetstream/once-known.ts";
 import { awaitQuorum, mergeWait, replicasBehind } from "../../../restore/plan/replicas-behind.ts";
-import { accountOf, ask, type StepContext } from "./step-context.ts";
+import { accountOf, ask, type CarriedOut, keyOf, type StepContext } from "./step-context.ts";
 
 /**
- * Gives a mirror or a stream with sources a new leader, once its new replicas have caught up. Only that makes it copy
- * again where adding them has stopped it. Returns the evidence. Never throws.
+ * Gives a mirror or a stream with sources a new leader after it has got replicas. That may have stopped it, which no
+ * answer shows for sure. A person decides if the new leader could lack messages, or copy some again. Never throws.
  */
-export async function wakeCopy(context: StepContext, { config: { name }, state }: StreamInfo): Promise<string> {
-  const { api } = accountOf(context);
-  const stepDown = async (): Promise<string | undefined> => {
-    await awaitQuorum(api, name, mergeWait(state.bytes), context);
-    const behind = await replicasBehind(api, name, mergeWait(state.bytes), context);
-    return behind === undefined ? await ask(api, `STREAM.LEADER.STEPDOWN.${name}`) : undefined;
+export async function wakeCopy(context: StepContext, before: StreamInfo): Promise<CarriedOut> {
+  const { name } = before.config;
+  const leave = (obstacle: string): CarriedOut => {
+    const stepDown = shellCommand`nats stream cluster step-down ${name}`;
+    const text = `${keyOf(context)} may have stopped copying when it got its replicas. It was not given a new leader: ${obstacle}`;
+    const hint = `If new messages of its origins do not arrive, run: ${stepDown}`;
+    return { evidence: [], left: [{ step: `ask:copy:${keyOf(context)}`, text, hint }] };
   };
-  const answer = await stepDown().catch(ignoring());
-  if (answer) return `${answer}: a copy may stop when it gets replicas, and a new leader goes on`;
-  const command = shellCommand`nats stream cluster step-down ${name}`;
-  const warning = `${name} may have stopped copying. Once its replicas are current, run: ${command}`;
-  context.say(warning);
-  return warning;
+  try {
+    const obstacle = await obstacleToNewLeader(context, before);
+    if (obstacle !== undefined) return leave(obstacle);
+    const answer = await ask(accountOf(context).api, `STREAM.LEADER.STEPDOWN.${name}`);
+    return { evidence: [`${answer}: a copy may stop when it gets replicas, and a new leader goes on`] };
+  } catch (error) {
+    return leave(asRelightError(error).message);
+  }
+}
+
+/** Waits for the replicas. Throws what the API throws. */
+async function obstacleToNewLeader(context: StepContext, { config, state }: StreamInfo): Promise<string | undefined> {
+  const { api } = accountOf(context);
+  await awaitQuorum(api, config.name, mergeWait(state.bytes), context);
+  if (await replicasBehind(api, config.name, mergeWait(state.bytes), context))
+    return "its replicas are not current yet";
+  // A new leader knows only from the stream's messages how far each source has got.
+  const info = await onceKnown(api, () => api.streamInfo(config.name), context);
+  const positions = await sourcePositions(api, info, config.sources ?? [], context.signal);
+  if ([...positions.values()].every(({ isExact }) => isExact)) return undefined;
+  return "that could copy messages again that the stream has removed";
 }
