@@ -3,6 +3,7 @@ import { isAmong } from "../../jetstream/server-times.ts";
 import { countText } from "../../text/text.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { knownOr } from "../state/known.ts";
+import { continuesBackup } from "../state/pending-restores.ts";
 import { creationTimes, knownTimes } from "../state/stream-identity.ts";
 import type { LostStream } from "./find-lost-streams.ts";
 import type { UsableBackup } from "./plan-request.ts";
@@ -16,6 +17,8 @@ export function isMergedInPlace({ health, cutOff, another }: LostStream, backup:
   const { name, settings, state, remembered } = health;
   // A controller would only create it once more.
   if (!cutOff && remembered?.deletedAt != null && isCreatedAgain(health)) return true;
+  // Its origin has lived on, and may not keep what the mirror has copied since.
+  if (!cutOff && settings?.mirror && remembered?.owed && continuesBackup(remembered.owed, state)) return true;
   // A copy would fill up from an origin that is back before it.
   if (settings?.mirror || settings?.sources.length) return false;
   const sent = (remembered?.owed?.meanwhile ?? []).reduce((sum, one) => sum + one.lastSeq, backup.lastSeq);

@@ -27,7 +27,7 @@ export function missingStreams(view: View): readonly MissingStream[] {
   }
   // A stub that does not answer shows no regression.
   for (const [key, known] of view.memory) {
-    if (known.owed == null || missing.has(key) || isRestored(known.owed, view.streamsByKey.get(key)?.state ?? null))
+    if (known.owed == null || missing.has(key) || isRestored(known.owed, view.streamsByKey.get(key)?.seen ?? null))
       continue;
     missing.set(key, { key, text: pendingText(known, known.owed), hint: "Run the command again." });
   }

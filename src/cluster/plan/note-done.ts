@@ -66,7 +66,7 @@ export function noteDone(ledger: Ledger, step: NotedStep, at: string): Ledger {
 }
 
 /** A merge may leave a stream with less than its backups, as its limits or the keys of a bucket decide. That is no loss. */
-const withMerged = (ledger: Ledger, key: string, at: string): Ledger => ({
+export const withMerged = (ledger: Ledger, key: string, at: string): Ledger => ({
   ...ledger,
   accepted: { ...ledger.accepted, [key]: at },
 });

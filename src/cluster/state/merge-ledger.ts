@@ -114,7 +114,7 @@ function mergeStream(before: LedgerStream | undefined, seen: ObservedStream, pro
       : (known?.anew ?? null);
   // What an unfinished restore has left may be deleted again, so the restore stays pending.
   const isBackAgain =
-    known?.owed != null && known.restoringAt === null && leader !== null && isRestored(known.owed, state);
+    known?.owed != null && known.restoringAt === null && leader !== null && isRestored(known.owed, seen);
   const pending = isBackAgain ? null : (known?.owed ?? null);
   const lacking = known?.owedConsumers?.filter(
     ({ name }) => !knownOr(seen.consumers, []).some((one) => one.name === name),

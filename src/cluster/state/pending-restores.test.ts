@@ -15,8 +15,17 @@ import {
 import { missingStreams } from "../plan/missing-streams.ts";
 import { noteBegun, noteDone } from "../plan/note-done.ts";
 import { viewOf } from "../plan/view.ts";
-import { acceptStream, emptyLedger, findStream, type Ledger, type LedgerStream } from "./ledger.ts";
+import type { ObservedStream } from "./cluster-state.ts";
+import {
+  acceptStream,
+  emptyLedger,
+  findStream,
+  type Ledger,
+  type LedgerStream,
+  type PendingRestore,
+} from "./ledger.ts";
 import { mergeLedger } from "./merge-ledger.ts";
+import { isRestored } from "./pending-restores.ts";
 
 const gone: Situation = { servers: withSpare, ...n3Gone, streams: [unanswered("ONE")], backups: [backup("ONE")] };
 const removal = stepOf(gone, "peer-remove:n3");
@@ -134,4 +143,16 @@ describe("a stream that holds less than its backup", () => {
     const ledger = (known: Ledger): Ledger => ({ ...known, accepted: { "APP/ONE": before(1_000) } });
     assert.deepEqual(codes({ ...none, ledger }), []);
   });
+});
+
+it("a mirror is back only with as many old messages as its backup has, since its origin can give it some", () => {
+  const owed = { since: "2026-01-02T00:00:00Z", lastSeq: 20, messages: 20 } as PendingRestore;
+  const isBack = (mirror: object | null, messages: number, lastSeq: number): boolean =>
+    isRestored(owed, {
+      config: { mirror },
+      state: { messages, lastSeq, firstTime: "2026-01-01T00:00:00Z" },
+    } as ObservedStream);
+  const mirror = { name: "ORIGIN" };
+  assert.deepEqual([isBack(mirror, 5, 20), isBack(mirror, 20, 35), isBack(mirror, 22, 22)], [false, false, true]);
+  assert.equal(isBack(null, 5, 20), true, "the limits of another stream may have removed them");
 });

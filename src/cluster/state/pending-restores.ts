@@ -1,6 +1,7 @@
 import { resolve } from "node:path";
 import { groupDigits, timeText } from "../../text/text.ts";
-import type { StreamCounters } from "./cluster-state.ts";
+import type { ObservedStream, StreamCounters } from "./cluster-state.ts";
+import { knownOr } from "./known.ts";
 import { type Ledger, type LedgerStream, type PendingRestore, streamKey, withEntry, withStream } from "./ledger.ts";
 
 /** A stream that loses its last replica by a step: plain JSON data, part of the plan. */
@@ -28,10 +29,17 @@ export function pendingBackup(backup: Omit<NotedBackup, "backup"> & { readonly p
 export const withAbsolutePath = (one: GivenUpStream): GivenUpStream =>
   one.backup === null ? one : { ...one, backup: { ...one.backup, backup: resolve(one.backup.backup) } };
 
-/** Whether the stream is back: it reaches as far as the backup, and its first message is from before the loss. */
-export function isRestored({ lastSeq, since }: PendingRestore, state: StreamCounters | null): boolean {
+/** Whether the stream reaches as far as the backup, and its first message is from before the loss. */
+export function continuesBackup({ lastSeq, since }: PendingRestore, state: StreamCounters | null): boolean {
   if (state === null || state.lastSeq < lastSeq || state.firstTime == null) return false;
   return Date.parse(state.firstTime) <= Date.parse(since);
+}
+
+/** Whether the stream is back. A new mirror has old messages too, but only those that its origin has kept. */
+export function isRestored(owed: PendingRestore, seen: Pick<ObservedStream, "config" | "state"> | null): boolean {
+  const state = seen && knownOr(seen.state, null);
+  if (!seen || !state || !continuesBackup(owed, state)) return false;
+  return !knownOr(seen.config, null)?.mirror || state.messages - (state.lastSeq - owed.lastSeq) >= owed.messages;
 }
 
 /**

@@ -105,7 +105,7 @@ function compare(
   const isSeenWhole = led && isKnown(seen.replicas);
   const certain = isSeenWhole && ahead.length === 0;
   if (known.owed != null) {
-    if (state === null || isRestored(known.owed, state)) return;
+    if (state === null || isRestored(known.owed, seen)) return;
     sign(state.messages === 0 ? "emptied" : "went-back", pendingText(known, known.owed), certain);
     return;
   }

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { assertRecovered, stepsDone } from "../../../../test/support/cluster-harness/recovery-outcome.ts";
 import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery-scene.ts";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { restoreStreams } from "../../../../test/support/flat-restores.ts";
 import { jsRequest } from "../../../../test/support/js-request.ts";
 import { publishAll } from "../../../../test/support/publish.ts";
@@ -98,6 +99,32 @@ for (const version of ["2.10", "2.15"]) {
         assert.match(said, /opt_start_seq 31/);
       } else assertRecovered(outcome);
     });
+
+    for (const kind of ["mirror", "sources"] as const)
+      it(`a lost copy (${kind}) gets back what its origin no longer has`, async () => {
+        await using scene = await RecoveryScene.start({ version });
+        await scene.load({ name: "ORIGIN", num_replicas: 3 });
+        const link = kind === "mirror" ? { mirror: { name: "ORIGIN" } } : { sources: [{ name: "ORIGIN" }] };
+        await scene.load({ name: "COPY", num_replicas: 1, ...link });
+        const nc = await scene.connect();
+        const info = (name: string) => jsRequest<StreamFacts>(nc, `STREAM.INFO.${name}`);
+        await eventually(async () => assert.equal((await info("COPY")).state.messages, 300));
+        await createConsumer(nc, "COPY", { durable_name: "work" });
+        await jsRequest(nc, "STREAM.UPDATE.ORIGIN", { ...(await info("ORIGIN")).config, max_msgs: 5 });
+        const [dead = ""] = await scene.homes("COPY");
+        await scene.cluster.add();
+        await scene.cluster.ready();
+        await scene.backUp();
+        await scene.remember();
+        await scene.cluster.node(dead).terminate("SIGTERM");
+        const outcome = await scene.recover({ gone: [dead] }, { earlier: await scene.missed(dead) });
+        assert.ok(stepsDone(outcome).includes("restore:APP/COPY"), outcome.summary);
+        const { state } = await jsRequest<StreamFacts>(await scene.connect(), "STREAM.INFO.COPY");
+        assert.equal(state.messages, 300);
+        // The stub may have been deleted before it copied anything.
+        const others = outcome.left.filter(({ step }) => step !== "ask:repeats:APP/COPY");
+        assert.deepEqual(others, []);
+      });
 
     it("the mirror and sources of a lost R1 are backed up first, and a person is asked to check them", async () => {
       await using scene = await RecoveryScene.start({ version });
