@@ -45,11 +45,11 @@ describe("the situation in one line", () => {
     assert.equal(line, "Messages of APP/ORDERS are missing.");
   });
 
-  it("says which server is down, and that waiting loses nothing", () => {
+  it("says which server is down, and that waiting loses no stored message", () => {
     const silent = { servers: withSpare, streams: [shortOfN3()], ledger: rememberingServer("n3", 25_000, null) };
     assert.match(
       lineOf(silent) ?? "",
-      /^n3 is down: 1 stream is short of a replica\. Relight would wait for n3 until \d\d:\d\d UTC\. Waiting loses nothing\.$/,
+      /^n3 is down: 1 stream is short of a replica\. Relight would wait for n3 until \d\d:\d\d UTC\. Waiting loses no stored message\.$/,
     );
   });
 

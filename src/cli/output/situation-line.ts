@@ -137,5 +137,5 @@ function lossText({ steps, outlook }: ClusterPlan, { streams }: ClusterStatus, l
       : []),
   ];
   if (losses.length > 0) return losses.join(". ");
-  return outlook === "wait" ? "Waiting loses nothing" : "Nothing that Relight knows of would be lost";
+  return outlook === "wait" ? "Waiting loses no stored message" : "Nothing that Relight knows of would be lost";
 }

@@ -22,6 +22,7 @@ import type { AuditLog } from "./audit-log.ts";
 import { ClusterObserver, gapAfter } from "./cluster-observer.ts";
 import { sessionOf, sessionsByAccount } from "./cluster-session.ts";
 import { Consent } from "./consent.ts";
+import { copiesLostBy } from "./lost-copies.ts";
 import { type Allowances, isForServer, leftOf, nextStep } from "./next-step.ts";
 import { manualChecks, outcomeOf } from "./outcome-of.ts";
 import { inOrderOf, performStep, performTogether, type TargetOf } from "./perform-step.ts";
@@ -297,6 +298,7 @@ export class Recovery {
     for (const { account: of, stream, backup } of step.givesUp)
       if (backup === null) this.#released.add(`${of}/${stream}`);
     if (step.kind === "restore") this.#ask(manualChecks(step, plan, viewOf(planned)));
+    this.#ask(copiesLostBy(step, viewOf(planned)));
     this.#gapMs = gapAfter(step);
     return null;
   }

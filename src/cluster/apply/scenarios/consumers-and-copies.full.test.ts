@@ -121,9 +121,10 @@ for (const version of ["2.10", "2.15"]) {
         assert.ok(stepsDone(outcome).includes("restore:APP/COPY"), outcome.summary);
         const { state } = await jsRequest<StreamFacts>(await scene.connect(), "STREAM.INFO.COPY");
         assert.equal(state.messages, 300);
-        // The stub may have been deleted before it copied anything.
-        const others = outcome.left.filter(({ step }) => step !== "ask:repeats:APP/COPY");
-        assert.deepEqual(others, []);
+        assert.deepEqual(
+          outcome.left.map(({ step }) => step),
+          ["ask:repeats:APP/COPY"],
+        );
       });
 
     it("the mirror and sources of a lost R1 are backed up first, and a person is asked to check them", async () => {

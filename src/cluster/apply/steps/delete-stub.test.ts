@@ -78,6 +78,17 @@ describe("the deletion of a stub", () => {
     assert.equal(saved(), undefined);
   });
 
+  it("CA-15: keeps what a mirror has copied after the end of its backup, since its origin may have dropped that", async () => {
+    await createStream(server.nc, { name: "AHEAD", subjects: ["AHEAD"], first_seq: 501 });
+    await server.nc.request("AHEAD", "new", { timeout: 60_000 });
+    const { context, saved } = await stub("FOLLOWER");
+    await api.deleteStream("FOLLOWER");
+    await createStream(server.nc, { name: "FOLLOWER", mirror: { name: "AHEAD" } });
+    await eventually(async () => assert.equal((await api.streamInfo("FOLLOWER")).state.messages, 1));
+    await deleteStub(context);
+    assert.deepEqual(saved(), [1]);
+  });
+
   it("CA-15: keeps each message once if a run was killed after it saved them", async () => {
     const { context, saved } = await stub("TWICE");
     await assert.rejects(deleteStub({ ...context, note: (change) => context.note(change).then(timeout) }));

@@ -85,8 +85,7 @@ async function saveAndDelete(context: StepContext, live: StreamInfo): Promise<Ca
     mayGoUnblocked: true,
     isWorthSaving: (blocked) => hasSomethingNew(context, blocked),
   });
-  // A mirror is not merged: its origin has acknowledged what it receives.
-  if (config.mirror) await kept.end(config.name).then(() => kept.close());
+  if (config.mirror && !kept.hasNoted) await kept.end(config.name).then(() => kept.close());
   return { evidence: [...(kept.evidence.length > 0 ? kept.evidence : [heldText(live)]), "it was deleted"] };
 }
 

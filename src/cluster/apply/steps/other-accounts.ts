@@ -23,7 +23,9 @@ export async function copiesElsewhere(context: StepContext): Promise<Elsewhere> 
     if (api && info) copies.push(...(await copiesIn({ api, account }, info, isMeant, signal)));
   }
   // Copies that are lost too have their own steps, which delete them before this one.
-  return { copies, renumbered: new Map(), takeCopiesAway: async () => [], wasTakenAway: () => false };
+  // So has the stream itself, unless it is merged in place.
+  const wasTakenAway = (): boolean => step.arguments.newer === null;
+  return { copies, renumbered: new Map(), takeCopiesAway: async () => [], wasTakenAway };
 }
 
 /** Adds the origins that this run has restored in other accounts to `context.restored`, under the names in headers. */

@@ -1,5 +1,6 @@
 import { readBackup } from "../../../archive/read-backup.ts";
 import { asRelightError, RelightError } from "../../../errors.ts";
+import type { ArchiveFacts } from "../../../formats/directory/archive-facts.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { withoutAside } from "../../../jetstream/aside.ts";
 import type { Repository } from "../../../repository/repository.ts";
@@ -11,9 +12,10 @@ import { placeText, type SavedStream } from "../../../restore/journal/safety/sav
 import type { BegunSwap, SwapJournal, UnfinishedMerge } from "../../../restore/journal/swap-journal.ts";
 import type { SwapSafety } from "../../../restore/swap/swap-safety.ts";
 import { directorySources } from "../../../source/directory-source.ts";
+import { originsOf } from "../../plan/view.ts";
 import { withMeanwhile, withSnapshot } from "../../state/pending-restores.ts";
 import { warningMark } from "../recovery-request.ts";
-import { accountOf, pendingRestoreOf, placeOf, type StepContext } from "./step-context.ts";
+import { accountOf, keyOf, pendingRestoreOf, placeOf, type StepContext } from "./step-context.ts";
 
 /** A smaller stream is saved once, while it is blocked. That takes less time than two snapshots. */
 const largeBytes = 8 * 1024 * 1024;
@@ -33,6 +35,7 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
   readonly #directories: string[] = [];
   /** A repository that fails is no reason to leave a stream down. */
   #failure: RelightError | undefined;
+  #hasNoted = false;
 
   private constructor(context: StepContext, repository: Repository | undefined, journal: SwapJournal | undefined) {
     const [session, { tool }] = [accountOf(context), context];
@@ -51,6 +54,11 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
   static async open(context: StepContext): Promise<RecoverySafety> {
     const opened = await context.snapshots?.();
     return new RecoverySafety(context, opened?.repository, opened?.journal);
+  }
+
+  /** Whether the ledger names saved messages that the restore has to take in. */
+  get hasNoted(): boolean {
+    return this.#hasNoted || pendingRestoreOf(this.#context)?.snapshot !== undefined;
   }
 
   /** Throws BACKUP_NOT_FOUND if saved messages are out of reach. */
@@ -100,8 +108,8 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
     else if (this.#directories.includes(place.directory)) return;
     else this.#directories.push(place.directory);
     const { config, facts } = await saved.source.describe();
-    // A mirror must keep the sequences of its origin, and copies the newer messages from there again.
-    if (!config.mirror) {
+    if (!config.mirror || followsBackup(this.#context, facts)) {
+      this.#hasNoted = true;
       const held = { messages, lastSeq, firstTime: facts.firstTime ?? saved.created };
       await this.#context.note((ledger) =>
         "snapshot" in place
@@ -143,4 +151,17 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
     this.#failure ??= error;
     return error;
   }
+}
+
+/**
+ * Whether a new mirror has copied the stream that its backup is of, which may have dropped those messages since. An origin
+ * that was lost too saves its own. They get other sequences, and the mirror copies them again. Pure.
+ */
+function followsBackup(context: StepContext, { messages, firstSequence, firstTime }: ArchiveFacts): boolean {
+  const { step, view } = context;
+  const backup = step.givesUp[0]?.backup;
+  const health = view.streamsByKey.get(keyOf(context));
+  const isOriginLost = (health ? originsOf(health) : []).some((key) => view.memory.get(key)?.owed != null);
+  if (!backup || messages === 0 || step.arguments.newer === "keep" || isOriginLost) return false;
+  return firstSequence > backup.lastSeq || Date.parse(firstTime ?? "") <= Date.parse(backup.takenAt);
 }

@@ -1,5 +1,4 @@
 import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
-import { shellCommand } from "../../../hints/shell-command.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
 import { withoutAside } from "../../../jetstream/aside.ts";
 import { originInHeaders } from "../../../jetstream/copies/source-positions.ts";
@@ -7,11 +6,10 @@ import type { SharedByCalls } from "../../../restore/job/run-options.ts";
 import type { UnfinishedMerge } from "../../../restore/journal/swap-journal.ts";
 import { allowsReplicas } from "../../../restore/plan/account-limits.ts";
 import type { Choices } from "../../../restore/plan/choices.ts";
-import { consumerNames } from "../../../restore/plan/consumer-names.ts";
 import { originsOf } from "../../../restore/plan/copying-rules.ts";
 import { notesWithFaults } from "../../../restore/plan/fault.ts";
 import { observeTarget } from "../../../restore/plan/observe-target.ts";
-import type { MergePlan, RestorePlan, RestoreTarget } from "../../../restore/plan/restore-plan.ts";
+import type { MergePlan, RestoreTarget } from "../../../restore/plan/restore-plan.ts";
 import {
   type RestoreStreamsOptions,
   restoreStreams,
@@ -23,7 +21,8 @@ import { pause } from "../../../system/until.ts";
 import { countText, groupDigits } from "../../../text/text.ts";
 import { withMerged } from "../../plan/note-done.ts";
 import { mergeBegan, notePendingRestores, pendingBackup, withAbsolutePath } from "../../state/pending-restores.ts";
-import { type LeftOver, warningMark } from "../recovery-request.ts";
+import { lostCopy } from "../lost-copies.ts";
+import { warningMark } from "../recovery-request.ts";
 import { copiesElsewhere, noteOriginsElsewhere } from "./other-accounts.ts";
 import { RecoverySafety } from "./recovery-safety.ts";
 import {
@@ -76,16 +75,10 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
   // What it has copied again has taken the place of the backup's messages, which is no loss.
   const at = currentDate(context).toISOString();
   await context.note((ledger) => withMerged(ledger, keyOf(context), at));
-  return { evidence, left: repeatsOfCopy(context, result.plan) };
-}
-
-/** The cluster makes a new copy with new consumers at once, so nothing can give those their positions back. */
-function repeatsOfCopy(context: StepContext, { stream, expected }: RestorePlan): readonly LeftOver[] {
-  if (expected.consumers.length === 0) return [];
-  const consumers = consumerNames(expected.consumers.map((name) => ({ name })));
-  const text = `${keyOf(context)} began to copy its origins again when it was lost, so ${consumers} may get acknowledged messages again`;
-  const hint = `If that does harm, stop the workers. See where they are: ${shellCommand`nats consumer report ${stream}`}`;
-  return [{ step: `ask:repeats:${keyOf(context)}`, text, hint }];
+  return {
+    evidence,
+    left: result.plan.expected.consumers.length > 0 ? [lostCopy(step.target.account ?? "", stream)] : [],
+  };
 }
 
 type Restore = Pick<RestoreStreamsOptions, "sources"> &
