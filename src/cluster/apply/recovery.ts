@@ -22,7 +22,7 @@ import type { AuditLog } from "./audit-log.ts";
 import { ClusterObserver, gapAfter } from "./cluster-observer.ts";
 import { sessionOf, sessionsByAccount } from "./cluster-session.ts";
 import { Consent } from "./consent.ts";
-import { copiesLostBy } from "./lost-copies.ts";
+import { copiesLostBy, lostCopiesWarning } from "./lost-copies.ts";
 import { type Allowances, isForServer, leftOf, nextStep } from "./next-step.ts";
 import { manualChecks, outcomeOf } from "./outcome-of.ts";
 import { inOrderOf, performStep, performTogether, type TargetOf } from "./perform-step.ts";
@@ -57,7 +57,7 @@ export class Recovery {
   readonly #consent: Consent;
   /** Leftovers that a person has to check although the next plan no longer mentions them. */
   readonly #asked = new Map<string, LeftOver>();
-  /** Whole backups that this cluster would not take. They matter only to a recovery that does not succeed. */
+  /** Whole backups that this cluster would not take. They matter only if a stream does not come back. */
   readonly #refused: LeftOver[] = [];
   readonly #backups: RecoveryBackups;
   readonly #shared: SharedRecovery | undefined;
@@ -271,6 +271,9 @@ export class Recovery {
     this.#restored.set(step.target.account ?? "", restored);
     const { repository, words } = this.#request;
     const isAskedFor = isNamed(words, streamOfStep(step.target) ?? "");
+    const lostCopies = copiesLostBy(step, viewOf(planned));
+    // The run after a kill does not know of them.
+    if (lostCopies.length > 0) this.#options.onEvent?.({ kind: "warning", text: lostCopiesWarning(lostCopies) });
     const { record, backups, left, error } = await performStep(step, {
       request: { ...this.#request, account },
       target: account && (() => targetOf(account)),
@@ -298,7 +301,7 @@ export class Recovery {
     for (const { account: of, stream, backup } of step.givesUp)
       if (backup === null) this.#released.add(`${of}/${stream}`);
     if (step.kind === "restore") this.#ask(manualChecks(step, plan, viewOf(planned)));
-    this.#ask(copiesLostBy(step, viewOf(planned)));
+    this.#ask(lostCopies);
     this.#gapMs = gapAfter(step);
     return null;
   }
@@ -319,7 +322,7 @@ export class Recovery {
   async #outcome(status: RecoveryOutcome["status"], left: readonly LeftOver[]): Promise<RecoveryOutcome> {
     const found = [
       ...left,
-      ...(status === "recovered" ? [] : this.#refused),
+      ...(status === "recovered" && this.#released.size === 0 ? [] : this.#refused),
       ...(await endSharedRecovery(this.#shared)),
     ];
     return outcomeOf(status, {

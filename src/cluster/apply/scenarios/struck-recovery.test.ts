@@ -72,7 +72,8 @@ describe("a recovery during which more goes wrong", () => {
     assert.ok(done.includes("restore:APP/TWO"), said);
     // The mirror was deleted, so it comes back although its origin is still missing.
     assert.ok(done.includes("restore:APP/COPY"), said);
-    const [flow = "", owed = "", ...more] = outcome.left.map(({ text }) => text);
+    const [copied = "", flow = "", owed = "", ...more] = outcome.left.map(({ text }) => text);
+    assert.match(copied, /^APP\/COPY was lost, and began to copy/);
     assert.match(flow, /^APP\/COPY mirrors APP\/ONE/);
     assert.match(owed, /^APP\/ONE: .* \(400 messages\) is still to be restored$/);
     assert.deepEqual(more, []);

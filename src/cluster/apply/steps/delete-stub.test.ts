@@ -89,6 +89,17 @@ describe("the deletion of a stub", () => {
     assert.deepEqual(saved(), [1]);
   });
 
+  it("CA-15: has an interest stream keep its messages for a copy whose stub does not exist", async () => {
+    await createStream(server.nc, { name: "KEEPS", subjects: ["KEEPS"], retention: "interest" });
+    const { context } = await stub("ITS_COPY");
+    await api.deleteStream("ITS_COPY");
+    const streams = [replicated("KEEPS", ["+n1"], "n1")];
+    const memory = [remembered("ITS_COPY", ["n1"], { origins: ["KEEPS"] })];
+    await deleteStub({ ...context, view: viewOf(sketchRequest({ servers: three, streams, memory })) });
+    await server.nc.request("KEEPS", "new", { timeout: 60_000 });
+    assert.equal((await api.streamInfo("KEEPS")).state.messages, 1);
+  });
+
   it("CA-15: keeps each message once if a run was killed after it saved them", async () => {
     const { context, saved } = await stub("TWICE");
     await assert.rejects(deleteStub({ ...context, note: (change) => context.note(change).then(timeout) }));

@@ -2,9 +2,11 @@ import { type ErrorCode, isRelightError } from "../../../errors.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { withoutAside } from "../../../jetstream/aside.ts";
 import { holderOf, isUnopened } from "../../../jetstream/holder.ts";
+import { keepAtOrigins } from "../../../restore/swap/keep-at-origins.ts";
 import { takeAway } from "../../../restore/swap/take-away.ts";
 import { newConsumers } from "../../plan/merged-in-place.ts";
 import { isNamed } from "../../plan/plan-request.ts";
+import { originKey, originsOf } from "../../plan/view.ts";
 import { knownOr } from "../../state/known.ts";
 import { RecoverySafety } from "./recovery-safety.ts";
 import {
@@ -30,6 +32,7 @@ export async function deleteStub(context: StepContext): Promise<CarriedOut> {
   if (stub.kind === "answered" && mayHaveSomethingNew(context, stub.info))
     return await saveAndDelete(context, stub.info);
   const seen = [stub.kind === "silent" ? stub.text : heldText(stub.info)];
+  await keepAtOrigins(api, { name: streamOf(context), sources: livingOrigins(context).map((name) => ({ name })) });
   // Delete the stream even if it was not found: on 2.10, an interrupted restore leaves a name that is listed and taken.
   try {
     return { evidence: [...seen, await ask(api, `STREAM.DELETE.${streamOf(context)}`)] };
@@ -37,6 +40,19 @@ export async function deleteStub(context: StepContext): Promise<CarriedOut> {
     if (isRelightError(error, "STREAM_NOT_FOUND")) return { evidence: [...seen, "it was already deleted"] };
     throw error;
   }
+}
+
+/** Those in the stream's account. An interest stream among them drops what it has kept for a copy that is deleted. */
+function livingOrigins(context: StepContext): string[] {
+  const { step, view } = context;
+  const health = view.streamsByKey.get(keyOf(context));
+  const remembered = (view.memory.get(keyOf(context))?.origins ?? []).map((name) =>
+    originKey(step.target.account ?? "", name),
+  );
+  return [...new Set([...(health ? originsOf(health) : []), ...remembered])].flatMap((key) => {
+    const origin = view.streamsByKey.get(key);
+    return origin?.leader && origin.account === step.target.account && !origin.remembered?.owed ? origin.name : [];
+  });
 }
 
 type Stub =

@@ -15,6 +15,7 @@ import {
   restoreStreams,
   type StreamRestoreResult,
 } from "../../../restore/restore-streams.ts";
+import { releaseOrigins } from "../../../restore/swap/keep-at-origins.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
 import { currentDate } from "../../../system/context.ts";
 import { pause } from "../../../system/until.ts";
@@ -58,7 +59,12 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
     if (isTaken(result) && (await freeOrphanedName(context))) {
       result = await restore(context, { sources, target: await observeAgain(context) });
     }
-    if (!isTaken(result)) return { evidence: evidenceOf(result, backup) };
+    if (!isTaken(result)) {
+      const evidence = evidenceOf(result, backup);
+      // The deletion of its stub has made interest streams keep their messages. A merge ends that itself.
+      const notes = result?.plan ? await releaseOrigins(context, accountOf(context).api, result.plan.config) : [];
+      return { evidence: [...evidence, ...notes.map((text) => warningMark + text)] };
+    }
     target = await observeAgain(context);
   }
   await notePending(context);
