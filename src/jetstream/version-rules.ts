@@ -70,7 +70,7 @@ export interface VersionRules {
   readonly restoresClosed: boolean;
   /** A consumer that gets more replicas can elect a new one, which lacks its position (before 2.15). */
   readonly electsEmptyConsumers: boolean;
-  /** A mirror or a source that gets replicas often stops copying, until it has a new leader (2.10 to 2.15.0; not 2.15.3). */
+  /** Adding replicas often stops a copy until it has a new leader (seen from 2.10 to 2.15.0). */
   readonly scaleUpStopsCopies: boolean;
   /** A cluster accepts both a restore and a creation of one stream if they come at the same moment (before 2.12.5). */
   readonly restoresCollide: boolean;

@@ -22,7 +22,7 @@ import type { AuditLog } from "./audit-log.ts";
 import { ClusterObserver, gapAfter } from "./cluster-observer.ts";
 import { sessionOf, sessionsByAccount } from "./cluster-session.ts";
 import { Consent } from "./consent.ts";
-import { copiesLostBy, lostCopiesWarning } from "./lost-copies.ts";
+import { copiesLostBy, lostCopiesWarning, lostCopy } from "./lost-copies.ts";
 import { type Allowances, isForServer, leftOf, nextStep } from "./next-step.ts";
 import { manualChecks, outcomeOf } from "./outcome-of.ts";
 import { inOrderOf, performStep, performTogether, type TargetOf } from "./perform-step.ts";
@@ -271,8 +271,8 @@ export class Recovery {
     this.#restored.set(step.target.account ?? "", restored);
     const { repository, words } = this.#request;
     const isAskedFor = isNamed(words, streamOfStep(step.target) ?? "");
-    const lostCopies = copiesLostBy(step, viewOf(planned));
-    // The run after a kill does not know of them.
+    const lostCopies = copiesLostBy(step, planned);
+    // The warning comes first, because the run after a kill does not know these copies.
     if (lostCopies.length > 0) this.#options.onEvent?.({ kind: "warning", text: lostCopiesWarning(lostCopies) });
     const { record, backups, left, error } = await performStep(step, {
       request: { ...this.#request, account },
@@ -301,7 +301,7 @@ export class Recovery {
     for (const { account: of, stream, backup } of step.givesUp)
       if (backup === null) this.#released.add(`${of}/${stream}`);
     if (step.kind === "restore") this.#ask(manualChecks(step, plan, viewOf(planned)));
-    this.#ask(lostCopies);
+    this.#ask(lostCopies.map((copy) => lostCopy(copy.account, copy.stream)));
     this.#gapMs = gapAfter(step);
     return null;
   }

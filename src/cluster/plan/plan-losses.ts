@@ -182,7 +182,10 @@ function fromMirrors(copies: readonly StreamHealth[], { lastSeq }: UsableBackup)
 }
 
 /** Keys of the streams that a lost one copied from, if known. */
-function originsOfLost(view: View, { account, key, health }: LostStream): readonly string[] {
+export function originsOfLost(
+  view: View,
+  { account, key, health }: Pick<LostStream, "account" | "key" | "health">,
+): readonly string[] {
   const told = health === null ? [] : originsOf(health);
   if (told.length > 0) return told;
   return (view.memory.get(key)?.origins ?? []).map((name) => originKey(account, name));

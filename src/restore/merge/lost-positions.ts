@@ -64,7 +64,7 @@ function sentStates({ unfinished, backups, merge }: PlannedMerge): ReadonlyMap<s
   return new Map(kept.flatMap(({ name, state }) => (state ? [[name, state] as const] : [])));
 }
 
-/** A count of deliveries never falls. Of the pending ones, the killed merge may have sent fewer than `sent` has. Pure. */
+/** Only a reset lowers the count of deliveries. Pending deliveries are left out, because `sent` may list too many. Pure. */
 function isReset({ delivered }: ConsumerInfo, sent: ConsumerState | undefined): boolean {
   if (!sent) return false;
   if (delivered.consumer_seq > 0) return delivered.consumer_seq < sent.ackFloor.consumer;

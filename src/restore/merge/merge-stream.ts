@@ -70,7 +70,7 @@ export async function mergeStream(
   const refusedSeconds = since === undefined || awaySince(first) ? undefined : (swapped.endedAt - since) / 1000;
   const replicas = await replicaNotes(session, info, { ...context, wait: replicaWait() });
   replicas.push(...restartNotes(info));
-  const seconds = (clock.now() - started) / 1000;
+  const seconds = (): number => (clock.now() - started) / 1000;
   if (!sent) {
     const outcome = {
       mismatches: [],
@@ -79,7 +79,7 @@ export async function mergeStream(
       arrived: 0,
       faults: swapped.faults,
     };
-    return { planned, done: { plan: planned.prepared.plan, info, doubts: [], seconds, outcome } };
+    return { planned, done: { plan: planned.prepared.plan, info, doubts: [], seconds: seconds(), outcome } };
   }
   const { merge, notes } = swapSummary(planned, content, swapped);
   const place = swapped.deleted[0]?.taken.saved.place;
@@ -95,7 +95,7 @@ export async function mergeStream(
       notes: [...notes, ...replicas, ...(await content.copies.wake(context)), ...sent.outcome.notes],
     },
     info,
-    seconds,
+    seconds: seconds(),
     refusedSeconds,
     blocked: since === undefined ? undefined : { from: since, until: swapped.endedAt },
     plan: { ...content.copies.plan, expected: sent.plan.expected, merge },

@@ -11,8 +11,8 @@ import { awaitConsumers } from "./await-consumers.ts";
 const starting: Patience = { withinMs: 1_500, everyMs: 10, longestPauseMs: 500 };
 
 /**
- * The durable consumers of a restored stream that never start on the server that got the archive, because somebody else has
- * created them while it arrived. Throws what the API throws for the stream.
+ * Finds the durable consumers that never start on the server that got the archive. That happens if somebody else creates
+ * them during the transfer. Throws what the API throws for the stream.
  *
  * A client gets only the first answer, so either of two signs counts. That server answers without `cluster`. The
  * consumer's leader lists that server as never heard.

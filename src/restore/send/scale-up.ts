@@ -37,6 +37,7 @@ export function withOneReplica(
   if ((config.num_replicas ?? 1) === 1 || facts.consumers.length === 0) return config;
   // The new replicas of a queue wait 10 s for its consumers on 2.15. Older servers stop answering updates.
   if (removesAcknowledged(config)) return config;
+  // Adding the replicas could stop a mirror or a source.
   if (versionRules(version).scaleUpStopsCopies && originsOf(config).length > 0) return config;
   const single = { ...config, num_replicas: 1 };
   if (account.tiers && limitRefusals(single, facts, account, undefined).length > 0) return config;
@@ -96,8 +97,8 @@ export async function scaleUp(
 const namesOf = (consumers: readonly { readonly name: string }[]): string[] => consumers.map(({ name }) => name);
 
 /**
- * Waits until the consumers have their replicas and a leader among them, and returns those that do not. A new replica can
- * win that election without the consumer's position, and reading the stream back shows this only afterwards.
+ * Waits until each consumer has its replicas and a leader. Returns the consumers that are late. A new replica can win that
+ * election without the consumer's position, so positions are compared only afterwards.
  */
 export function awaitReplicas(
   context: Context,

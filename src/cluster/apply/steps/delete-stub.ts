@@ -5,8 +5,8 @@ import { holderOf, isUnopened } from "../../../jetstream/holder.ts";
 import { keepAtOrigins } from "../../../restore/swap/keep-at-origins.ts";
 import { takeAway } from "../../../restore/swap/take-away.ts";
 import { newConsumers } from "../../plan/merged-in-place.ts";
+import { originsOfLost } from "../../plan/plan-losses.ts";
 import { isNamed } from "../../plan/plan-request.ts";
-import { originKey, originsOf } from "../../plan/view.ts";
 import { knownOr } from "../../state/known.ts";
 import { RecoverySafety } from "./recovery-safety.ts";
 import {
@@ -42,16 +42,13 @@ export async function deleteStub(context: StepContext): Promise<CarriedOut> {
   }
 }
 
-/** Those in the stream's account. An interest stream among them drops what it has kept for a copy that is deleted. */
+/** The living origins in the stream's account. An interest stream drops what it has kept for a deleted copy. */
 function livingOrigins(context: StepContext): string[] {
   const { step, view } = context;
-  const health = view.streamsByKey.get(keyOf(context));
-  const remembered = (view.memory.get(keyOf(context))?.origins ?? []).map((name) =>
-    originKey(step.target.account ?? "", name),
-  );
-  return [...new Set([...(health ? originsOf(health) : []), ...remembered])].flatMap((key) => {
-    const origin = view.streamsByKey.get(key);
-    return origin?.leader && origin.account === step.target.account && !origin.remembered?.owed ? origin.name : [];
+  const [account, key] = [step.target.account ?? "", keyOf(context)];
+  return originsOfLost(view, { account, key, health: view.streamsByKey.get(key) ?? null }).flatMap((originKey) => {
+    const origin = view.streamsByKey.get(originKey);
+    return origin?.leader && origin.account === account && !origin.remembered?.owed ? origin.name : [];
   });
 }
 

@@ -154,8 +154,8 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
 }
 
 /**
- * Whether a new mirror has copied the stream that its backup is of, which may have dropped those messages since. An origin
- * that was lost too saves its own. They get other sequences, and the mirror copies them again. Pure.
+ * Whether the messages of a new mirror continue its backup. They are merged then, because the origin may have dropped them.
+ * If the origin was lost too, its own restore saves them under other sequences. Pure.
  */
 function followsBackup(context: StepContext, { messages, firstSequence, firstTime }: ArchiveFacts): boolean {
   const { step, view } = context;

@@ -7,8 +7,8 @@ import { awaitQuorum, mergeWait, replicasBehind } from "../../../restore/plan/re
 import { accountOf, ask, type CarriedOut, keyOf, type StepContext } from "./step-context.ts";
 
 /**
- * Gives a mirror or a stream with sources a new leader after it has got replicas. That may have stopped it, which no
- * answer shows for sure. A person decides if the new leader could lack messages, or copy some again. Never throws.
+ * Gives a copy a new leader after it has got replicas. Adding them can stop the copy, and no request shows that for sure.
+ * A person decides instead if a new leader could lack or repeat messages. Never throws.
  */
 export async function wakeCopy(context: StepContext, before: StreamInfo): Promise<CarriedOut> {
   const { name } = before.config;
