@@ -1,7 +1,9 @@
 import { shortNameList } from "../../text/text.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
+import { copiesAmong, lostCopy } from "../plan/lost-copies.ts";
 import type { MissingStream } from "../plan/missing-streams.ts";
 import type { View } from "../plan/view.ts";
+import type { ManualCheck } from "../state/ledger.ts";
 import type { LeftOver, RecoveryOutcome, StepRecord } from "./recovery-request.ts";
 import type { Tally } from "./tally.ts";
 
@@ -11,8 +13,8 @@ export interface EndedRun {
   readonly seconds: number;
   readonly steps: readonly StepRecord[];
   readonly tally: Tally;
-  /** By subject: leftovers that a person has to check although the last plan does not mention them. */
-  readonly asked: ReadonlyMap<string, LeftOver>;
+  /** What a person has to check although the last plan does not mention it. */
+  readonly checks: readonly ManualCheck[];
   /** Leftovers of the last plan. */
   readonly found: readonly LeftOver[];
   readonly plan: ClusterPlan | null;
@@ -30,10 +32,10 @@ export interface EndedRun {
  * The outcome of a run. `status` says how the run ended. Failed steps and leftovers can make the final status worse.
  */
 export function outcomeOf(status: RecoveryOutcome["status"], run: EndedRun): RecoveryOutcome {
-  const { begun, seconds, steps, tally, asked, found, plan, ledger, audit } = run;
+  const { begun, seconds, steps, tally, checks, found, plan, ledger, audit } = run;
   const deviations = tally.deviations.map(({ step, error }) => ({ step, text: error.message, hint: error.hint }));
-  const all = [...deviations, ...found].map((one) => [one.step ?? one.text, one] as const);
-  const known = [...new Map([...asked, ...all]).values()];
+  const all = [...checks, ...deviations, ...found].map((one) => [one.step ?? one.text, one] as const);
+  const known = [...new Map(all).values()];
   const left = [...known, ...stillMissing(run, known)];
   const failed = failedIds(status, steps, tally);
   const settled = settledStatus({ status, failed, left, steps });
@@ -113,13 +115,15 @@ function whatFailed(steps: readonly StepRecord[], failed: readonly string[]): st
 }
 
 /**
- * What a person has to check after a stream was restored: streams that copy from it, and consumers that the backup
- * lacks. Later plans cannot see either. Pure.
+ * What a person has to check after a step, and later plans cannot see. After a removal: the copies that it loses. After
+ * a restore: streams that copy from that stream, and consumers that the backup lacks. Pure.
  */
-export function manualChecks(step: PlanStep, { steps }: ClusterPlan, { copies }: View): readonly LeftOver[] {
+export function manualChecks(step: PlanStep, { steps }: ClusterPlan, view: View): readonly ManualCheck[] {
+  if (step.kind === "peer-remove")
+    return copiesAmong(step.givesUp, view).map((one) => lostCopy(one.account, one.stream));
   if (step.kind !== "restore") return [];
   const { account, stream } = step.target;
-  const flows = new Set((copies.get(`${account}/${stream}`) ?? []).map(({ key }) => `ask:flow:${key}`));
+  const flows = new Set((view.copies.get(`${account}/${stream}`) ?? []).map(({ key }) => `ask:flow:${key}`));
   return steps
     .filter(({ id, target }) => {
       const ofStream = target.account === account && target.stream === stream;

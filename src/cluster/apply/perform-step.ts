@@ -11,13 +11,21 @@ import type { PlanStep } from "../plan/cluster-plan.ts";
 import { noteBegun, noteDone } from "../plan/note-done.ts";
 import type { PlanRequest, UsableBackup } from "../plan/plan-request.ts";
 import { viewOf } from "../plan/view.ts";
-import { emptyLedger, findStream, type Ledger, type LedgerStream, streamKey } from "../state/ledger.ts";
+import {
+  emptyLedger,
+  findStream,
+  type Ledger,
+  type LedgerStream,
+  type ManualCheck,
+  streamKey,
+  withChecks,
+} from "../state/ledger.ts";
 import { withAbsolutePath } from "../state/pending-restores.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { awaitEffect } from "./await-effect.ts";
 import type { ClusterObserver } from "./cluster-observer.ts";
 import { needsConfirmation } from "./next-step.ts";
-import type { LeftOver, RecoveryOptions, RecoveryRequest, StepRecord } from "./recovery-request.ts";
+import type { RecoveryOptions, RecoveryRequest, StepRecord } from "./recovery-request.ts";
 import { carryOut } from "./steps/carry-out.ts";
 import type { StepContext } from "./steps/step-context.ts";
 
@@ -30,6 +38,8 @@ export interface StepExecution {
   readonly restoredIn?: StepContext["restoredIn"];
   readonly sessionOf?: StepContext["sessionOf"];
   readonly planned: PlanRequest;
+  /** What a person has to check if the step takes effect. */
+  readonly checks?: readonly ManualCheck[];
   readonly observer: ClusterObserver;
   readonly log: AuditLog;
   readonly newBackups: string;
@@ -47,7 +57,6 @@ export interface StepExecution {
 export interface StepResult {
   readonly record: StepRecord;
   readonly backups: readonly UsableBackup[];
-  readonly left: readonly LeftOver[];
   readonly error: RelightError | null;
 }
 
@@ -75,9 +84,9 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
   const say = (text: string): void => options.onEvent?.({ kind: "progress", step, text, seconds: seconds() });
   await log.write({ event: "step-begun", step });
   options.onEvent?.({ kind: "step-begun", step });
-  const undoNote = await noteBefore(options, request.ledger, step);
+  const { checks = [] } = execution;
+  const undoNote = await noteBefore(options, request.ledger, step, checks);
   let backups: readonly UsableBackup[] = [];
-  let left: readonly LeftOver[] = [];
   let error: RelightError | null = null;
   let begun = false;
   let sent = false;
@@ -109,7 +118,9 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
     });
     sent = true;
     backups = done.backups ?? [];
-    left = done.left ?? [];
+    // A step that ran beside this one, and was refused, may have taken the same checks back.
+    const allChecks = [...checks, ...(done.checks ?? [])];
+    if (allChecks.length > 0) await changeLedgerFile(request.ledger, (ledger) => withChecks(ledger, allChecks));
     evidence.push(...done.evidence);
     const effect = { step, before: view, request: planned, observer, onLack: say };
     if (step.verify.done !== "backup-proven")
@@ -147,7 +158,7 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
     outcome: error === null ? "done and verified" : `${error.code}: ${error.message}`,
   });
   options.onEvent?.({ kind: "step-ended", step: record });
-  return { record, backups, left, error };
+  return { record, backups, error };
 }
 
 /** A step-down counts as done even if no leader was elected. The next plan continues from there. */
@@ -161,17 +172,28 @@ async function withoutEffect(step: PlanStep, effect: Promise<readonly string[]>)
 }
 
 /** Records a step in the ledger before it is sent. Returns the function that removes the record again. */
-async function noteBefore(context: Context, path: string, step: PlanStep): Promise<(ledger: Ledger) => Ledger> {
+async function noteBefore(
+  context: Context,
+  path: string,
+  step: PlanStep,
+  checks: readonly ManualCheck[],
+): Promise<(ledger: Ledger) => Ledger> {
   const { server } = step.target;
   let before: Ledger = emptyLedger;
   await changeLedgerFile(path, (ledger) => {
     before = ledger;
-    return noteBegun(ledger, { ...step, givesUp: step.givesUp.map(withAbsolutePath) }, timestamp(context));
+    return noteBegun(
+      withChecks(ledger, checks),
+      { ...step, givesUp: step.givesUp.map(withAbsolutePath) },
+      timestamp(context),
+    );
   });
   const noted = new Set([step.target, ...step.givesUp].map(({ account, stream }) => `${account}/${stream}`));
   const isNoted = ({ account, name }: LedgerStream): boolean => noted.has(streamKey(account, name));
+  const added = checks.map(idOf).filter((id) => !before.checks?.map(idOf).includes(id));
   return (ledger) => ({
     ...ledger,
+    checks: ledger.checks?.filter(({ step: id }) => !added.includes(id)),
     accepted: Object.fromEntries([
       ...Object.entries(ledger.accepted ?? {}).filter(([key]) => !noted.has(key)),
       ...Object.entries(before.accepted ?? {}).filter(([key]) => noted.has(key)),
@@ -185,6 +207,8 @@ async function noteBefore(context: Context, path: string, step: PlanStep): Promi
     ),
   });
 }
+
+const idOf = ({ step }: ManualCheck): string => step;
 
 /** The state of a session's account before any of the steps began. */
 export type TargetOf = (session: Session) => Promise<RestoreTarget>;

@@ -17,11 +17,12 @@ import type { MissingStream } from "../plan/missing-streams.ts";
 import type { PlanRequest, UsableBackup } from "../plan/plan-request.ts";
 import { type View, viewOf } from "../plan/view.ts";
 import type { Probe } from "../state/cluster-state.ts";
+import type { ManualCheck } from "../state/ledger.ts";
 import { type FoundBackups, savedStreams } from "./find-backups.ts";
 import type { RepositoryBackup } from "./find-in-repository.ts";
 import { needsConfirmation } from "./next-step.ts";
 import { type ProveBackupsOptions, proveBackups } from "./prove-backups.ts";
-import type { LeftOver, RecoveryOptions } from "./recovery-request.ts";
+import type { RecoveryOptions } from "./recovery-request.ts";
 import { selectForCluster } from "./usable-backups.ts";
 
 /**
@@ -68,7 +69,7 @@ export class RecoveryBackups {
     plan: ClusterPlan,
     planned: PlanRequest,
     options: RecoveryOptions,
-  ): Promise<Record<"damaged" | "refused", readonly LeftOver[]> & { readonly changed: boolean }> {
+  ): Promise<Record<"damaged" | "refused", readonly ManualCheck[]> & { readonly changed: boolean }> {
     if (!needsConfirmation(step) && step.kind !== "restore") return { damaged: [], refused: [], changed: false };
     const unread = new Set(reliedOn(plan, viewOf(planned)).filter((backup) => !this.#read.has(backup)));
     const remote = (this.#found.inRepository ?? []).filter(({ backup }) => unread.has(backup));
@@ -93,7 +94,7 @@ export class RecoveryBackups {
     const { refused = [], broken = [] } = Object.groupBy(damaged, ({ error }) =>
       error.code === "RESTORE_REFUSED" ? "refused" : "broken",
     );
-    const leftOf = ({ backup, error }: DamagedBackup): LeftOver => ({
+    const leftOf = ({ backup, error }: DamagedBackup): ManualCheck => ({
       step: `backup:${backup.path}`,
       text: `not counted as a backup: ${error.message}`,
       hint: error.hint,

@@ -8,7 +8,7 @@ import { clockOf } from "../../system/context.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
 import { timestamp } from "../../system/timestamp.ts";
 import { pause } from "../../system/until.ts";
-import { mergeLedgerFile } from "../ledger/ledger-file.ts";
+import { changeLedgerFile, mergeLedgerFile, readLedgerFile } from "../ledger/ledger-file.ts";
 import type { SharedRecovery } from "../ledger/shared-recovery.ts";
 import { defaultGapMs } from "../observe/observe-cluster.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
@@ -17,12 +17,11 @@ import { planCluster } from "../plan/plan-cluster.ts";
 import { defaultThresholds, isNamed, type PlanRequest } from "../plan/plan-request.ts";
 import { fewerReplicas } from "../plan/simple-steps.ts";
 import { viewOf } from "../plan/view.ts";
-import { streamKey } from "../state/ledger.ts";
+import { type ManualCheck, streamKey, withChecks } from "../state/ledger.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { ClusterObserver, gapAfter } from "./cluster-observer.ts";
 import { sessionOf, sessionsByAccount } from "./cluster-session.ts";
 import { Consent } from "./consent.ts";
-import { copiesLostBy, lostCopiesWarning, lostCopy } from "./lost-copies.ts";
 import { type Allowances, isForServer, leftOf, nextStep } from "./next-step.ts";
 import { manualChecks, outcomeOf } from "./outcome-of.ts";
 import { inOrderOf, performStep, performTogether, type TargetOf } from "./perform-step.ts";
@@ -55,8 +54,6 @@ export class Recovery {
   readonly #tally = new Tally();
   readonly #timer = new SettleTimer();
   readonly #consent: Consent;
-  /** Leftovers that a person has to check although the next plan no longer mentions them. */
-  readonly #asked = new Map<string, LeftOver>();
   /** Whole backups that this cluster would not take. They matter only if a stream does not come back. */
   readonly #refused: LeftOver[] = [];
   readonly #backups: RecoveryBackups;
@@ -206,14 +203,10 @@ export class Recovery {
   /** True if the backups that the plan relies on have changed. A new plan is needed then. */
   async #secureBackups(step: PlanStep, plan: ClusterPlan, planned: PlanRequest): Promise<boolean> {
     const { damaged, refused, changed } = await this.#backups.secure(step, plan, planned, this.#options);
-    this.#ask(damaged);
+    if (damaged.length > 0) await changeLedgerFile(this.#request.ledger, (ledger) => withChecks(ledger, damaged));
     this.#refused.push(...refused);
     for (const { text } of [...damaged, ...refused]) await this.#log.write({ event: "planned", outcome: text });
     return changed;
-  }
-
-  #ask(asked: readonly LeftOver[]): void {
-    for (const one of asked) if (one.step !== null) this.#asked.set(one.step, one);
   }
 
   /** True for a wait for a server that is not in the given plan: its author has not agreed to it. */
@@ -271,14 +264,12 @@ export class Recovery {
     this.#restored.set(step.target.account ?? "", restored);
     const { repository, words } = this.#request;
     const isAskedFor = isNamed(words, streamOfStep(step.target) ?? "");
-    const lostCopies = copiesLostBy(step, planned);
-    // The warning comes first, because the run after a kill does not know these copies.
-    if (lostCopies.length > 0) this.#options.onEvent?.({ kind: "warning", text: lostCopiesWarning(lostCopies) });
-    const { record, backups, left, error } = await performStep(step, {
+    const { record, backups, error } = await performStep(step, {
       request: { ...this.#request, account },
       target: account && (() => targetOf(account)),
       options: this.#options,
       planned,
+      checks: manualChecks(step, plan, viewOf(planned)),
       observer: this.#observer,
       sourcesAt: (path, stream) => this.#backups.sourcesAt(path, stream, isAskedFor ? account : undefined),
       snapshots:
@@ -295,13 +286,10 @@ export class Recovery {
     });
     this.#steps.push(record);
     this.#backups.add(backups);
-    this.#ask(left);
     if (error !== null) return error;
     this.#tally.done.add(step.id);
     for (const { account: of, stream, backup } of step.givesUp)
       if (backup === null) this.#released.add(`${of}/${stream}`);
-    if (step.kind === "restore") this.#ask(manualChecks(step, plan, viewOf(planned)));
-    this.#ask(lostCopies.map((copy) => lostCopy(copy.account, copy.stream)));
     this.#gapMs = gapAfter(step);
     return null;
   }
@@ -319,7 +307,15 @@ export class Recovery {
     return view === null ? [] : [...missingStreams(view), ...this.#backups.missedWithoutBackup(view)];
   }
 
+  /** Moves the checks out of the ledger, also those of a killed run. */
+  async #takeChecks(): Promise<readonly ManualCheck[]> {
+    const { checks = [] } = (await readLedgerFile(this.#request.ledger)) ?? {};
+    if (checks.length > 0) await changeLedgerFile(this.#request.ledger, (ledger) => ({ ...ledger, checks: undefined }));
+    return checks;
+  }
+
   async #outcome(status: RecoveryOutcome["status"], left: readonly LeftOver[]): Promise<RecoveryOutcome> {
+    const checks = await this.#takeChecks();
     const found = [
       ...left,
       ...(status === "recovered" && this.#released.size === 0 ? [] : this.#refused),
@@ -333,7 +329,7 @@ export class Recovery {
       fewer: this.#fewer,
       steps: this.#steps,
       tally: this.#tally,
-      asked: this.#asked,
+      checks,
       found,
       plan: this.#plan,
       ledger: this.#request.ledger,

@@ -9,9 +9,10 @@ import { shortNameList } from "../../text/text.ts";
 import { AuditLog } from "../apply/audit-log.ts";
 import { ClusterObserver } from "../apply/cluster-observer.ts";
 import { findBackups } from "../apply/find-backups.ts";
+import { manualChecks } from "../apply/outcome-of.ts";
 import { performStep, type StepResult } from "../apply/perform-step.ts";
 import { recoverCluster } from "../apply/recover-cluster.ts";
-import type { RecoveryOptions, RecoveryRequest } from "../apply/recovery-request.ts";
+import type { LeftOver, RecoveryOptions, RecoveryRequest } from "../apply/recovery-request.ts";
 import { openSharedRecovery } from "../apply/share-recovery.ts";
 import { usableBackups } from "../apply/usable-backups.ts";
 import { recoveryPlaces } from "../ledger/find-ledger-path.ts";
@@ -20,6 +21,7 @@ import { defaultGapMs } from "../observe/observe-cluster.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
 import { defaultThresholds, type OperatorWords, type PlanRequest } from "../plan/plan-request.ts";
+import { viewOf } from "../plan/view.ts";
 import { type ClusterState, clusterStateOf } from "../state/cluster-state.ts";
 import { isUnknown, type UnknownReason } from "../state/known.ts";
 import { emptyLedger } from "../state/ledger.ts";
@@ -93,6 +95,7 @@ export async function removeServer(
     return outcome("declined", "You declined, so nothing was changed.");
   }
   const audit = request.audit ?? recoveryPlaces(request.ledger).audit;
+  const checks = manualChecks(step, plan, viewOf(planned));
   if (forced) {
     const { record, error } = await forceRemoval(request, { step, planned }, observer, options);
     const summary =
@@ -102,7 +105,7 @@ export async function removeServer(
     return outcome(error === null ? "done" : error.code === "CANCELLED" ? "cancelled" : "failed", summary, {
       record,
       audit,
-      left: error === null ? leftOf(plan, null, step, request) : [],
+      left: error === null ? [...checks.map(checkText), ...leftOf(plan, null, step, request)] : [],
     });
   }
   const { earlier } = planned.clusterState;
@@ -125,20 +128,25 @@ export async function removeServer(
         )
       ).plan
     : recovered.plan;
-  const left = leftOf(plan, afterwards, step, request);
+  const stepsLeft = leftOf(plan, afterwards, step, request);
+  // The recovery has taken its checks out of the ledger, so no later run shows them.
+  const taken = new Set([...(planned.ledger.checks ?? []), ...checks].map((one) => one.step));
+  const left = [...recovered.left.filter((one) => taken.has(one.step ?? "")).map(checkText), ...stepsLeft];
   if (record === null) return outcome("refused", `${server.name} was not removed: ${recovered.summary}`, { left });
   if (recovered.status === "cancelled") return outcome("cancelled", recovered.summary, { record, left, audit });
   if (record.state !== "done") return outcome("failed", `${record.error?.message}.`, { record, left, audit });
   const whole =
-    left.length === 0 && removal.lost.length === 0 ? "all its streams" : "its streams that have other replicas";
+    stepsLeft.length === 0 && removal.lost.length === 0 ? "all its streams" : "its streams that have other replicas";
   // A lost stream with a backup is still to be restored. One without was released.
-  const released = left.length === 0 && removal.lost.length > 0;
+  const released = stepsLeft.length === 0 && removal.lost.length > 0;
   const given = released
     ? `; the data of ${shortNameList(removal.lost)} is lost, as you accepted with ${Flag.release}`
     : "";
   const summary = `${server.name} was removed, and ${whole} are whole${given}; verified after ${record.seconds.toFixed(1)} s.`;
   return outcome("done", summary, { record, left, audit });
 }
+
+const checkText = ({ text, hint }: LeftOver): string => `${text}. ${hint}`;
 
 /**
  * The remaining steps, and the command that carries them out. Includes the restores of the earlier plan: the empty

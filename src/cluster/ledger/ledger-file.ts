@@ -133,6 +133,7 @@ function isLedger(value: unknown): value is Ledger {
     typeof ledger === "object" &&
     ledger?.format === "relight-cluster-ledger" &&
     ledger.formatVersion === 1 &&
+    Array.isArray(ledger.checks ?? []) &&
     Array.isArray(ledger.servers) &&
     ledger.servers.every((server) => typeof server?.name === "string" && typeof server.peer === "string") &&
     Array.isArray(ledger.streams) &&

@@ -93,6 +93,17 @@ describe("the pending work of a recovery in a repository", () => {
       assert.deepEqual([known?.servers.map(({ name }) => name), known?.streams], [["n3"], []]);
     }));
 
+  it("includes what a person has to check, until one host has reported it", () =>
+    inTemporaryDirectory(async (directory) => {
+      const { host } = await scene(directory);
+      const checks = [{ step: "ask:repeats:APP/COPY", text: "APP/COPY was lost", hint: "Compare it." }];
+      await (await host("a")).note((ledger) => ({ ...removed(ledger), checks }));
+      const second = await host("b");
+      assert.deepEqual(second.known?.checks, checks);
+      await second.note((ledger) => ({ ...ledger, checks: undefined }));
+      assert.equal((await host("a")).known?.checks, undefined);
+    }));
+
   it("CA-18: includes the messages of a stub, which a write-only key does not open", () =>
     inTemporaryDirectory(async (directory) => {
       const { store, owner, host } = await scene(directory);

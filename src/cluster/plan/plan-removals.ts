@@ -6,6 +6,7 @@ import type { GivenUpStream } from "../state/pending-restores.ts";
 import { candidates } from "./candidates.ts";
 import type { Blocker, Condition, PlanStep } from "./cluster-plan.ts";
 import { coverageOf, givenUp, lossBlocker } from "./coverage.ts";
+import { copiesAmong, lostCopiesRisk } from "./lost-copies.ts";
 import { condition, makeStep, verifications, waitStep } from "./make-step.ts";
 import { memoryOfServer } from "./missing-servers.ts";
 import { consumersOn } from "./plan-consumers.ts";
@@ -47,7 +48,8 @@ export function planRemovals(view: View, before: Before): readonly PlanStep[] {
       why: `${name} is gone${server.byWord ? ", as the operator says" : ` since ${server.silentSince}`}; the cluster replaces its replicas only after its removal`,
       risk:
         `the cluster creates its R1 streams again, empty; if ${name} comes back with its disk, the data on it is deleted` +
-        (view.rules.resetsSmallerConsumers ? "; consumers with fewer replicas than their stream may be reset" : ""),
+        (view.rules.resetsSmallerConsumers ? "; consumers with fewer replicas than their stream may be reset" : "") +
+        lostCopiesRisk(copiesAmong(givesUp, view)),
       precondition: conditions(view, server),
       after: [...before.always, ...after, ...(previous === null ? [] : [previous])],
       verify: verifications.healed,

@@ -20,8 +20,18 @@ export interface Ledger {
   readonly accepted?: Readonly<Record<string, string>> | undefined;
   /** The entries of `accepted` that no person gave: Relight saw that the stream was deleted on request. */
   readonly deletedOnRequest?: Readonly<Record<string, string>> | undefined;
+  /** What a recovery has to tell a person, until a run has ended with it. No later plan shows these. */
+  readonly checks?: readonly ManualCheck[] | undefined;
   /** The last report of a recovery that this ledger was written to, or has taken over. */
   readonly shared?: SharedMark | undefined;
+}
+
+/** Something that a person has to check after a step. */
+export interface ManualCheck {
+  /** Its id, like that of a step: "ask:flow:APP/COPY". */
+  readonly step: string;
+  readonly text: string;
+  readonly hint: string;
 }
 
 /** Names a report in a repository. */
@@ -181,6 +191,13 @@ export function withStream(ledger: Ledger, key: string, change: (stream: LedgerS
     ...ledger,
     streams: ledger.streams.map((stream) => (streamKey(stream.account, stream.name) === key ? change(stream) : stream)),
   };
+}
+
+/** The ledger with more checks. One with a known id replaces the earlier one. */
+export function withChecks(ledger: Ledger, checks: readonly ManualCheck[]): Ledger {
+  if (checks.length === 0) return ledger;
+  const all = [...(ledger.checks ?? []), ...checks];
+  return { ...ledger, checks: [...new Map(all.map((check) => [check.step, check])).values()] };
 }
 
 /** The ledger with an empty entry for a stream that it does not know yet. */

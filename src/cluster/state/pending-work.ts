@@ -1,4 +1,4 @@
-import { type Ledger, type LedgerStream, streamKey } from "./ledger.ts";
+import { type Ledger, type LedgerStream, streamKey, withChecks } from "./ledger.ts";
 
 const keyOf = ({ account, name }: LedgerStream): string => streamKey(account, name);
 
@@ -13,11 +13,12 @@ const isPending = (stream: LedgerStream): boolean => workOn(stream).some((work) 
 export const pendingStreams = ({ streams }: Ledger): readonly string[] => streams.filter(isPending).map(keyOf);
 
 /** Everything that only this ledger knows of what was done and decided, as a text to compare. */
-export function recordedWork({ streams, servers, accepted = {} }: Ledger): string {
+export function recordedWork({ streams, servers, accepted = {}, checks = [] }: Ledger): string {
   return JSON.stringify([
     streams.filter(isPending).map((stream) => [keyOf(stream), ...workOn(stream)]),
     servers.flatMap(({ name, removedAt }) => (removedAt === null ? [] : [name])),
     accepted,
+    checks.map(({ step }) => step),
   ]);
 }
 
@@ -40,6 +41,7 @@ export function withSharedWork(own: Ledger, other: Ledger, { isOpen }: { readonl
   for (const server of other.servers) if (server.removedAt !== null) servers.set(server.name, server);
   return {
     ...own,
+    checks: withChecks(other, own.shared ? [] : (own.checks ?? [])).checks,
     servers: [...servers.values()].sort((a, b) => (a.name < b.name ? -1 : 1)),
     streams: [...streams.values()].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)),
     accepted: latestOf(own.accepted, other.accepted),

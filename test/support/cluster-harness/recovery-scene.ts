@@ -147,6 +147,15 @@ export class RecoveryScene implements AsyncDisposable {
     this.#backups.push(directory);
   }
 
+  /** Adds a spare server, backs up and remembers all streams, and then stops this server. */
+  async loseAfterBackup(server: string): Promise<void> {
+    await this.cluster.add();
+    await this.cluster.ready();
+    await this.backUp();
+    await this.remember();
+    await this.cluster.node(server).terminate("SIGTERM");
+  }
+
   /** Adds a stream and a backup that were made before the cluster. */
   bring(streams: readonly StreamContents[], backup: string): void {
     for (const stream of streams) this.#before.set(stream.name, stream);

@@ -66,11 +66,7 @@ for (const version of ["2.10", "2.15"]) {
       };
       while ((await facts()).ack_floor.stream_seq < 30) await new Promise((resolve) => setTimeout(resolve, 50));
       const dead = (await facts()).cluster.leader ?? "";
-      await scene.cluster.add();
-      await scene.cluster.ready();
-      await scene.backUp();
-      await scene.remember();
-      await scene.cluster.node(dead).terminate("SIGTERM");
+      await scene.loseAfterBackup(dead);
       // An archive of a version up to 2.14 may lack it, but the backup has it.
       const manifest = JSON.parse(readFileSync(join(scene.directory, "backup-1", "THREE", "relight.json"), "utf8")) as {
         readonly consumers: readonly { readonly name: string; readonly ack_floor: { readonly stream_seq: number } }[];
@@ -112,11 +108,7 @@ for (const version of ["2.10", "2.15"]) {
         await createConsumer(nc, "COPY", { durable_name: "work" });
         await jsRequest(nc, "STREAM.UPDATE.ORIGIN", { ...(await info("ORIGIN")).config, max_msgs: 5 });
         const [dead = ""] = await scene.homes("COPY");
-        await scene.cluster.add();
-        await scene.cluster.ready();
-        await scene.backUp();
-        await scene.remember();
-        await scene.cluster.node(dead).terminate("SIGTERM");
+        await scene.loseAfterBackup(dead);
         const outcome = await scene.recover({ gone: [dead] }, { earlier: await scene.missed(dead) });
         assert.ok(stepsDone(outcome).includes("restore:APP/COPY"), outcome.summary);
         const { state } = await jsRequest<StreamFacts>(await scene.connect(), "STREAM.INFO.COPY");

@@ -12,11 +12,7 @@ for (const version of ["2.9", "2.10", "2.15"]) {
     it("a node is lost with its disk, and there is a spare: R3 streams get three replicas again, and the R1 is restored from its backup", async () => {
       await using scene = await RecoveryScene.start({ version });
       const dead = await scene.loadThreeAndOne();
-      await scene.cluster.add();
-      await scene.cluster.ready();
-      await scene.backUp();
-      await scene.remember();
-      await scene.cluster.node(dead).terminate("SIGTERM");
+      await scene.loseAfterBackup(dead);
       await scene.cluster.wipe(dead);
       const outcome = await scene.recover({ gone: [dead] }, { earlier: await scene.missed(dead) });
       assertRecovered(outcome);
@@ -80,11 +76,7 @@ for (const version of ["2.9", "2.10", "2.15"]) {
         noAuthUser: "app",
       });
       const dead = await scene.loadThreeAndOne();
-      await scene.cluster.add();
-      await scene.cluster.ready();
-      await scene.backUp();
-      await scene.remember();
-      await scene.cluster.node(dead).terminate("SIGTERM");
+      await scene.loseAfterBackup(dead);
       const outcome = await scene.recover({ gone: [dead] }, { earlier: await scene.missed(dead) });
       if (version === "2.15") assertRecovered(outcome);
       else {

@@ -46,11 +46,7 @@ for (const version of scenarioVersions(["2.9", "2.10", "2.15"], ["2.15"])) {
     it("a node returns with its name and disk after its removal: the recovered data stays", async () => {
       await using scene = await RecoveryScene.start({ version });
       const dead = await scene.loadThreeAndOne();
-      await scene.cluster.add();
-      await scene.cluster.ready();
-      await scene.backUp();
-      await scene.remember();
-      await scene.cluster.node(dead).terminate("SIGTERM");
+      await scene.loseAfterBackup(dead);
       assertRecovered(await scene.recover({ gone: [dead] }, { earlier: await scene.missed(dead) }));
       await scene.cluster.node(dead).launch();
       // 2.15 keeps the server out, although it calls itself healthy. Older versions accept it again after a moment.

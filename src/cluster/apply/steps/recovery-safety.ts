@@ -108,7 +108,8 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
     else if (this.#directories.includes(place.directory)) return;
     else this.#directories.push(place.directory);
     const { config, facts } = await saved.source.describe();
-    if (!config.mirror || followsBackup(this.#context, facts)) {
+    const isMerged = !config.mirror || followsBackup(this.#context, facts);
+    if (isMerged) {
       this.#hasNoted = true;
       const held = { messages, lastSeq, firstTime: facts.firstTime ?? saved.created };
       await this.#context.note((ledger) =>
@@ -117,7 +118,8 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
           : withMeanwhile(ledger, target, { backup: place.directory, ...held }),
       );
     }
-    this.evidence.push(`the ${messages} messages that it held were saved to ${placeText(place)}`);
+    const text = `the ${messages} messages that it held were saved to ${placeText(place)}`;
+    this.evidence.push(isMerged || messages === 0 ? text : `${warningMark}${text}; its restore does not merge them`);
   }
 
   async noteComplete(swap: BegunSwap, info: StreamInfo): Promise<void> {

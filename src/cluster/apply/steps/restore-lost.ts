@@ -20,9 +20,9 @@ import type { BackupSource } from "../../../source/backup-source.ts";
 import { currentDate } from "../../../system/context.ts";
 import { pause } from "../../../system/until.ts";
 import { countText, groupDigits } from "../../../text/text.ts";
+import { lostCopy } from "../../plan/lost-copies.ts";
 import { withMerged } from "../../plan/note-done.ts";
 import { mergeBegan, notePendingRestores, pendingBackup, withAbsolutePath } from "../../state/pending-restores.ts";
-import { lostCopy } from "../lost-copies.ts";
 import { warningMark } from "../recovery-request.ts";
 import { copiesElsewhere, noteOriginsElsewhere } from "./other-accounts.ts";
 import { RecoverySafety } from "./recovery-safety.ts";
@@ -83,7 +83,7 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
   await context.note((ledger) => withMerged(ledger, keyOf(context), at));
   return {
     evidence,
-    left: result.plan.expected.consumers.length > 0 ? [lostCopy(step.target.account ?? "", stream)] : [],
+    checks: result.plan.expected.consumers.length > 0 ? [lostCopy(step.target.account ?? "", stream)] : [],
   };
 }
 

@@ -15,8 +15,7 @@ import { timestamp } from "../../../system/timestamp.ts";
 import type { PlanStep } from "../../plan/cluster-plan.ts";
 import type { UsableBackup } from "../../plan/plan-request.ts";
 import type { View } from "../../plan/view.ts";
-import type { Ledger, PendingRestore } from "../../state/ledger.ts";
-import type { LeftOver } from "../recovery-request.ts";
+import type { Ledger, ManualCheck, PendingRestore } from "../../state/ledger.ts";
 
 /** What a step needs to be carried out. */
 export interface StepContext extends Context {
@@ -55,7 +54,7 @@ export interface CarriedOut {
   /** Backups that the step made. */
   readonly backups?: readonly UsableBackup[];
   /** What a person has to see to, although no later plan shows it. */
-  readonly left?: readonly LeftOver[];
+  readonly checks?: readonly ManualCheck[];
 }
 
 /** How long to wait for an answer, in ms. A request without an answer may still have taken effect. */

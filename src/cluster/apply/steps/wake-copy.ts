@@ -16,7 +16,7 @@ export async function wakeCopy(context: StepContext, before: StreamInfo): Promis
     const stepDown = shellCommand`nats stream cluster step-down ${name}`;
     const text = `${keyOf(context)} may have stopped copying when it got its replicas. It was not given a new leader: ${obstacle}`;
     const hint = `If new messages of its origins do not arrive, run: ${stepDown}`;
-    return { evidence: [], left: [{ step: `ask:copy:${keyOf(context)}`, text, hint }] };
+    return { evidence: [], checks: [{ step: `ask:copy:${keyOf(context)}`, text, hint }] };
   };
   try {
     const obstacle = await obstacleToNewLeader(context, before);
