@@ -86,7 +86,7 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
   const { backups, refused } = await usableBackups(found, clusterState.later, { needed, signal, onReading });
   const now = timestamp(request);
   const plan = planWithDoubts({ clusterState, ledger, backups, words, thresholds: defaultThresholds, now });
-  return { plan: withNotes(plan, known.path !== null, refused), clusterState, ledger, file };
+  return { plan: withNotes(plan, known.path === null ? null : ledger, refused), clusterState, ledger, file };
 }
 
 /** A stream with less than its backup has no step if a person may have created it again. Then that person decides. */
@@ -102,15 +102,19 @@ export function planWithDoubts(request: PlanRequest): ClusterPlan {
   return { ...plan, steps, outlook: "blocked", complete: false, summary: "Relight cannot go on without a person." };
 }
 
-function withNotes(plan: ClusterPlan, hasLedger: boolean, refused: readonly string[]): ClusterPlan {
-  const notes = [...plan.notes, ...refused.map((text) => `Not counted as a backup: ${text}.`)];
+function withNotes(plan: ClusterPlan, ledger: Ledger | null, refused: readonly string[]): ClusterPlan {
+  const notes = [
+    ...plan.notes,
+    ...refused.map((text) => `Not counted as a backup: ${text}.`),
+    ...(ledger?.checks ?? []).map(({ text, hint }) => `Left by an earlier recovery: ${text}. ${hint}`),
+  ];
   if (plan.steps.some(({ kind }) => kind === "restore")) {
     notes.push(
       "The archives of the backups were not read for this plan. `relight cluster apply` reads them before its first step that " +
         "cannot be undone. To read them now, use `relight archive verify`, or `relight verify` for a repository.",
     );
   }
-  if (!hasLedger) {
+  if (ledger === null) {
     notes.push(
       "Without a ledger, Relight does not know what an unresponsive stream held, so it cannot tell whether a backup covers it. " +
         "It also cannot tell whether a stream vanished or was created again, or how long something has been stuck.",

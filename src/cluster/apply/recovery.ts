@@ -307,15 +307,17 @@ export class Recovery {
     return view === null ? [] : [...missingStreams(view), ...this.#backups.missedWithoutBackup(view)];
   }
 
-  /** Moves the checks out of the ledger, also those of a killed run. */
-  async #takeChecks(): Promise<readonly ManualCheck[]> {
+  /** The ledger's checks, also those of a killed run. They stay after Ctrl-C, which may have ended the reader of a pipe too. */
+  async #takeChecks(status: RecoveryOutcome["status"]): Promise<readonly ManualCheck[]> {
     const { checks = [] } = (await readLedgerFile(this.#request.ledger)) ?? {};
-    if (checks.length > 0) await changeLedgerFile(this.#request.ledger, (ledger) => ({ ...ledger, checks: undefined }));
+    if (checks.length === 0 || status === "cancelled") return checks;
+    for (const { text } of checks) await this.#log.write({ event: "planned", outcome: text });
+    await changeLedgerFile(this.#request.ledger, (ledger) => ({ ...ledger, checks: undefined }));
     return checks;
   }
 
   async #outcome(status: RecoveryOutcome["status"], left: readonly LeftOver[]): Promise<RecoveryOutcome> {
-    const checks = await this.#takeChecks();
+    const checks = await this.#takeChecks(status);
     const found = [
       ...left,
       ...(status === "recovered" && this.#released.size === 0 ? [] : this.#refused),

@@ -12,11 +12,11 @@ export function copiesAmong(givenUp: readonly GivenUpStream[], { backups, memory
   });
 }
 
-/** What these copies add to the risk of a removal. Pure. */
+/** How these copies begin the risk of a removal. Pure. */
 export function lostCopiesRisk(copies: readonly GivenUpStream[]): string {
   if (copies.length === 0) return "";
   const names = shortNameList(copies.map(({ account, stream }) => streamKey(account, stream)));
-  return `; the cluster copies ${names} again from the start, so stop the workers there first: they may get acknowledged messages again`;
+  return `stop the workers of ${names} first, or they may get acknowledged messages again: a lost copy starts anew; `;
 }
 
 /** The cluster creates a lost copy again at once. No restore can take back what its consumers got from it. Pure. */

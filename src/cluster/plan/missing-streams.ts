@@ -38,4 +38,4 @@ export function missingStreams(view: View): readonly MissingStream[] {
 }
 
 export const missingHint = (key: string): string =>
-  `To restore it, run the command again with ${shellCommand`--restore ${key}`}. If it is right as it is now, use ${shellCommand`--accept ${key}`}.`;
+  `To restore it, run cluster apply with ${shellCommand`--restore ${key}`}. If it is right as it is now, use ${shellCommand`--accept ${key}`}.`;

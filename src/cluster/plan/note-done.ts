@@ -14,10 +14,10 @@ import type { PlanStep } from "./cluster-plan.ts";
 
 type NotedStep = Pick<PlanStep, "kind" | "target" | "arguments"> & Partial<Pick<PlanStep, "givesUp">>;
 
-/** Accepts the loss of released streams without a backup, so that they do not count as missing any more. */
-function releasedFor(ledger: Ledger, { givesUp = [] }: NotedStep, at: string): Ledger {
+/** Forgets what released streams without a backup held. A backup that turns up later still shows their loss. */
+function releasedFor(ledger: Ledger, { givesUp = [] }: NotedStep): Ledger {
   const released = givesUp.filter(({ backup }) => backup === null);
-  return released.reduce((known, { account, stream }) => acceptStream(known, streamKey(account, stream), at), ledger);
+  return released.reduce((known, { account, stream }) => acceptStream(known, streamKey(account, stream)), ledger);
 }
 
 /**
@@ -31,7 +31,7 @@ export function noteDone(ledger: Ledger, step: NotedStep, at: string): Ledger {
     case "peer-remove":
       if (key !== null || server === null) return ledger;
       return {
-        ...releasedFor(ledger, step, at),
+        ...releasedFor(ledger, step),
         servers: ledger.servers.map((one) => (one.name === server ? { ...one, removedAt: at } : one)),
       };
     case "step-down":

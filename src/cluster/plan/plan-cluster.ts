@@ -191,13 +191,14 @@ function unneededRestores({ request, streamsByKey, backups }: View, steps: reado
       const lastSeq = streamsByKey.get(key)?.state?.lastSeq;
       if (backup === undefined) return `You asked to restore ${key}, but no backup at hand has it.`;
       const taken = `the backup of ${timeText(backup.takenAt)}`;
-      const goBack = `To go back to it anyway: ${shellCommand`relight stream restore ${backup.path} --if-exists replace`}`;
       if (lastSeq === undefined) return `You asked to restore ${key}, but it does not answer yet.`;
+      if (lastSeq < backup.lastSeq)
+        return `Relight does not restore ${key}: it was accepted with less than ${taken} has. To get that back, use relight undo.`;
       const purged =
         (streamsByKey.get(key)?.state?.firstSeq ?? 0) > (backup.trace?.firstSeq ?? Number.POSITIVE_INFINITY);
       if (purged)
         return `Relight does not restore ${key}: the stream goes on from ${taken}. If it was purged, use relight undo.`;
-      return `Relight does not restore ${key}: the stream already has everything in ${taken}. ${goBack}`;
+      return `Relight does not restore ${key}: the stream already has everything in ${taken}. To go back to it anyway, restore it with ${Flag.ifExists} replace.`;
     });
 }
 

@@ -41,20 +41,21 @@ export function planRemovals(view: View, before: Before): readonly PlanStep[] {
   for (const { server, blockers, after, evidence, safe, streams, givesUp } of drafts) {
     const { name, peer } = server;
     const target = { server: name, peer };
+    const copies = copiesAmong(givesUp, view);
     const removal = makeStep({
       kind: "peer-remove",
       id: name,
       target,
       why: `${name} is gone${server.byWord ? ", as the operator says" : ` since ${server.silentSince}`}; the cluster replaces its replicas only after its removal`,
       risk:
+        lostCopiesRisk(copies) +
         `the cluster creates its R1 streams again, empty; if ${name} comes back with its disk, the data on it is deleted` +
-        (view.rules.resetsSmallerConsumers ? "; consumers with fewer replicas than their stream may be reset" : "") +
-        lostCopiesRisk(copiesAmong(givesUp, view)),
+        (view.rules.resetsSmallerConsumers ? "; consumers with fewer replicas than their stream may be reset" : ""),
       precondition: conditions(view, server),
       after: [...before.always, ...after, ...(previous === null ? [] : [previous])],
       verify: verifications.healed,
       blockers,
-      safe,
+      safe: safe && copies.length === 0,
       evidence,
       givesUp,
     });

@@ -116,6 +116,12 @@ describe("a restore that is pending", () => {
     assert.deepEqual([lost.state, lost.givesUp[0]?.backup], ["ready", null]);
     const done = noteDone(noteBegun(emptyLedger, lost, before(30_000)), lost, before(20_000));
     assert.deepEqual(planLines({ ...after(0, { backups: [] }), memory: [...done.streams] }), []);
+    const laterBackup = {
+      ...after(0, { backups: [backup("ONE", 500, { created: "2026-01-01T00:00:00Z" })] }),
+      memory: [],
+    };
+    const ledger = (known: Ledger): Ledger => ({ ...known, accepted: done.accepted });
+    assert.deepEqual(planLines({ ...laterBackup, ledger }), ["delete-stub:APP/ONE ready", "restore:APP/ONE later"]);
     assert.equal(stepOf({ ...gone, words }, "peer-remove:n3").givesUp[0]?.backup?.lastSeq, 500);
   });
 });

@@ -61,6 +61,11 @@ const rows: readonly UnattendedRow[] = [
     against: ["person"],
   },
   {
+    story: "UN-07: not if the R1 stream copies from another, because its workers must be stopped first",
+    situation: { ...withLostR1({ origins: ["ORDERS"] }), backups: [backup("ONE")] },
+    against: ["step-not-safe"],
+  },
+  {
     story: "UN-02: not if nobody knows where a stream was",
     situation: { streams: [shortOfN3(), unanswered("RIDDLE")], backups: [backup("RIDDLE")] },
     against: ["step-not-safe", "stream-trouble"],

@@ -11,6 +11,7 @@ import type { StreamFacts } from "../../../../test/support/stream-info.ts";
 import { isLong } from "../../../../test/support/tested-versions.ts";
 import { removeServer } from "../../change/remove-server.ts";
 import { noWords } from "../../plan/plan-request.ts";
+import { recoverCluster } from "../recover-cluster.ts";
 
 const isFilled = (scene: RecoveryScene): Promise<void> =>
   eventually(async () => {
@@ -49,11 +50,21 @@ describe("a mirror that loses its last replica", () => {
       killAt: { request: "SERVER.REMOVE", when: "after" },
     });
     assert.equal(signal, "SIGKILL", stdout + stderr);
+    await using connections = await scene.open();
+    const request = {
+      system: connections.system,
+      account: connections.session,
+      words: noWords,
+      ledger: scene.ledger,
+      tool: "relight test",
+    };
+    // Nobody may have read what an interrupted run printed.
+    assert.equal((await recoverCluster(request, { signal: AbortSignal.abort() })).status, "cancelled");
     assert.deepEqual(await leftByNextRun(scene, dead), ["ask:repeats:APP/COPY"]);
     assert.deepEqual(await leftByNextRun(scene, dead), []);
   });
 
-  it("is named by cluster remove-server, before the removal and after it", {
+  it("is named by server raft peer-remove, before the removal and after it", {
     skip: !isLong && "npm run test:full",
   }, async () => {
     await using scene = await RecoveryScene.start({ version: "2.15" });
@@ -77,7 +88,7 @@ describe("a mirror that loses its last replica", () => {
       assert.notEqual(tried.status, "refused", tried.summary);
       return tried;
     });
-    assert.match(outcome.step?.risk ?? "", /copies APP\/COPY again from the start/);
+    assert.match(outcome.step?.risk ?? "", /^stop the workers of APP\/COPY first/);
     assert.match(outcome.left[0] ?? "", /^APP\/COPY was lost/, outcome.summary);
     assert.deepEqual(await leftByNextRun(scene, dead), []);
   });
