@@ -30,6 +30,7 @@ import type { AgentLease } from "./optional-lease.ts";
 import { RepositoryView } from "./repository-view.ts";
 import { Scheduler } from "./scheduler.ts";
 import { workOfShards } from "./shard-post.ts";
+import { StandbyWatch } from "./standby-watch.ts";
 import { rememberPlace } from "./store-faults.ts";
 import { waitAtStart } from "./wait-at-start.ts";
 import { workUnderLease } from "./work-under-lease.ts";
@@ -158,9 +159,12 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
   const startAlarm = announced ?? announce(server.port);
   // The first site's alarms keep their name when another site comes.
   const origin = alarmOrigin(settings, prepared.address(server.port), number > 1 ? name : undefined);
+  const standby = new StandbyWatch({ signal, clock, settings, repository: unleased, view, report });
+  let isWaiting = false;
   const standBy = async (): Promise<void> => {
     while (!signal.aborted) {
       if (!scheduler) await view.refresh().catch(() => {});
+      if (isWaiting && !view.trouble) await standby.look();
       await clock.sleep(standByMs, signal);
       if (!signal.aborted) await site.lookAgain(scheduler !== undefined);
     }
@@ -186,9 +190,13 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
       clock,
       onTrouble: ({ message, hint }) => report("trouble", message, hint),
       onAsked: (error) => startAlarm.see(error),
-      onWait: (other) => report("waiting", `another agent works: ${holderText(other)}`),
+      onWait: (other) => {
+        isWaiting = true;
+        report("waiting", `another agent works: ${holderText(other)}`);
+      },
     },
     async (held) => {
+      isWaiting = false;
       report("working", `working on ${repository.store.address}${shard ? ` as shard ${shardText(shard)}` : ""}`);
       await using accounts = new AgentAccounts(settings);
       const context: JobContext = {

@@ -1,19 +1,21 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { RelightError } from "../errors.ts";
+import { ignoring, RelightError } from "../errors.ts";
 import { OpenAccounts } from "../jetstream/accounts/open-accounts.ts";
 import { checkRepository, checkSetup } from "../maintenance/check/check-setup.ts";
 import type { CheckResult } from "../maintenance/check/setup-check.ts";
 import { coveredAccounts, type SiteFacts, siteFactsOf } from "../maintenance/overview/site-facts.ts";
-import { coverage, streamMatcher } from "../repository/reports/targets.ts";
+import { namesOf, oneFileHint, outsideTargets } from "../maintenance/overview/standby-alarm.ts";
+import { coverage, readTargets, streamMatcher } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
 import { nearMisses } from "../source/select-streams.ts";
-import type { Context } from "../system/context.ts";
+import { type Context, throwIfCancelled } from "../system/context.ts";
 import { didYouMean } from "../text/nearest-name.ts";
 import { countText } from "../text/text.ts";
 import { type AgentHost, openConfigured } from "./agent-host.ts";
 import { agentLogins, userOf } from "./agent-logins.ts";
 import type { AgentSettings, RepositorySettings } from "./configuration/settings.ts";
+import { identifyConfigured } from "./configured-site.ts";
 import { openCopy } from "./copies.ts";
 import { withIdentities } from "./named-targets.ts";
 import { triedSite, triedUser } from "./tried-accounts.ts";
@@ -106,11 +108,31 @@ export async function trySettings(
     ...ofAccounts,
     ...ofSite,
     ...warned,
+    ...(source ? await otherAgent(context, source, settings, found.filter(isCovered)) : []),
     ...(await tryAll(context, attempts)).map((one) => (one.what === system && leftOut ? { ...one, warning } : one)),
     ...(await tryDrills(settings, source)),
     ...missingReceiver(settings),
   ];
   return tried.map((one) => ({ ...one, text: seen?.names.inText(one.text) ?? one.text }));
+}
+
+/** Only a warning, because a file that replaces the last agent's may well cover more. Throws only CANCELLED. */
+async function otherAgent(
+  context: Context,
+  whole: Repository,
+  settings: AgentSettings,
+  covered: readonly Found[],
+): Promise<readonly Tried[]> {
+  // Other checks tell of servers and stores that fail.
+  const request = { name: settings.siteName, dryRun: true };
+  const found = await identifyConfigured(context, whole, settings, request).catch(ignoring());
+  throwIfCancelled(context);
+  const streams = outsideTargets(covered, found && (await readTargets(whole.ofSite(found.site))));
+  if (streams.length === 0) return [];
+  const text = `the site's last one does not back up ${namesOf(streams)}`;
+  return [
+    { what: "agent", text, warning: `That is fine if this file replaces its file. ${oneFileHint}`, error: undefined },
+  ];
 }
 
 /** One line for a repository, its key and its store. Throws the first failure of their checks. */

@@ -162,6 +162,8 @@ describe("relight setup", () => {
     for (const [more, told] of [
       [[], /there is no terminal/],
       [["--yes", "-r", "sftp:backups"], /a repository must be/],
+      [["--yes", "--copy-to", "a", "--copy-to", "b"], /setup takes only one --copy-to/],
+      [["--yes", "--account-context", "shop"], /cannot have --account-context beside/],
       [["--yes", "--rpo", "soon"], /"soon" is not a duration/],
       [["--yes", "--copy-to", story.path("backups/inside")], /a place apart/],
       [["--yes", "--system-creds", story.path("missing.creds")], /missing.creds/],

@@ -1,6 +1,7 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import { ExitCode } from "../../errors.ts";
+import { ExitCode, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { addConnectionOptions, connectionFlags, givenConnection } from "../options/connection-options.ts";
 import { addFlags, flagOption } from "../options/flag-option.ts";
 import { fileForSetup } from "../options/own-configuration.ts";
@@ -37,7 +38,11 @@ export function registerSetup(parent: Command): void {
     .addOption(flagOption("alarmCommand"))
     .addOption(flagOption("agentConfig", "the file to write (default: ~/.config/relight/relight.yaml)"));
   addFlags(command, ["testAlarm", "heartbeat", "rpo", "copyTo", "webUser"]);
-  addFlags(command, ["systemContext", "systemCreds", "allAccounts", "signingKeys"], "A cluster, and all accounts:");
+  addFlags(
+    command,
+    ["systemContext", "systemCreds", "accountContext", "allAccounts", "signingKeys"],
+    "A cluster, and further accounts:",
+  );
   command.addOption(flagOption("listen", "where the agent's web UI is (default: 127.0.0.1:8420)").default(undefined));
   command.addOption(flagOption("exclude", "do not back up these streams; 'SHOP/*' is a whole account"));
   addRepositoryOptions(command)
@@ -45,29 +50,62 @@ export function registerSetup(parent: Command): void {
     .addOption(progressOption())
     .addOption(jsonOption())
     .addHelpText("after", examples("setup", "setup --yes -s nats://nats:4222 -r s3://backups/nats"));
-  addConnectionOptions(command).action(
-    ({ yes, dryRun = false, slack, alertmanager, webhook, alarmCommand, ...flags }: Flags) => {
-      const usualFile = fileForSetup();
-      const named = command.optsWithGlobals<{ agentConfig?: string }>().agentConfig;
-      const given = givenConnection(command);
-      // The file cannot have both, so a context that was asked for comes before the shell's NATS_URL.
-      const typed = connectionFlags(command);
-      const connection = typed.context && !typed.server ? { ...given, server: undefined } : given;
-      const request = {
-        file: named ? resolve(named) : usualFile,
-        isNamed: Boolean(named),
-        wishes: flags,
-        testsAlarm: flags.testAlarm === true,
-        dryRun,
-        connection,
-        repository: { ...flags, repository: flags.repository ?? process.env.RELIGHT_REPOSITORY },
-        alarms: { slack, alertmanager, webhook, command: alarmCommand },
-      };
-      return performCommand(command, {
-        renderer: setupRenderer(usualFile, dryRun),
-        call: async (context) => await (await import("../setup/run-setup.ts")).runSetup(context, request, !yes),
-        exitCode: ({ tried }) => tried.find(({ error }) => error)?.error?.exitCode ?? ExitCode.ok,
-      });
-    },
-  );
+  const repeated = watchForRepeats(addConnectionOptions(command));
+  command.action(({ yes, dryRun = false, slack, alertmanager, webhook, alarmCommand, ...flags }: Flags) => {
+    const usualFile = fileForSetup();
+    const named = command.optsWithGlobals<{ agentConfig?: string }>().agentConfig;
+    const given = givenConnection(command);
+    // The file cannot have both, so a context that was asked for comes before the shell's NATS_URL.
+    const typed = connectionFlags(command);
+    const connection = typed.context && !typed.server ? { ...given, server: undefined } : given;
+    const request = {
+      file: named ? resolve(named) : usualFile,
+      isNamed: Boolean(named),
+      wishes: flags,
+      testsAlarm: flags.testAlarm === true,
+      dryRun,
+      connection,
+      repository: { ...flags, repository: flags.repository ?? process.env.RELIGHT_REPOSITORY },
+      alarms: { slack, alertmanager, webhook, command: alarmCommand },
+    };
+    return performCommand(command, {
+      validate: () => refuseRepeats(repeated),
+      renderer: setupRenderer(usualFile, dryRun),
+      call: async (context) => await (await import("../setup/run-setup.ts")).runSetup(context, request, !yes),
+      exitCode: ({ tried }) => tried.find(({ error }) => error)?.error?.exitCode ?? ExitCode.ok,
+    });
+  });
+}
+
+/** The agent's file takes lists for these, so a person may expect a second one to be added. */
+const listedInFile = [
+  Flag.context,
+  Flag.creds,
+  Flag.copyTo,
+  Flag.slack,
+  Flag.alertmanager,
+  Flag.webhook,
+  Flag.alarmCommand,
+];
+
+/** Returns a set that is filled, while the command line is read, with those of them that get different values. */
+function watchForRepeats(command: Command): ReadonlySet<string> {
+  const repeated = new Set<string>();
+  for (const flag of listedInFile) {
+    const values = new Set<string>();
+    command.on(`option:${flag.slice("--".length)}`, (value: string) => {
+      if (values.add(value).size > 1) repeated.add(flag);
+    });
+  }
+  return repeated;
+}
+
+function refuseRepeats([flag]: ReadonlySet<string>): void {
+  if (flag === undefined) return;
+  throw new RelightError("USAGE", `setup takes only one ${flag}; nothing was changed`, {
+    hint:
+      flag === Flag.context || flag === Flag.creds
+        ? `Name one account with ${Flag.context}, and the others with ${Flag.accountContext}.`
+        : "Give one now, and add the others to the agent's file afterwards.",
+  });
 }

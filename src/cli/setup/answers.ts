@@ -30,6 +30,7 @@ export interface Answers {
 export interface Wishes {
   readonly systemContext?: string | undefined;
   readonly systemCreds?: string | undefined;
+  readonly accountContext?: readonly string[] | undefined;
   readonly allAccounts?: boolean | undefined;
   readonly signingKeys?: string | undefined;
   readonly exclude?: readonly string[] | undefined;
@@ -40,7 +41,7 @@ export interface Wishes {
   readonly webUser?: string | undefined;
 }
 
-const contextKey = (context: string | false | undefined): string | undefined =>
+export const contextKey = (context: string | false | undefined): string | undefined =>
   context ? (/\.json$/i.test(context) ? absolute(context) : context) : undefined;
 
 export const moreKeys = (wishes: Wishes): Keys => ({
@@ -68,15 +69,22 @@ export function absolute(path: string | undefined): string | undefined {
 }
 
 /** Throws USAGE for a flag that the file has no key for. */
-export function serverKeys(flags: ConnectionFlags): Keys {
+export function serverKeys(flags: ConnectionFlags, { accountContext = [] }: Wishes): Keys {
   const { context, server, user, password, token, jwt, seed, inboxPrefix, jsApiPrefix } = flags;
   const [other] = optionWords({ jwt, seed, inboxPrefix, jsApiPrefix });
   if (other) {
     const hint = `Save it in a context of the nats CLI, and pass that with ${Flag.context}.`;
     throw new RelightError("USAGE", `the agent's file has no key for ${other}`, { hint });
   }
+  if (accountContext.length > 0 && !context) {
+    const hint = `Name the first account with ${Flag.context} too.`;
+    throw new RelightError("USAGE", `the agent's file cannot have ${Flag.accountContext} beside a server's address`, {
+      hint,
+    });
+  }
+  const contexts = [...new Set([context, ...accountContext].flatMap((one) => contextKey(one) ?? []))];
   return {
-    context: contextKey(context),
+    context: contexts.length > 1 ? contexts : contexts[0],
     server,
     ...(password ? { user, password, token } : { token: user ?? token }),
     creds: absolute(flags.creds),

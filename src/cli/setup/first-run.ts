@@ -38,7 +38,8 @@ export async function* firstRun(context: SetupContext, settings: AgentSettings):
   yield* await tryAll(context, [["backup", () => backUp(context, settings, (one) => done.push(one))]]);
   for (const one of done) {
     const warning = "Check that this is the right account. The agent backs up and drills the streams that come later.";
-    if (one.entries.length === 0) yield { what: "drill", text: "there is no stream yet", warning, error: undefined };
+    if (one.entries.length === 0)
+      yield { what: "drill", text: "there is no stream to back up yet", warning, error: undefined };
     else yield* await tryAll(context, [["drill", () => drill(context, one)]]);
     for (const { repository } of settings.copies)
       yield* await tryAll(context, [["copy", () => copy(context, one, repository)]]);

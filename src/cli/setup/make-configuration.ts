@@ -145,7 +145,7 @@ async function gather(
   if (given.wishes.webUser !== undefined) await userLine(given.wishes.webUser, "");
   const { server } = await settle("server", async (failure) => {
     if (questions && (failure || !isNamed)) connection = await questions.server(connection, failure);
-    const server = serverKeys(connection);
+    const server = serverKeys(connection, given.wishes);
     return { server, text: await tryServer(context, settingsWith(server, given.wishes)) };
   });
   const { withSystem } = await settle("system account", async (failure) => {

@@ -1,5 +1,6 @@
 import { isCancel, password, select, text } from "@clack/prompts";
 import { isRelightError, RelightError } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { contextNames } from "../../jetstream/connection/nats-context.ts";
 import type { ConnectionFlags } from "../../jetstream/connection/resolve-connection-settings.ts";
 import { visibleText } from "../../text/visible-text.ts";
@@ -65,7 +66,7 @@ export class Questions {
     const chosen = await this.#choose(`These servers have ${count} accounts. Back up all of them?`, [
       ...(keys ? [["found", `yes, with the signing keys in ${visibleText(keys)}`] as const] : []),
       ["other", "yes, with signing keys in a directory that I name"],
-      ["", "no"],
+      ["", `no (without signing keys, ${Flag.accountContext} adds accounts)`],
     ]);
     if (!chosen) return {};
     return { allAccounts: true, signingKeys: chosen === "found" ? keys : await this.#type("Path of the directory") };

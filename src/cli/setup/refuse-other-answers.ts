@@ -9,7 +9,7 @@ import type { ConnectionFlags } from "../../jetstream/connection/resolve-connect
 import { storeOptions } from "../../repository/store/store-kinds.ts";
 import { urlOf } from "../options/configured-connection.ts";
 import { placeOf } from "../options/take-from-configuration.ts";
-import { absolute, alarmKeys, moreKeys, placeKeys, serverKeys, settingsOf } from "./answers.ts";
+import { absolute, alarmKeys, contextKey, moreKeys, placeKeys, serverKeys, settingsOf } from "./answers.ts";
 import type { SetupRequest } from "./make-configuration.ts";
 import { usualServer } from "./questions.ts";
 
@@ -27,7 +27,7 @@ export function refuseOtherAnswers(request: SetupRequest, settings: AgentSetting
     "USAGE",
     `${file} does not name ${from ? "the server of NATS_URL" : `this ${lacking}`}; nothing was changed`,
     {
-      hint: `Edit that file, or remove it and run setup again, which keeps the password and the backups. For a second agent, name a file in another directory with ${Flag.agentConfig}.`,
+      hint: `Edit that file, or remove it and run setup again, which keeps the password and the backups. ${Flag.accountContext} then adds accounts. A second agent needs another repository, and a file in another directory: ${Flag.agentConfig}.`,
     },
   );
 }
@@ -35,8 +35,8 @@ export function refuseOtherAnswers(request: SetupRequest, settings: AgentSetting
 /** Whether the file has each answer, by its name. */
 type Answered = Readonly<Record<string, boolean>>;
 
-function ofConnection({ file, connection }: SetupRequest, settings: AgentSettings): Answered {
-  const given = serverKeys(connection);
+function ofConnection({ file, connection, wishes }: SetupRequest, settings: AgentSettings): Answered {
+  const given = serverKeys(connection, {});
   const isNamed = Boolean(given.context || given.server);
   const server = isNamed ? given : { ...given, server: usualServer };
   const wanted: ConnectionFlags = settingsOf({ server, place: {}, alarms: {} }, file).accounts[0]?.connection ?? {};
@@ -48,6 +48,7 @@ function ofConnection({ file, connection }: SetupRequest, settings: AgentSetting
   const hasUserInUrl = userIn(wanted.server ?? "") === "" || has("server", userIn);
   return {
     server: !isNamed || (has("context") && has("server", withoutUsers)),
+    account: (wishes.accountContext ?? []).every((name) => known.some((one) => one?.context === contextKey(name))),
     user: hasUserInUrl && (["user", "token", "creds", "nkey", "tlscert"] as const).every((name) => has(name)),
     password: has("password") && (passwordIn(wanted.server ?? "") === "" || has("server", passwordIn)),
     domain: has("jsDomain"),

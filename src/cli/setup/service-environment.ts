@@ -39,7 +39,7 @@ function variablesOfUser(): Variables {
 }
 
 const always = /^(?:NODE_EXTRA_CA_CERTS|(?:https?|no)_proxy|RELIGHT_(?:SERVER_SOURCES|RELEASES_URL))$/i;
-const ofStores = { s3: /^AWS_/, azure: /^AZURE_/, gs: /^(?:GOOGLE_|GCE_|METADATA_SERVER_)/ };
+const ofStores = { s3: /^AWS_/, azure: /^AZURE_/, gs: /^(?:GOOGLE_|GCE_|METADATA_SERVER_|STORAGE_EMULATOR_HOST$)/ };
 /** They end with a login, so a service that relied on them would fail only later. */
 const ofLogin = /^(?:AWS_(?:ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN|CREDENTIAL_EXPIRATION))$/;
 

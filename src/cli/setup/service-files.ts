@@ -92,10 +92,11 @@ export const ownProgram = (): readonly [string, ...string[]] =>
 const reload = `/bin/sh -c 'until grep -Eq "^SigCgt:.{16}[13579bdf]" /proc/$MAINPID/status; do test -d /proc/$MAINPID || exit 1; sleep 0.1; done; kill -HUP $MAINPID'`;
 
 /** A service starts in another directory. */
-const placedValue = (name: string, value: string): string =>
-  name.startsWith("AWS_")
-    ? value
-    : value.replace(/[^:]+/g, (part) => (/^\.|^[^/].*\//.test(part) ? resolve(part) : part));
+function placedValue(name: string, value: string): string {
+  if (name.startsWith("AWS_")) return value;
+  if (name === "NODE_EXTRA_CA_CERTS") return resolve(value);
+  return value.replace(/[^:]+/g, (part) => (/^\.|^[^/].*\//.test(part) ? resolve(part) : part));
+}
 
 const inUnit = (text: string): string => JSON.stringify(text).replaceAll("%", "%%");
 
@@ -174,13 +175,15 @@ export function valuesText(configuration: string, directory = "."): string {
       return undefined;
     }
     if (!fileKeys.includes(String(key))) return value;
-    const given = String([value].flat()[0]);
-    const isContext = name.endsWith("context");
-    const [entry, path] = isContext
-      ? [`${name}.json`, loadContext(given, process.env).path]
-      : [name, resolve(directory, given)];
-    files.push(`--from-file=${entry}=${path}`);
-    return entry;
+    const entries = [value].flat().map((given, index) => {
+      const numbered = index === 0 ? name : `${name}-${index + 1}`;
+      const [entry, path] = name.endsWith("context")
+        ? [`${numbered}.json`, loadContext(String(given), process.env).path]
+        : [numbered, resolve(directory, String(given))];
+      files.push(`--from-file=${entry}=${path}`);
+      return entry;
+    });
+    return entries.length > 1 ? entries : entries[0];
   };
   const text = stringify(parse(configuration, inPod), { lineWidth: 0 });
   const notes = [

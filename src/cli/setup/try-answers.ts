@@ -32,7 +32,7 @@ export async function tryServer(context: Context, settings: AgentSettings): Prom
   const checks = await Array.fromAsync(checkAccounts(context, open, { allowEmpty: true }, []));
   const failed = checks.find(({ error }) => error && error.code !== "STREAM_OFFLINE");
   if (failed?.error && settings.site?.allAccounts) {
-    const hint = `Add its signing key to the directory of ${Flag.signingKeys}, or leave the account out with ${Flag.exclude}.`;
+    const hint = `Give a user of it with ${Flag.accountContext}, add its signing key to the directory of ${Flag.signingKeys}, or leave the account out with ${Flag.exclude}.`;
     const { code, message } = failed.error;
     const text = `account ${open.site?.names.inText(failed.account ?? "")}: ${message}`;
     throw new RelightError(code, text, {
@@ -42,12 +42,17 @@ export async function tryServer(context: Context, settings: AgentSettings): Prom
   }
   if (failed) throw failed.error;
   if (settings.site?.allAccounts) return "every account can be read";
-  return checks.find(({ name }) => name === "server")?.text ?? "it answers";
+  return checks.flatMap(({ name, text }) => (name === "server" ? text : [])).join("; ") || "it answers";
 }
 
 /** Tries the way to each receiver, and alerts nobody. Throws the first failure. */
 export async function tryReceivers(context: Context, settings: AgentSettings): Promise<string> {
-  return (await Array.fromAsync(receiverChecks(context, settings, ""), ([, attempt]) => attempt())).join("; ");
+  return (
+    await Array.fromAsync(
+      receiverChecks(context, settings, ""),
+      async ([what, attempt]) => (what === "heartbeat" ? "heartbeat: " : "") + (await attempt()),
+    )
+  ).join("; ");
 }
 
 export interface TriedPlace {

@@ -43,6 +43,12 @@ export interface AgentReports {
   /** Written whenever it changes. */
   readonly "site-faults": { readonly faults: readonly SiteFault[] };
   readonly "new-streams": { readonly streams: readonly NewStream[] };
+  /** Streams that only an agent that stands by would back up. It renews the report within `validMs` while that lasts. */
+  readonly standby: {
+    readonly host: string;
+    readonly streams: readonly Pick<NewStream, "account" | "stream">[];
+    readonly validMs: number;
+  };
   /** Written before each drill: its streams, and those whose earlier drill did not end. */
   readonly [attempts: `drill-attempts${string}`]: { readonly attempts: readonly DrillAttempt[] };
   /** Somebody has asked all shards for a backup. */
@@ -198,6 +204,7 @@ const isOfAgent = (kind: string): kind is keyof AgentReports =>
     "backup-request",
     "drill-site",
     "site-faults",
+    "standby",
   ].includes(kind) ||
   /^(?:copy-|drill-attempts)/.test(kind) ||
   isShardKind(kind);
