@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { remembered, replicated, sketchRequest, three } from "../../test/support/sketch-situation.ts";
+import { clusterStatus } from "../cluster/diagnose/cluster-status.ts";
+import { acceptStream, type Ledger } from "../cluster/state/ledger.ts";
 import { commandsIn } from "../hints/read-hint.ts";
+import { noFacts } from "../maintenance/overview/facts.ts";
 import { ClusterAlarms } from "./cluster-watch.ts";
+import { settledLosses, thingsWithDisks } from "./emptied-servers.ts";
 
 const dead = { subject: "server", name: "n2", light: "red", reason: "it does not answer" } as const;
 
@@ -23,6 +28,16 @@ describe("an alarm about the cluster", () => {
     assert.deepEqual(second.open(raised, 5), raised);
     second.see([{ ...dead, light: "green" }], 6);
     assert.deepEqual(second.open(raised, 7), []);
+  });
+
+  it("ends for an emptied stream without a backup when this host's ledger has accepted the loss", () => {
+    const streams = [replicated("ONE", ["+n1"], "n1", { lastSeq: 0 })];
+    const { clusterState, ledger } = sketchRequest({ servers: three, streams, memory: [remembered("ONE", ["n1"])] });
+    const disks = (inFile: Ledger | undefined): number =>
+      thingsWithDisks(clusterStatus(clusterState, ledger), settledLosses(noFacts, clusterState, inFile)).filter(
+        ({ subject }) => subject === "disk",
+      ).length;
+    assert.deepEqual([undefined, ledger, acceptStream(ledger, "APP/ONE")].map(disks), [1, 1, 0]);
   });
 
   it("begins at once for a server with an empty disk, and has the command that recovers it", () => {

@@ -4,6 +4,7 @@ import { findLedgerPath } from "../cluster/ledger/find-ledger-path.ts";
 import { mergeLedgerFile } from "../cluster/ledger/ledger-file.ts";
 import { shareLedger, takeOverLedger } from "../cluster/ledger/open-ledger.ts";
 import type { ClusterState } from "../cluster/state/cluster-state.ts";
+import type { Ledger } from "../cluster/state/ledger.ts";
 import { watchCluster } from "../cluster/watch/watch-cluster.ts";
 import { asRelightError } from "../errors.ts";
 import { shellCommand } from "../hints/shell-command.ts";
@@ -27,6 +28,8 @@ type WatchContext = Pick<JobContext, "settings" | "repository" | "tool" | "repor
 export class ClusterWatch {
   readonly #context: WatchContext;
   #remembering = Promise.resolve();
+  /** The ledger's file after the last probe. Undefined if it could not be written. */
+  #ledger: Ledger | undefined;
   /** Why the ledger could not be written; "": it could. */
   #unwritten = "";
   /** When the repository got it last; undefined: not yet. */
@@ -69,7 +72,10 @@ export class ClusterWatch {
           onEvent: (event) => {
             if (event.kind === "probed") {
               this.#alarms.see(
-                thingsWithDisks(event.status, settledLosses(this.#context.view.facts, event.clusterState)),
+                thingsWithDisks(
+                  event.status,
+                  settledLosses(this.#context.view.facts, event.clusterState, this.#ledger),
+                ),
               );
               if (cluster)
                 this.#remembering = this.#remembering.then(() => this.#remember(cluster, event.clusterState));
@@ -93,12 +99,14 @@ export class ClusterWatch {
       // Until now the agent of another host may have watched.
       if (this.#sharedAt === undefined) await takeOverLedger(repository, cluster, path);
       const ledger = await mergeLedgerFile(path, clusterState);
+      this.#ledger = ledger;
       if (clock.monotonic() - (this.#sharedAt ?? Number.NEGATIVE_INFINITY) > shareEveryMs) {
         await shareLedger(repository, ledger);
         this.#sharedAt = clock.monotonic();
       }
       this.#unwritten = "";
     } catch (error) {
+      this.#ledger = undefined;
       const { message, hint } = asRelightError(error);
       if (message !== this.#unwritten) {
         report("trouble", `cannot record which streams each server holds: ${message}`, hint);

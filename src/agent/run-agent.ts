@@ -20,6 +20,7 @@ import { agentLeases, holderText } from "./agent-lease.ts";
 import { AgentSite } from "./agent-site.ts";
 import { agentWhereabouts } from "./agent-whereabouts.ts";
 import type { AgentSettings, RepositorySettings } from "./configuration/settings.ts";
+import { CoverageWatch } from "./coverage-watch.ts";
 import { Metrics } from "./http/metrics.ts";
 import { serveStatus } from "./http/status-server.ts";
 import type { AgentContext, AgentEvent, JobContext, Report } from "./job-context.ts";
@@ -30,7 +31,6 @@ import type { AgentLease } from "./optional-lease.ts";
 import { RepositoryView } from "./repository-view.ts";
 import { Scheduler } from "./scheduler.ts";
 import { workOfShards } from "./shard-post.ts";
-import { StandbyWatch } from "./standby-watch.ts";
 import { rememberPlace } from "./store-faults.ts";
 import { waitAtStart } from "./wait-at-start.ts";
 import { workUnderLease } from "./work-under-lease.ts";
@@ -159,12 +159,12 @@ export async function runAgent(context: RunContext, settings: AgentSettings, hos
   const startAlarm = announced ?? announce(server.port);
   // The first site's alarms keep their name when another site comes.
   const origin = alarmOrigin(settings, prepared.address(server.port), number > 1 ? name : undefined);
-  const standby = new StandbyWatch({ signal, clock, settings, repository: unleased, view, report });
+  const coverage = new CoverageWatch({ signal, clock, settings, repository: unleased, view, report });
   let isWaiting = false;
   const standBy = async (): Promise<void> => {
     while (!signal.aborted) {
       if (!scheduler) await view.refresh().catch(() => {});
-      if (isWaiting && !view.trouble) await standby.look();
+      if ((isWaiting || (shard && scheduler)) && !view.trouble) await coverage.look({ isWorking: !isWaiting });
       await clock.sleep(standByMs, signal);
       if (!signal.aborted) await site.lookAgain(scheduler !== undefined);
     }

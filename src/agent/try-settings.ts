@@ -5,7 +5,7 @@ import { OpenAccounts } from "../jetstream/accounts/open-accounts.ts";
 import { checkRepository, checkSetup } from "../maintenance/check/check-setup.ts";
 import type { CheckResult } from "../maintenance/check/setup-check.ts";
 import { coveredAccounts, type SiteFacts, siteFactsOf } from "../maintenance/overview/site-facts.ts";
-import { namesOf, oneFileHint, outsideTargets } from "../maintenance/overview/standby-alarm.ts";
+import { namesOf, oneFileHint, outsideTargets } from "../maintenance/overview/uncovered-streams.ts";
 import { coverage, readTargets, streamMatcher } from "../repository/reports/targets.ts";
 import type { Repository } from "../repository/repository.ts";
 import { nearMisses } from "../source/select-streams.ts";
@@ -129,9 +129,9 @@ async function otherAgent(
   throwIfCancelled(context);
   const streams = outsideTargets(covered, found && (await readTargets(whole.ofSite(found.site))));
   if (streams.length === 0) return [];
-  const text = `the site's last one does not back up ${namesOf(streams)}`;
+  const text = `the agent that last ran for this site does not back up ${namesOf(streams)}`;
   return [
-    { what: "agent", text, warning: `That is fine if this file replaces its file. ${oneFileHint}`, error: undefined },
+    { what: "streams", text, warning: `That is fine if this file is its new one. ${oneFileHint}`, error: undefined },
   ];
 }
 

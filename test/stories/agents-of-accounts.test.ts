@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { readFile, writeFile } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { cp, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { valuesText } from "../../src/cli/setup/service-files.ts";
@@ -8,23 +9,40 @@ import { eventually } from "../support/eventually.ts";
 import { type RelightRun, runRelight } from "../support/relight-process.ts";
 import { addStream } from "../support/site/fill-site.ts";
 import { TestSite } from "../support/site/test-site.ts";
+import { isLong } from "../support/tested-versions.ts";
 
-/** A server with two accounts, each with a stream and a context. */
+/** A server with two accounts that have a stream, and one without. Each has a context. */
 async function twoAccounts() {
-  const site = await TestSite.start({ version: "2.15", size: 1, accounts: ["SHOP", "BANK"] });
+  const site = await TestSite.start({ version: "2.15", size: 1, accounts: ["SHOP", "BANK", "EMPTY"] });
   const at = (name: string): string => join(site.directory, name);
   for (const stream of ["SHOP/ORDERS", "BANK/ENTRIES"] as const) await addStream(site, stream, 5);
-  for (const name of ["SHOP", "BANK"])
+  for (const name of ["SHOP", "BANK", "EMPTY"])
     await writeFile(at(`${name}.json`), JSON.stringify({ url: site.url, creds: await site.credsFile(name) }));
   const run = (...words: readonly string[]): Promise<RelightRun> => runRelight(site.directory, words);
-  return { at, run, home: site.directory, [Symbol.asyncDispose]: () => site[Symbol.asyncDispose]() };
+  const fileFor = (...names: readonly string[]): readonly string[] => [
+    `context: [${names.map((name) => at(`${name}.json`)).join(", ")}]`,
+    `repository: ${at("backups")}`,
+    "lose at most: 20s",
+    "drill: false",
+    "listen: 127.0.0.1:0",
+  ];
+  return { at, run, fileFor, site, home: site.directory, [Symbol.asyncDispose]: () => site[Symbol.asyncDispose]() };
 }
 
-describe("several accounts of one site", () => {
+describe("several accounts of one site", { concurrency: true }, () => {
   it("get one agent from setup", async () => {
     await using accounts = await twoAccounts();
     const { at, run } = accounts;
     const setup = ["setup", "--yes", "--context", at("SHOP.json"), "-r", at("backups"), "--account-context"];
+    await cp(at("SHOP.json"), at("AGAIN.json"));
+    for (const [more, told] of [
+      [[at("EMPTY.json")], /EMPTY.json: account \w+ has no streams/],
+      [[at("AGAIN.json")], /AGAIN.json: another context belongs to account/],
+      [[at("BANK.json"), "--context", at("BANK.json")], /setup takes only one --context/],
+    ] as const) {
+      assert.match((await run(...setup, ...more)).stderr, told);
+      assert.equal(existsSync(at("relight/relight.yaml")), false);
+    }
     const { code, stdout, stderr } = await run(...setup, at("BANK.json"));
     assert.equal(code, 0, stdout + stderr);
     assert.match(stdout, /2 streams, 10 messages/);
@@ -36,14 +54,7 @@ describe("several accounts of one site", () => {
 
   it("raise an alarm if each has its own agent, of which only one works", async () => {
     await using accounts = await twoAccounts();
-    const { at, run, home } = accounts;
-    const fileFor = (...names: readonly string[]): readonly string[] => [
-      `context: [${names.map((name) => at(`${name}.json`)).join(", ")}]`,
-      `repository: ${at("backups")}`,
-      "lose at most: 20s",
-      "drill: false",
-      "listen: 127.0.0.1:0",
-    ];
+    const { at, run, home, fileFor } = accounts;
     assert.equal((await run("init", "--no-encryption", "-r", at("backups"))).code, 0);
     await using first = new AgentProcess(home, at("shop.yaml"), fileFor("SHOP"));
     await first.says("backup");
@@ -52,11 +63,11 @@ describe("several accounts of one site", () => {
     await second.says("waiting");
     await eventually(async () => {
       const { code, stdout } = await run("agent", "--check", "--agent-config", at("bank.yaml"));
-      assert.match(stdout, /NOTE +agent: the site's last one does not back up\s+\w+\/ENTRIES/);
+      assert.match(stdout, /NOTE +streams: the agent that last ran for this site does not back up\s+\w+\/ENTRIES/);
       assert.equal(code, 0);
     }, 1_000);
 
-    await second.says("warning", /does not back up \w+\/ENTRIES/);
+    await second.says("warning", /no agent backs up \w+\/ENTRIES/);
     await eventually(async () => {
       const { code, stdout } = await run("status", "--agent-config", at("bank.yaml"));
       assert.match(stdout, /no agent backs up/);
@@ -72,5 +83,18 @@ describe("several accounts of one site", () => {
     first.configure(fileFor("SHOP", "BANK"));
     first.signal("SIGHUP");
     await first.says("alarm-ended", /no agent backs up/);
+  });
+
+  it("raise an alarm if only one shard has the second account", { skip: !isLong && "npm run test:full" }, async () => {
+    await using accounts = await twoAccounts();
+    const { at, run, home, fileFor, site } = accounts;
+    // The account's key decides the shard of a stream, so one of many must be the other shard's.
+    for (let index = 0; index < 24; index++) await addStream(site, `BANK/MORE${index}`, 1);
+    assert.equal((await run("init", "--no-encryption", "-r", at("backups"))).code, 0);
+    await using first = new AgentProcess(home, at("0.yaml"), [...fileFor("SHOP"), "shard: 0/2"]);
+    await first.says("working", /for all shards/);
+    await using second = new AgentProcess(home, at("1.yaml"), [...fileFor("SHOP", "BANK"), "shard: 1/2"]);
+    await second.says("warning", /^no agent backs up/);
+    await first.says("alarm", /^no agent backs up/);
   });
 });

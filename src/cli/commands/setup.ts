@@ -93,9 +93,11 @@ function watchForRepeats(command: Command): ReadonlySet<string> {
   const repeated = new Set<string>();
   for (const flag of listedInFile) {
     const values = new Set<string>();
-    command.on(`option:${flag.slice("--".length)}`, (value: string) => {
-      if (values.add(value).size > 1) repeated.add(flag);
-    });
+    // The program reads the connection's flags, wherever they stand.
+    for (const reader of [command, command.parent])
+      reader?.on(`option:${flag.slice("--".length)}`, (value: string) => {
+        if (values.add(value).size > 1) repeated.add(flag);
+      });
   }
   return repeated;
 }

@@ -78,9 +78,13 @@ export function serverKeys(flags: ConnectionFlags, { accountContext = [] }: Wish
   }
   if (accountContext.length > 0 && !context) {
     const hint = `Name the first account with ${Flag.context} too.`;
-    throw new RelightError("USAGE", `the agent's file cannot have ${Flag.accountContext} beside a server's address`, {
-      hint,
-    });
+    throw new RelightError(
+      "USAGE",
+      `the agent's file cannot have ${Flag.accountContext} beside the address of ${Flag.server} or NATS_URL`,
+      {
+        hint,
+      },
+    );
   }
   const contexts = [...new Set([context, ...accountContext].flatMap((one) => contextKey(one) ?? []))];
   return {

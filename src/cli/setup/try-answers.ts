@@ -8,6 +8,7 @@ import { ignoring, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { OpenAccounts } from "../../jetstream/accounts/open-accounts.ts";
 import { checkAccounts } from "../../maintenance/check/check-accounts.ts";
+import type { CheckResult } from "../../maintenance/check/setup-check.ts";
 import { coveredAccounts, siteFactsOf } from "../../maintenance/overview/site-facts.ts";
 import { namesKey, notEncrypted } from "../../repository/not-encrypted.ts";
 import type { Unlock } from "../../repository/packs/keys.ts";
@@ -40,9 +41,32 @@ export async function tryServer(context: Context, settings: AgentSettings): Prom
       hint: code === "NO_CREDENTIALS" ? hint : failed.error.hint,
     });
   }
+  if (settings.accounts.length > 1 && !settings.site?.allAccounts) refuseAmongSeveral(checks);
   if (failed) throw failed.error;
   if (settings.site?.allAccounts) return "every account can be read";
   return checks.flatMap(({ name, text }) => (name === "server" ? text : [])).join("; ") || "it answers";
+}
+
+/** Throws the first fault of one of several contexts, with its name. */
+function refuseAmongSeveral(checks: readonly CheckResult[]): void {
+  const accounts = new Set<string>();
+  for (const { name, account: label, error, listed } of checks) {
+    if (error && error.code !== "STREAM_OFFLINE") {
+      const text = label && !error.message.includes(label) ? `${label}: ${error.message}` : error.message;
+      throw new RelightError(error.code, text, { cause: error, hint: error.hint });
+    }
+    if (name !== "server" || !listed) continue;
+    if (accounts.has(listed.account)) {
+      const hint = "Give one context for each account.";
+      throw new RelightError("USAGE", `${label}: another context belongs to account ${listed.account} too`, { hint });
+    }
+    accounts.add(listed.account);
+    if (listed.streams.length === 0) {
+      const hint =
+        "Leave it out until it has one: the agent takes an empty account for a wrong user, and raises an alarm.";
+      throw new RelightError("NO_STREAMS", `${label}: account ${listed.account} has no streams`, { hint });
+    }
+  }
 }
 
 /** Tries the way to each receiver, and alerts nobody. Throws the first failure. */

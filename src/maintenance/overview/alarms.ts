@@ -23,7 +23,7 @@ import { questionAlarm } from "./question-alarm.ts";
 import { sharedAlarms } from "./shared-alarms.ts";
 import { siteAlarms } from "./site-alarms.ts";
 import { type CauseOf, causesOf, followingAlarms, stalledStreams } from "./stalled-streams.ts";
-import { standbyAlarms } from "./standby-alarm.ts";
+import { uncoveredAlarms } from "./uncovered-streams.ts";
 import { unfinishedAlarms } from "./unfinished-alarms.ts";
 import { upkeepAlarms } from "./upkeep-alarms.ts";
 
@@ -80,7 +80,7 @@ export function alarmsOf(
     ...neverBackedUp(facts, targets.content, now, causeOf)
       .filter(({ account, stream }) => !shared.streams.has(`${account}/${stream}`) && !unread.has(account ?? ""))
       .filter(({ id, account }) => told.has(id) || !late.has(account)),
-    ...standbyAlarms(facts, now),
+    ...uncoveredAlarms(facts, now),
     ...upkeepAlarms(facts, overview),
     ...unfinishedAlarms(facts),
     ...historyAlarms(facts, overview),

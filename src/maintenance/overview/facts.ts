@@ -43,8 +43,8 @@ export interface AgentReports {
   /** Written whenever it changes. */
   readonly "site-faults": { readonly faults: readonly SiteFault[] };
   readonly "new-streams": { readonly streams: readonly NewStream[] };
-  /** Streams that only an agent that stands by would back up. It renews the report within `validMs` while that lasts. */
-  readonly standby: {
+  /** Streams that the file of a standby or a shard covers, and the targets do not. It is renewed within `validMs`. */
+  readonly uncovered: {
     readonly host: string;
     readonly streams: readonly Pick<NewStream, "account" | "stream">[];
     readonly validMs: number;
@@ -204,7 +204,7 @@ const isOfAgent = (kind: string): kind is keyof AgentReports =>
     "backup-request",
     "drill-site",
     "site-faults",
-    "standby",
+    "uncovered",
   ].includes(kind) ||
   /^(?:copy-|drill-attempts)/.test(kind) ||
   isShardKind(kind);

@@ -20,21 +20,21 @@ export const namesOf = (streams: readonly NamedStream[]): string =>
   shortNameList(streams.map(({ account, stream }) => `${account}/${stream}`).sort());
 
 export const oneFileHint =
-  "Only one agent of a site works at a time. Give all of them the same file, or give each a repository of its own.";
+  "The agents of a site share its work. Give all of them the same file, or give each a repository of its own.";
 
-/** The alarm for streams that only an agent that stands by would back up. Pure. `now`: by the store's clock. */
-export function standbyAlarms({ newest: { standby, targets } }: RepositoryFacts, now: number): readonly Alarm[] {
-  if (standby === undefined || ageOf(standby.at, now) > standby.content.validMs) return [];
-  const streams = outsideTargets(standby.content.streams, targets?.content);
+/** The alarm for streams that only the file of a standby or of another shard covers. Pure. `now`: by the store's clock. */
+export function uncoveredAlarms({ newest: { uncovered, targets } }: RepositoryFacts, now: number): readonly Alarm[] {
+  if (uncovered === undefined || ageOf(uncovered.at, now) > uncovered.content.validMs) return [];
+  const streams = outsideTargets(uncovered.content.streams, targets?.content);
   if (streams.length === 0) return [];
   return [
     {
-      id: "standby-differs",
+      id: "uncovered",
       kind: "no-backup",
       account: null,
       stream: null,
       until: null,
-      text: `no agent backs up ${namesOf(streams)}: the one on ${standby.content.host} would, but it stands by for an agent with another file`,
+      text: `no agent backs up ${namesOf(streams)}: the agent on ${uncovered.content.host} is meant to, but another agent of this site has a different file`,
       hint: oneFileHint,
     },
   ];
