@@ -7,6 +7,7 @@ import type { ClusterState } from "../cluster/state/cluster-state.ts";
 import type { Ledger } from "../cluster/state/ledger.ts";
 import { watchCluster } from "../cluster/watch/watch-cluster.ts";
 import { asRelightError } from "../errors.ts";
+import { Flag } from "../hints/flag.ts";
 import { shellCommand } from "../hints/shell-command.ts";
 import type { Alarm } from "../maintenance/overview/alarm.ts";
 import type { Clock } from "../system/clock.ts";
@@ -172,7 +173,11 @@ export class ClusterAlarms {
 function wordsOf({ subject, name, reason }: AlarmedThing, typed: readonly string[]): Pick<Alarm, "text" | "hint"> {
   if (subject === "disk") {
     const apply = shellCommand`relight cluster apply --if-exists merge --yes ${{ typed }}`;
-    return { text: `server ${name}: ${reason}`, hint: `Bring them back, and keep the newer messages, with: ${apply}` };
+    const withoutBackup = `A stream without a backup needs ${Flag.accept} on the agent's host.`;
+    return {
+      text: `server ${name}: ${reason}`,
+      hint: `${withoutBackup} Bring the others back, and keep the newer messages, with: ${apply}`,
+    };
   }
   return {
     text: `${subject === "meta" ? "the cluster" : `${subject} ${name}`}: ${reason}`,

@@ -77,14 +77,8 @@ export function serverKeys(flags: ConnectionFlags, { accountContext = [] }: Wish
     throw new RelightError("USAGE", `the agent's file has no key for ${other}`, { hint });
   }
   if (accountContext.length > 0 && !context) {
-    const hint = `Name the first account with ${Flag.context} too.`;
-    throw new RelightError(
-      "USAGE",
-      `the agent's file cannot have ${Flag.accountContext} beside the address of ${Flag.server} or NATS_URL`,
-      {
-        hint,
-      },
-    );
+    const text = `the agent's file cannot have ${Flag.accountContext} beside the address of ${Flag.server} or NATS_URL`;
+    throw new RelightError("USAGE", text, { hint: `Name the first account with ${Flag.context} too.` });
   }
   const contexts = [...new Set([context, ...accountContext].flatMap((one) => contextKey(one) ?? []))];
   return {

@@ -71,12 +71,10 @@ function refuseAmongSeveral(checks: readonly CheckResult[]): void {
 
 /** Tries the way to each receiver, and alerts nobody. Throws the first failure. */
 export async function tryReceivers(context: Context, settings: AgentSettings): Promise<string> {
-  return (
-    await Array.fromAsync(
-      receiverChecks(context, settings, ""),
-      async ([what, attempt]) => (what === "heartbeat" ? "heartbeat: " : "") + (await attempt()),
-    )
-  ).join("; ");
+  const texts = await Array.fromAsync(receiverChecks(context, settings, ""), async ([what, attempt]) =>
+    what === "heartbeat" ? `heartbeat: ${await attempt()}` : await attempt(),
+  );
+  return texts.join("; ");
 }
 
 export interface TriedPlace {
