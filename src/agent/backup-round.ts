@@ -112,7 +112,8 @@ export async function backUpRound(due: readonly AgentAccount[], round: BackupRou
     return { ...result, backup: await backupToRepository(repository, source, { ...usual, ...selection }) };
   }
   try {
-    return { ...result, backup: await run({ ...chosen, unreachable }) };
+    // The run lists the streams again, and may find new ones that `chosen` does not name.
+    return { ...result, backup: await run({ ...chosen, isCovered, unreachable }) };
   } catch (error) {
     signal.throwIfAborted();
     const failed = asRelightError(error);

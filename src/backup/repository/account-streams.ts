@@ -20,6 +20,8 @@ export interface BackupSelection {
   /** Names such as "ORDERS" or "APP/ORDERS"; default: all. */
   readonly streams?: readonly string[] | undefined;
   readonly exclude?: readonly string[] | undefined;
+  /** A further test for each listed stream. Unlike `exclude`, it hides no stream that is gone. */
+  readonly isCovered?: ((stream: Pick<StreamEntry, "account" | "stream">) => boolean) | undefined;
   /** Only the streams of this shard. No other stream counts as gone. */
   readonly shard?: Shard | undefined;
   /** Streams whose messages are deleted on purpose: that is not reported as a loss. */
@@ -81,7 +83,7 @@ interface ListContext {
 export async function accountStreams(
   context: ListContext,
   known: ReadonlyMap<string, StreamEntry>,
-  { streams: wanted, exclude = [], allowEmpty = false, listed, shard }: BackupSelection,
+  { streams: wanted, exclude = [], allowEmpty = false, listed, shard, isCovered = () => true }: BackupSelection,
 ): Promise<AccountStreams> {
   if (listed) return { streams: listed.toSorted(largestFirst), silent: [], present: [], vanished: [], blocked: [] };
   const { session, account } = context;
@@ -107,7 +109,8 @@ export async function accountStreams(
       [...present].map((stream) => ({ stream })),
     ),
   );
-  const isMeant = (stream: string): boolean => isSelected({ account, stream }, { streams: named, exclude, shard });
+  const isMeant = (stream: string): boolean =>
+    isCovered({ account, stream }) && isSelected({ account, stream }, { streams: named, exclude, shard });
   return {
     streams: streams.filter(({ config }) => isMeant(config.name)).sort(largestFirst),
     silent: missing.filter(isMeant).map((stream) => {
