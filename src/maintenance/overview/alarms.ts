@@ -162,7 +162,10 @@ function accountAlarms({ label, name, streams, reason, facts, now, causeOf }: Ac
       },
     ];
   }
-  if (lossMs > strictest) {
+  // One run dates its streams a little apart. Those that it began with must not raise an alarm each before the account does.
+  const isOfLastRun = ({ lossMs: own }: StreamOverview): boolean => own - lossMs <= strictest / 10;
+  const isLate = lossMs > strictest || streams.some((one) => one.lossMs > one.target.loseAtMostMs && isOfLastRun(one));
+  if (isLate) {
     const since = last === "" ? "has never been backed up" : `has not been backed up since ${timeText(last)}`;
     const hint = "Check the server and the credentials with: relight agent --check";
     const failed = reason && reason.at > last ? { text: reason.text, hint } : undefined;
@@ -180,7 +183,7 @@ function accountAlarms({ label, name, streams, reason, facts, now, causeOf }: Ac
   for (const { account, stream, target, lossMs: own, safeUntil, restoreMs } of streams) {
     const about = { account, stream, until: null };
     // Where the whole account is late, one alarm says so.
-    if (own > target.loseAtMostMs && (lossMs <= strictest || own - lossMs > target.loseAtMostMs)) {
+    if (own > target.loseAtMostMs && (!isLate || own - lossMs > target.loseAtMostMs)) {
       const failed = facts.unexpected.findLast(
         (one) => one.account === account && [stream, "*"].includes(one.stream) && one.at >= safeUntil,
       );

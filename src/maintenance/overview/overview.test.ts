@@ -122,6 +122,12 @@ describe("alarms", () => {
     assert.deepEqual(alarms(facts(late), "10:02"), ["stream-not-backed-up APP/VITAL"]);
   });
 
+  it("are one for an account, also in the moment when only the first streams of its last run are late", () => {
+    const first = { takenAt: "2026-12-18T09:59:59.000Z" };
+    const streams = [entry("ONE", "10:00", first), entry("TWO", "10:00", first), entry("LAST", "10:00")];
+    assert.deepEqual(alarms(facts(streams), "10:15"), ["no-backup context app"]);
+  });
+
   /** An agent that has worked for months saw the stream NEW at 10:00. */
   const withNew: RepositoryFacts["newest"] = {
     targets: { at: "2026-06-01T00:00:00.000Z", content: { ...targets, verifiedWithinMs: null } },
