@@ -32,7 +32,7 @@ export class CoverageWatch {
     this.#everyMs = Math.min(rarestLookMs, strictestLossMs(context.settings.targets));
   }
 
-  /** Call it again and again. `isWorking`: it backs up its own shard. Never throws: other alarms tell of servers and stores. */
+  /** Compares the streams if that is due. `isWorking`: this agent backs up its shard. Never throws. */
   async look({ isWorking }: { readonly isWorking: boolean }): Promise<void> {
     const now = this.#context.clock.monotonic();
     if (now < this.#dueAt) return;

@@ -307,9 +307,10 @@ export class Recovery {
     return view === null ? [] : [...missingStreams(view), ...this.#backups.missedWithoutBackup(view)];
   }
 
-  /** The ledger's checks, also those of a killed run. They stay after Ctrl-C, which may have ended the reader of a pipe too. */
+  /** Takes the checks out of the ledger, also those of a killed run. */
   async #takeChecks(status: RecoveryOutcome["status"]): Promise<readonly ManualCheck[]> {
     const { checks = [] } = (await readLedgerFile(this.#request.ledger)) ?? {};
+    // Ctrl-C also ends the reader of a pipe, so nobody may see this outcome.
     if (checks.length === 0 || status === "cancelled") return checks;
     for (const { text } of checks) await this.#log.write({ event: "planned", outcome: text });
     await changeLedgerFile(this.#request.ledger, (ledger) => ({ ...ledger, checks: undefined }));

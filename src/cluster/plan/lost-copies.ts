@@ -12,7 +12,7 @@ export function copiesAmong(givenUp: readonly GivenUpStream[], { backups, memory
   });
 }
 
-/** How these copies begin the risk of a removal. Pure. */
+/** The warning that comes first in a removal's risk. Empty without copies. Pure. */
 export function lostCopiesRisk(copies: readonly GivenUpStream[]): string {
   if (copies.length === 0) return "";
   const names = shortNameList(copies.map(({ account, stream }) => streamKey(account, stream)));

@@ -20,7 +20,7 @@ export interface Ledger {
   readonly accepted?: Readonly<Record<string, string>> | undefined;
   /** The entries of `accepted` that no person gave: Relight saw that the stream was deleted on request. */
   readonly deletedOnRequest?: Readonly<Record<string, string>> | undefined;
-  /** What a recovery has to tell a person, until a run has ended with it. No later plan shows these. */
+  /** Checks that no finished run has reported yet. */
   readonly checks?: readonly ManualCheck[] | undefined;
   /** The last report of a recovery that this ledger was written to, or has taken over. */
   readonly shared?: SharedMark | undefined;

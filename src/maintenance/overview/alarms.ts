@@ -162,7 +162,7 @@ function accountAlarms({ label, name, streams, reason, facts, now, causeOf }: Ac
       },
     ];
   }
-  // One run dates its streams a little apart. Those that it began with must not raise an alarm each before the account does.
+  // The streams of one run become late a moment apart, and share one alarm.
   const isOfLastRun = ({ lossMs: own }: StreamOverview): boolean => own - lossMs <= strictest / 10;
   const isLate = lossMs > strictest || streams.some((one) => one.lossMs > one.target.loseAtMostMs && isOfLastRun(one));
   if (isLate) {

@@ -1,4 +1,5 @@
 import { coverage, type Targets } from "../../repository/reports/targets.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import { ageOf } from "../../repository/snapshots/times.ts";
 import { shortNameList } from "../../text/text.ts";
 import type { Alarm } from "./alarm.ts";
@@ -16,13 +17,12 @@ export function outsideTargets(streams: readonly NamedStream[], targets: Targets
   return streams.filter((one) => !((hasAll || names.has(one.account)) && isCovered(one)));
 }
 
-export const namesOf = (streams: readonly NamedStream[]): string =>
-  shortNameList(streams.map(({ account, stream }) => `${account}/${stream}`).sort());
+export const namesOf = (streams: readonly NamedStream[]): string => shortNameList(streams.map(keyOf).sort());
 
 export const oneFileHint =
   "The agents of a site share its work. Give all of them the same file, or give each a repository of its own.";
 
-/** The alarm for streams that only the file of a standby or of another shard covers. Pure. `now`: by the store's clock. */
+/** The alarm for the streams of an `uncovered` report. `now`: by the store's clock. Pure. */
 export function uncoveredAlarms({ newest: { uncovered, targets } }: RepositoryFacts, now: number): readonly Alarm[] {
   if (uncovered === undefined || ageOf(uncovered.at, now) > uncovered.content.validMs) return [];
   const streams = outsideTargets(uncovered.content.streams, targets?.content);

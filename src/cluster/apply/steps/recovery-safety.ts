@@ -156,7 +156,7 @@ export class RecoverySafety implements SwapSafety, SwapJournal {
 }
 
 /**
- * Whether the messages of a new mirror continue its backup. They are merged then, because the origin may have dropped them.
+ * Whether a new mirror's messages continue its backup, and so must be merged.
  * If the origin was lost too, its own restore saves them under other sequences. Pure.
  */
 function followsBackup(context: StepContext, { messages, firstSequence, firstTime }: ArchiveFacts): boolean {

@@ -7,7 +7,7 @@ import { awaitQuorum, mergeWait, replicasBehind } from "../../../restore/plan/re
 import { accountOf, ask, type CarriedOut, keyOf, type StepContext } from "./step-context.ts";
 
 /**
- * Gives a copy a new leader after it has got replicas. Adding them can stop the copy, and no request shows that for sure.
+ * Gives a copy a new leader, because new replicas can stop it without a sign.
  * A person decides instead if a new leader could lack or repeat messages. Never throws.
  */
 export async function wakeCopy(context: StepContext, before: StreamInfo): Promise<CarriedOut> {
