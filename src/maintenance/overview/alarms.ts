@@ -1,28 +1,15 @@
 import { nowhere, type Whereabouts, withWhereabouts } from "../../hints/suggested-commands.ts";
 import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
-import { type Targets, targetFinder } from "../../repository/reports/targets.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { ageOf, isInFuture } from "../../repository/snapshots/times.ts";
-import { timeText } from "../../text/text.ts";
-import { spanText } from "../../time/duration.ts";
-import { newestTime } from "../../time/newest-time.ts";
-import {
-  type Alarm,
-  type AlarmChanges,
-  causedBy,
-  isSeenByAgent,
-  overdue,
-  overdueSince,
-  type RaisedAlarm,
-} from "./alarm.ts";
-import type { NewStream, RepositoryFacts } from "./facts.ts";
+import { type Alarm, type AlarmChanges, isSeenByAgent, type RaisedAlarm } from "./alarm.ts";
+import type { RepositoryFacts } from "./facts.ts";
 import { contentAlarms, historyAlarms } from "./history-alarms.ts";
-import { streamsWithoutBackup } from "./new-streams.ts";
-import type { RepositoryOverview, StreamOverview } from "./overview.ts";
+import type { RepositoryOverview } from "./overview.ts";
 import { questionAlarm } from "./question-alarm.ts";
 import { sharedAlarms } from "./shared-alarms.ts";
 import { siteAlarms } from "./site-alarms.ts";
-import { type CauseOf, causesOf, followingAlarms, stalledStreams } from "./stalled-streams.ts";
+import { causesOf, followingAlarms, stalledStreams } from "./stalled-streams.ts";
+import { accountAlarms, neverBackedUp } from "./target-alarms.ts";
 import { uncoveredAlarms } from "./uncovered-streams.ts";
 import { unfinishedAlarms } from "./unfinished-alarms.ts";
 import { upkeepAlarms } from "./upkeep-alarms.ts";
@@ -42,9 +29,9 @@ export function alarmsOf(
     return { ...alarm, hint: withWhereabouts(alarm.hint, { ...nowhere, repository: whereabouts(null).repository }) };
   });
   if (targets === undefined) return questions;
+  const losses = historyAlarms(facts, overview);
   if (facts.standing?.retired) {
     // No backup of it is due, but a decision about sites undoes no loss.
-    const losses = historyAlarms(facts, overview);
     return [
       ...questions,
       ...losses.map((one) => ({ ...one, hint: withWhereabouts(one.hint, whereabouts(one.account)) })),
@@ -57,15 +44,20 @@ export function alarmsOf(
   const ofSite = siteAlarms(facts, overview);
   const unread = new Set(ofSite.flatMap(({ account }) => account ?? []));
   const byAccount = Map.groupBy(overview.streams, ({ account }): string | null => account);
+  const withLoss = new Set(losses.map(({ account }) => account));
   const ofAccounts = targets.content.accounts.flatMap(({ label, name }) => {
     if (name !== null && unread.has(name)) return [];
     const known = byAccount.get(name) ?? [];
     const streams = known.filter((one) => one.vanishedAt === null && !shared.streams.has(keyOf(one)));
-    // All that was backed up is gone, so nothing more can be lost.
-    if (known.length > 0 && streams.length === 0) return [];
     const reason = facts.unexpected.findLast(({ account, stream }) => {
       return stream === "*" && (account === label || account === name);
     });
+    if (known.length > 0 && streams.length === 0) {
+      // Streams in memory vanish without an alarm, and only a backup that succeeds can see them come back.
+      const isUnwatched =
+        !targets.content.allAccounts && !withLoss.has(name) && known.every((one) => one.vanishedAt !== null);
+      return reason && isUnwatched ? accountAlarms({ label, name, streams: known, reason, facts, now, causeOf }) : [];
+    }
     // Its streams may be new, or belong to a shard that has not run. They have their own alarms.
     if (known.length === 0 && (facts.shards || targets.content.allAccounts) && !reason) return [];
     return accountAlarms({ label, name, streams, reason, facts, now, causeOf });
@@ -83,7 +75,7 @@ export function alarmsOf(
     ...uncoveredAlarms(facts, now),
     ...upkeepAlarms(facts, overview),
     ...unfinishedAlarms(facts),
-    ...historyAlarms(facts, overview),
+    ...losses,
     ...contentAlarms(facts, overview),
     ...(facts.newest.alarms?.content.lasting ?? []).filter(isSeenByAgent),
   ];
@@ -111,135 +103,6 @@ export function namedAlarm<Given extends Alarm>(alarm: Given, names: AccountName
     ...(cause !== undefined && { cause: names.inText(cause) }),
     ...(accountName !== account && { accountName }),
   };
-}
-
-interface AccountState {
-  readonly label: string;
-  readonly name: string | null;
-  readonly streams: readonly StreamOverview[];
-  /** Why the last backup of the whole account failed. */
-  readonly reason: RepositoryFacts["unexpected"][number] | undefined;
-  readonly facts: RepositoryFacts;
-  readonly now: number;
-  readonly causeOf: CauseOf;
-}
-
-const pastLimit = (ms: number): string => `so more than the allowed ${spanText(ms)} of messages would be lost`;
-const streamHint = "See what is wrong with the stream: relight cluster status";
-const unfinished = {
-  text: "its first backup has not finished",
-  hint: "A large stream takes a while. Check the agent's log for errors.",
-};
-
-function accountAlarms({ label, name, streams, reason, facts, now, causeOf }: AccountState): readonly Alarm[] {
-  const { targets } = facts.newest;
-  // Before the first backup, the time counts from when the targets were stored. Each new account stores them again.
-  const seen = facts.newest["new-streams"]?.content.streams.filter(({ account }) => account === name) ?? [];
-  const [began = ""] = [
-    targets?.at ?? "",
-    ...(targets?.content.allAccounts ? seen.map(({ since }) => since) : []),
-  ].sort();
-  const last = newestTime(streams.map(({ safeUntil }) => safeUntil));
-  const lossMs = now - Date.parse(last || began);
-  const strictest = Math.min(
-    ...streams.map(({ target }) => target.loseAtMostMs),
-    ...(last === "" ? [targets?.content.loseAtMostMs ?? 0] : []),
-  );
-  const { failures } = facts;
-  const repositoryFailure = failures?.repository ?? failures?.backup;
-  const alarms: Alarm[] = [];
-  const who = name ? `account ${name}` : label;
-  if (last !== "" && isInFuture(last, now)) {
-    return [
-      {
-        id: `no-backup ${label}`,
-        kind: "no-backup",
-        account: name,
-        stream: null,
-        until: null,
-        text: `the last backup of ${who} is dated in the future, at ${timeText(last)}, so its age is unknown`,
-        hint: "When the clocks are right, the next backup corrects the date. Compare them with: relight check",
-      },
-    ];
-  }
-  // The streams of one run become late a moment apart, and share one alarm.
-  const isOfLastRun = ({ lossMs: own }: StreamOverview): boolean => own - lossMs <= strictest / 10;
-  const isLate = lossMs > strictest || streams.some((one) => one.lossMs > one.target.loseAtMostMs && isOfLastRun(one));
-  if (isLate) {
-    const since = last === "" ? "has never been backed up" : `has not been backed up since ${timeText(last)}`;
-    const hint = "Check the server and the credentials with: relight agent --check";
-    const failed = reason && reason.at > last ? { text: reason.text, hint } : undefined;
-    const failure = repositoryFailure ?? failed ?? streams.map(causeOf).find(Boolean);
-    alarms.push({
-      id: `no-backup ${label}`,
-      kind: "no-backup",
-      account: name,
-      stream: null,
-      until: null,
-      since: overdueSince(last || began, strictest),
-      ...overdue(`${who} ${since}, ${pastLimit(strictest)}`, failure, failures),
-    });
-  }
-  for (const { account, stream, target, lossMs: own, safeUntil, restoreMs } of streams) {
-    const about = { account, stream, until: null };
-    // Where the whole account is late, one alarm says so.
-    if (own > target.loseAtMostMs && (!isLate || own - lossMs > target.loseAtMostMs)) {
-      const failed = facts.unexpected.findLast(
-        (one) => one.account === account && [stream, "*"].includes(one.stream) && one.at >= safeUntil,
-      );
-      alarms.push({
-        id: `stream-not-backed-up ${account}/${stream}`,
-        kind: "stream-not-backed-up",
-        ...about,
-        since: overdueSince(safeUntil, target.loseAtMostMs),
-        ...overdue(
-          `${account}/${stream} has not been backed up since ${timeText(safeUntil)}, ${pastLimit(target.loseAtMostMs)}`,
-          failed ? { text: failed.text, hint: streamHint } : (repositoryFailure ?? causeOf(about)),
-          failures,
-        ),
-      });
-    }
-    if (restoreMs !== null && target.backWithinMs !== null && restoreMs > target.backWithinMs) {
-      alarms.push({
-        id: `slow-restore ${account}/${stream}`,
-        kind: "slow-restore",
-        ...about,
-        text: `a restore of ${account}/${stream} would take about ${spanText(restoreMs)} by its last drill, but \`back within\` allows ${spanText(target.backWithinMs)}`,
-        hint: "Give the stream limits, split it, or allow more time with `back within`.",
-      });
-    }
-  }
-  return alarms;
-}
-
-/** Streams that have waited too long for their first backup, whether it failed, still runs or never began. */
-function neverBackedUp(facts: RepositoryFacts, targets: Targets, now: number, causeOf: CauseOf): readonly Alarm[] {
-  const targetOf = targetFinder(targets);
-  const failures = new Map(facts.unexpected.filter(({ code }) => code === "failed").map((one) => [keyOf(one), one]));
-  // With all accounts, nobody has chosen the stream or tried its user, so a failure is told at once.
-  const isRefused = (one: NewStream): boolean =>
-    targets.allAccounts === true && (failures.get(keyOf(one))?.at ?? "") >= one.since;
-  return streamsWithoutBackup(facts)
-    .filter((one) => ageOf(one.since, now) > targetOf(one).loseAtMostMs || isRefused(one))
-    .map(({ account, stream, since }) => {
-      const key = keyOf({ account, stream });
-      const failure = failures.get(key) ?? failures.get(keyOf({ account, stream: "*" }));
-      return {
-        id: `stream-not-backed-up ${key}`,
-        kind: "stream-not-backed-up",
-        account,
-        stream,
-        until: null,
-        since: overdueSince(since, targetOf({ account, stream }).loseAtMostMs),
-        ...causedBy(
-          `${key} has never been backed up`,
-          (failure && { text: failure.text, hint: streamHint }) ??
-            facts.failures?.["first-backup"] ??
-            causeOf({ account, stream }) ??
-            unfinished,
-        ),
-      };
-    });
 }
 
 /** Each alarm is raised once, and its end is told once. Pure. */

@@ -156,6 +156,8 @@ export interface RepositoryFacts extends FollowedFacts {
   readonly abandoned: readonly Pick<MergeNote, "account" | "stream" | "since">[];
   /** The others that have not ended. Each one runs, or was killed in the last minutes. */
   readonly merging: RepositoryFacts["abandoned"];
+  /** The streams that backups skip for a running restore, by "ACCOUNT/STREAM". */
+  readonly restoring?: ReadonlySet<string> | undefined;
   /** The streams that the last run found blocked by a restore that does not run. `at`: when that run began. */
   readonly blocked: readonly (NonNullable<Snapshot["blocked"]>[number] & { readonly at: string })[];
   /** Only the agent that does the work has it: the accounts that it has just looked into, and what killed restores left there. */
@@ -287,7 +289,7 @@ export class FactReader {
       shards: await this.#shards.read(newest, now),
       ...(await followedFacts(repository, streams, targets, now)),
       restores: await readRestores(repository, { after: streams, reports }),
-      ...(await unendedMerges(repository, reports, now)),
+      ...(await unendedRestores(repository, reports, now)),
       blocked: newestCover(snapshots.filter(({ blocked }) => blocked)).items.flatMap(({ blocked = [], started }) =>
         blocked.map((one) => ({ ...one, at: started })),
       ),
@@ -296,24 +298,24 @@ export class FactReader {
   }
 }
 
-async function unendedMerges(
+async function unendedRestores(
   repository: Repository,
   reports: readonly ReportName[],
   now: Date,
-): Promise<Pick<RepositoryFacts, "abandoned" | "merging">> {
+): Promise<Pick<RepositoryFacts, "abandoned" | "merging" | "restoring">> {
   const underWay = await readUnderWay(repository, reports, now);
   const begun = await readMergeReports(repository, reports);
-  if (begun.length === 0) return { abandoned: [], merging: [] };
-  const busy = new Set(
+  const restoring = new Set(
     underWay?.flatMap(({ account, streams }) => streams.map((stream) => keyOf({ account, stream }))),
   );
+  if (begun.length === 0) return { abandoned: [], merging: [], restoring };
   const notes = [...unfinishedMerges(begun, await readRestores(repository, { reports })).values()];
   const { abandoned = [], merging = [] } = Object.groupBy(
     notes.map(({ account, stream, since }) => ({ account, stream, since })),
     // If a notice has just gone, its restore was running a moment ago.
-    (note) => (underWay === undefined || busy.has(keyOf(note)) ? "merging" : "abandoned"),
+    (note) => (underWay === undefined || restoring.has(keyOf(note)) ? "merging" : "abandoned"),
   );
-  return { abandoned, merging };
+  return { abandoned, merging, restoring };
 }
 
 function streamDrills({ latest, proven }: FoundDrills): StreamDrills {

@@ -1,15 +1,17 @@
 import { coverage } from "../../repository/reports/targets.ts";
+import { returnFinder } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { NewStream, RepositoryFacts } from "./facts.ts";
 
 /** Covered streams that the agent has seen on a server, and that have no backup yet. Pure. */
-export function streamsWithoutBackup({ streams, newest }: RepositoryFacts): readonly NewStream[] {
+export function streamsWithoutBackup({ streams, restores, newest }: RepositoryFacts): readonly NewStream[] {
   const targets = newest.targets?.content;
   const seen = newest["new-streams"]?.content.streams ?? [];
   if (targets === undefined || seen.length === 0) return [];
   const isCovered = coverage(targets);
   const accounts = new Set(targets.accounts.map(({ name }) => name));
-  const vanished = new Map(streams.map((entry) => [keyOf(entry), entry.vanishedAt]));
+  const returnOf = returnFinder(restores);
+  const vanished = new Map(streams.map((entry) => [keyOf(entry), returnOf(entry) ? null : entry.vanishedAt]));
   return seen.filter((one) => {
     const vanishedAt = vanished.get(keyOf(one));
     // The backup of an earlier stream with the same name does not count.

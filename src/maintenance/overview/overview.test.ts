@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Targets } from "../../repository/reports/targets.ts";
+import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { alarmChanges, alarmsOf } from "./alarms.ts";
 import { type CopyReport, copyReport, noFacts, type RepositoryFacts } from "./facts.ts";
@@ -126,6 +127,54 @@ describe("alarms", () => {
     const first = { takenAt: "2026-12-18T09:59:59.000Z" };
     const streams = [entry("ONE", "10:00", first), entry("TWO", "10:00", first), entry("LAST", "10:00")];
     assert.deepEqual(alarms(facts(streams), "10:15"), ["no-backup context app"]);
+  });
+
+  const causes = (known: RepositoryFacts, time: string): readonly (string | undefined)[] =>
+    alarmsOf(known, overviewOf(known, new Date(at(time)))).map(({ cause }) => cause);
+  const refusal = { account: "APP", stream: "*", code: "failed", text: "wrong password", at: at("10:10") } as const;
+  const deleted = entry("ORDERS", "09:00", { vanishedAt: at("09:05") });
+  const undo: RestoreRecord = {
+    account: "APP",
+    stream: "ORDERS",
+    action: "create",
+    backups: [at("09:00")],
+    undoes: [at("09:00")],
+    returned: 1,
+    after: { created: "", messages: 1, lastSequence: 1, lastTime: "" },
+    at: at("10:00"),
+    isElsewhere: false,
+  };
+
+  it("count the RPO of a deleted stream from its restore, although no backup has seen it since", () => {
+    const known = facts([deleted], { restores: [undo], unexpected: [refusal] });
+    assert.deepEqual(causes(known, "10:14"), []);
+    assert.deepEqual(causes(known, "10:16"), ["wrong password"]);
+    const [row] = overviewOf(known, new Date(at("10:16"))).streams;
+    assert.deepEqual([row?.vanishedAt, row?.safeUntil, row?.lossMs], [null, at("09:00"), 16 * minute]);
+    const rehearsed = { ...known, restores: [{ ...undo, isElsewhere: true }] };
+    assert.deepEqual(alarms(rehearsed, "10:16"), [`vanished APP/ORDERS ${at("09:00")}`]);
+  });
+
+  it("are one for a restored stream that the agent has listed, and name a restore that still runs", () => {
+    const known = facts([deleted, entry("LOGS", "10:15")], { restores: [undo], restoring: new Set(["APP/ORDERS"]) });
+    const listed = {
+      at: at("10:00"),
+      content: { streams: [{ account: "APP", stream: "ORDERS", since: at("10:00") }] },
+    };
+    assert.deepEqual(causes({ ...known, newest: { ...known.newest, "new-streams": listed } }, "10:16"), [
+      "a restore is running, and backups skip its streams",
+    ]);
+  });
+
+  it("are raised for an account that fails after a restart has taken all its streams", () => {
+    const inMemory = { ...deleted, isRestart: true } as const;
+    assert.deepEqual(causes(facts([inMemory]), "10:16"), []);
+    assert.deepEqual(causes(facts([inMemory], { unexpected: [refusal] }), "10:16"), ["wrong password"]);
+  });
+
+  it("say so if the agent's file covers no stream of an account, whatever else has failed", () => {
+    const known = facts([], { failures: { last: { text: "in another account", hint: "" } } });
+    assert.deepEqual(causes(known, "10:16"), ["the agent has seen no stream there that its file covers"]);
   });
 
   /** An agent that has worked for months saw the stream NEW at 10:00. */

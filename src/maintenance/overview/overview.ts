@@ -1,4 +1,5 @@
 import { coverage, type StreamTarget, targetFinder } from "../../repository/reports/targets.ts";
+import { returnFinder } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { isInFuture } from "../../repository/snapshots/times.ts";
@@ -59,6 +60,7 @@ export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOvervie
   // An agent that has reached no account yet does not know their names. The backups are there all the same.
   const isUnnamed = accounts.size === 1 && accounts.has(null);
   const covered = facts.streams.filter((entry) => (isUnnamed || accounts.has(entry.account)) && isCovered?.(entry));
+  const returnOf = returnFinder(facts.restores);
   const streams = covered
     .sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
     .map((entry) => {
@@ -67,7 +69,12 @@ export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOvervie
       const stored = followed && followed.takenAt > entry.takenAt ? followed : entry;
       const confirmed = facts.confirmed?.get(keyOf(entry)) ?? "";
       const last = confirmed > stored.takenAt ? { ...stored, takenAt: confirmed } : stored;
-      return streamOverview(last, { target, drills: facts.drills.get(keyOf(entry)), now });
+      return streamOverview(last, {
+        target,
+        drills: facts.drills.get(keyOf(entry)),
+        returnedAt: returnOf(stored),
+        now,
+      });
     });
   return {
     at: now.toISOString(),
@@ -83,12 +90,15 @@ const fewMessages = 10_000;
 interface StreamContext {
   readonly target: StreamTarget;
   readonly drills: StreamDrills | undefined;
+  /** When a restore brought the vanished stream back. Its new messages are at risk from then on. */
+  readonly returnedAt: string | undefined;
   readonly now: Date;
 }
 
-function streamOverview(entry: StreamEntry, { target, drills, now }: StreamContext): StreamOverview {
-  const { account, stream, messages, takenAt, vanishedAt } = entry;
-  const age = now.getTime() - Date.parse(takenAt);
+function streamOverview(entry: StreamEntry, { target, drills, returnedAt, now }: StreamContext): StreamOverview {
+  const { account, stream, messages, takenAt } = entry;
+  const vanishedAt = returnedAt === undefined ? entry.vanishedAt : null;
+  const age = now.getTime() - Date.parse(returnedAt ?? takenAt);
   // A backup from the future may be of any age, so it must not look fresh until that time.
   const lossMs = isInFuture(takenAt, now) ? -age : Math.max(0, age);
   const proven = drills?.proven;

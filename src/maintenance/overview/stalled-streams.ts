@@ -38,13 +38,20 @@ export function stalledStreams(
   return new Map(stalled.map((one) => [keyOf(one), one]));
 }
 
-/** Why a stream is late, if its follower knows. Pure. */
+/** Why a stream is late, if its follower knows, or if a restore runs. Pure. */
 export type CauseOf = (stream: { readonly account: string; readonly stream: string }) => Failure | undefined;
 
+const duringRestore: Failure = {
+  text: "a restore is running, and backups skip its streams",
+  hint: "Backups go on when the restore ends, or three minutes after it is killed.",
+};
+
 export const causesOf =
-  ({ unmoved }: RepositoryFacts, stalled: ReadonlyMap<string, Failure>): CauseOf =>
+  ({ unmoved, restoring }: RepositoryFacts, stalled: ReadonlyMap<string, Failure>): CauseOf =>
   (stream) =>
-    unmoved?.get(keyOf(stream)) ?? stalled.get(keyOf(stream));
+    unmoved?.get(keyOf(stream)) ??
+    stalled.get(keyOf(stream)) ??
+    (restoring?.has(keyOf(stream)) ? duringRestore : undefined);
 
 /**
  * Alarms for stalled streams, and for followers that have fallen silent. `others`: the other alarms. Under an agent, a

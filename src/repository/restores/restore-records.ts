@@ -165,6 +165,12 @@ export function restoresSince(restores: readonly RestoreRecord[]): (last: Looked
   return (last) => (byStream.get(keyOf(last)) ?? []).filter(({ at }) => at > judgedAt(last));
 }
 
+/** Returns a function that says when a restore brought back a stream that the last backup found gone. Pure. */
+export function returnFinder(restores: readonly RestoreRecord[]): (last: Looked) => string | undefined {
+  const since = restoresSince(restores);
+  return (last) => (last.vanishedAt === null ? undefined : since(last).find(({ isElsewhere }) => !isElsewhere)?.at);
+}
+
 /** Whether a restore has only published to the live stream, which changes no earlier message. Pure. */
 export const onlyPublishes = ({ action }: { readonly action: string }): boolean =>
   action === "keys" || action === "append";

@@ -1,4 +1,4 @@
-import { isUndone, type RestoreRecord, restoresSince } from "../restores/restore-records.ts";
+import { isUndone, type RestoreRecord, restoresSince, returnFinder } from "../restores/restore-records.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
 
 /** A stream vanished, began again or lost messages. That is neither undone nor released. */
@@ -20,12 +20,13 @@ export function unreleasedLosses(
   restores: readonly RestoreRecord[] = [],
 ): readonly UnreleasedLoss[] {
   const since = restoresSince(restores);
+  const returnOf = returnFinder(restores);
   return entries.flatMap((entry) => {
     const { account, stream, takenAt, vanishedAt, beforeLosses = [] } = entry;
     const all = vanishedAt === null || entry.isRestart ? beforeLosses : [takenAt, ...beforeLosses];
     const own = since(entry);
     const [newest, ...older] = all.filter((time) => !isUndone(own, { account, stream, takenAt: time }));
-    const isGone = vanishedAt !== null && !entry.isRestart && own.every(({ isElsewhere }) => isElsewhere);
+    const isGone = vanishedAt !== null && !entry.isRestart && returnOf(entry) === undefined;
     return newest === undefined ? [] : [{ account, stream, isGone, backups: [newest, ...older] }];
   });
 }
