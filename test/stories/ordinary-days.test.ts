@@ -5,10 +5,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { changeLedgerFile, readLedgerFile } from "../../src/cluster/ledger/ledger-file.ts";
 import { takeOverUndos } from "../../src/cluster/ledger/take-over-changes.ts";
 import type { StreamInfo } from "../../src/jetstream/api-types.ts";
+import { FactReader } from "../../src/maintenance/overview/facts.ts";
 import { releaseStream } from "../../src/maintenance/release/release-stream.ts";
-import { listReports } from "../../src/repository/reports/reports.ts";
 import { Repository } from "../../src/repository/repository.ts";
-import { readUnderWay } from "../../src/repository/restores/restores-under-way.ts";
 import { Run } from "../../src/repository/runs/run.ts";
 import { DiskStore } from "../../src/repository/store/disk/disk-store.ts";
 import { RestoreLog } from "../../src/restore/job/restore-log.ts";
@@ -21,6 +20,7 @@ import { SharedRepository, withConnection } from "../support/sites.ts";
 import { remembered } from "../support/sketch-situation.ts";
 import { createConsumer, purgeStream } from "../support/stream-setup.ts";
 import { UndoStage } from "../support/undo-stage.ts";
+import { watchedStore } from "../support/watched-store.ts";
 
 const keys = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, at) => `${prefix}${at}`);
 const valuesOf = (names: readonly string[]): Record<string, string> =>
@@ -65,6 +65,7 @@ it("a restart only warns of a stream in memory, which an undo brings back, but i
   assert.doesNotMatch(said, /EMPTY|LOSS/);
   await stage.expect(0, "undo", "CACHE", "--yes");
   assert.deepEqual(await eventually(() => stage.texts("CACHE")), old);
+  assert.match(await stage.expect(0, "status"), /1 stream is safe/);
   await stage.expect(0, "backup");
   await jsRequest(stage.nc, "STREAM.DELETE.CACHE");
   await stage.expect(16, "backup");
@@ -203,16 +204,20 @@ it("verify names no snapshot that needs only whole segments of a damaged pack", 
   assert.doesNotMatch((await stage.run("status")).said, /damaged/);
 });
 
-it("a backup waits for the record of a merge that had nothing to change", async () => {
+it("a backup waits for the record of a merge that had nothing to change, but not for the rest of its run", async () => {
   await using story = await RepositoryStory.start("2.15");
   const { repository, server } = story;
-  await using log = new RestoreLog(server.session, { repository });
+  const skipped = async (): Promise<string[]> =>
+    [...((await new FactReader(repository).read()).restoring ?? [])].sort();
+  let beforeRecord: readonly string[] = [];
+  const store = watchedStore(story.store, async ({ kind, name }, work) => {
+    if (kind === "put" && name.endsWith("-restore")) beforeRecord = await skipped();
+    return await work();
+  });
+  await using log = new RestoreLog(server.session, { repository: repository.through(store) });
+  await log.announce(["LARGE"]);
   const after = { created: "", messages: 0, lastSequence: 0, lastTime: "" };
   log.add({ stream: "KV_same", action: "keys", backups: [], returned: 0, after });
   await log.settled();
-  const underWay = await readUnderWay(repository, await listReports(repository), new Date());
-  assert.deepEqual(
-    underWay?.flatMap(({ streams }) => streams),
-    ["KV_same"],
-  );
+  assert.deepEqual([beforeRecord, await skipped()], [["$G/KV_same", "$G/LARGE"], ["$G/LARGE"]]);
 });

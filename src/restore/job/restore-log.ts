@@ -39,6 +39,7 @@ export class RestoreLog implements AsyncDisposable {
   #waiting: LoggedStream[] = [];
   #stopTimer: (() => void) | undefined;
   #writing: Promise<void> = Promise.resolve();
+  #hasAnnounced = false;
   #hasWarned = false;
 
   constructor(session: Session, options: LogOptions) {
@@ -50,13 +51,18 @@ export class RestoreLog implements AsyncDisposable {
 
   /** Call it before streams are changed. Until the log is disposed, backups do not take their changes for losses. */
   async announce(streams: readonly string[]): Promise<void> {
-    if (streams.length === 0) return;
-    const isFirst = this.#announced.size === 0;
+    await this.#announce(streams, this.#notices);
     for (const stream of streams) this.#announced.add(stream);
+  }
+
+  async #announce(streams: readonly string[], notices: ResourceStack): Promise<void> {
+    if (streams.length === 0) return;
+    const isFirst = !this.#hasAnnounced;
+    this.#hasAnnounced = true;
     await this.#write(async (repository, place) => {
       // If this fails, the notices expire.
       if (isFirst) await withdrawKilled(repository, { ...place, streams }).catch(ignoring());
-      this.#notices.use(await announceRestore(repository, { ...place, streams }, this.#options));
+      notices.use(await announceRestore(repository, { ...place, streams }, this.#options));
     });
   }
 
@@ -87,7 +93,11 @@ export class RestoreLog implements AsyncDisposable {
       if (streams.length === 0) return;
       // Backups must wait until the record is written. Otherwise one can miss it, and the loss stays open.
       const unknown = streams.filter(({ stream, action }) => action !== "create" && !this.#announced.has(stream));
-      await this.announce(unknown.map(({ stream }) => stream));
+      await using notices = new ResourceStack();
+      await this.#announce(
+        unknown.map(({ stream }) => stream),
+        notices,
+      );
       await this.#write((repository, place) =>
         recordRestore(
           repository,
