@@ -44,20 +44,15 @@ export function alarmsOf(
   const ofSite = siteAlarms(facts, overview);
   const unread = new Set(ofSite.flatMap(({ account }) => account ?? []));
   const byAccount = Map.groupBy(overview.streams, ({ account }): string | null => account);
-  const withLoss = new Set(losses.map(({ account }) => account));
   const ofAccounts = targets.content.accounts.flatMap(({ label, name }) => {
     if (name !== null && unread.has(name)) return [];
     const known = byAccount.get(name) ?? [];
     const streams = known.filter((one) => one.vanishedAt === null && !shared.streams.has(keyOf(one)));
+    // All that was backed up is gone, so nothing more can be lost.
+    if (known.length > 0 && streams.length === 0) return [];
     const reason = facts.unexpected.findLast(({ account, stream }) => {
       return stream === "*" && (account === label || account === name);
     });
-    if (known.length > 0 && streams.length === 0) {
-      // Streams in memory vanish without an alarm, and only a backup that succeeds can see them come back.
-      const isUnwatched =
-        !targets.content.allAccounts && !withLoss.has(name) && known.every((one) => one.vanishedAt !== null);
-      return reason && isUnwatched ? accountAlarms({ label, name, streams: known, reason, facts, now, causeOf }) : [];
-    }
     // Its streams may be new, or belong to a shard that has not run. They have their own alarms.
     if (known.length === 0 && (facts.shards || targets.content.allAccounts) && !reason) return [];
     return accountAlarms({ label, name, streams, reason, facts, now, causeOf });

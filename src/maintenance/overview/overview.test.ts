@@ -166,10 +166,15 @@ describe("alarms", () => {
     ]);
   });
 
-  it("are raised for an account that fails after a restart has taken all its streams", () => {
-    const inMemory = { ...deleted, isRestart: true } as const;
-    assert.deepEqual(causes(facts([inMemory]), "10:16"), []);
-    assert.deepEqual(causes(facts([inMemory], { unexpected: [refusal] }), "10:16"), ["wrong password"]);
+  it("last for a late account when one of its streams is restored", () => {
+    const known = facts([deleted, entry("LOGS", "09:05")], { restores: [undo] });
+    assert.deepEqual(alarms(known, "10:01"), ["no-backup context app"]);
+  });
+
+  it("ignore that a backup has found the account empty, after a restart or before a restore", () => {
+    const unexpected = [{ ...refusal, text: "there are no streams to back up", at: at("09:10") }];
+    assert.deepEqual(causes(facts([{ ...deleted, isRestart: true }], { unexpected }), "10:16"), []);
+    assert.deepEqual(causes(facts([deleted], { restores: [undo], unexpected }), "10:16"), [undefined]);
   });
 
   it("say so if the agent's file covers no stream of an account, whatever else has failed", () => {

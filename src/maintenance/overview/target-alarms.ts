@@ -35,8 +35,7 @@ const nothingCovered: Failure = {
 };
 
 /** The time of the last backup, or of the restore that has brought the stream back since. */
-const atRiskSince = ({ vanishedAt, safeUntil, lossMs }: StreamOverview, now: number): string =>
-  vanishedAt === null ? new Date(now - lossMs).toISOString() : safeUntil;
+const atRiskSince = ({ lossMs }: StreamOverview, now: number): string => new Date(now - lossMs).toISOString();
 
 function lastFailure(
   { unexpected }: RepositoryFacts,
@@ -58,7 +57,9 @@ export function accountAlarms({ label, name, streams, reason, facts, now, causeO
     ...(targets?.content.allAccounts ? seen.map(({ since }) => since) : []),
   ].sort();
   const last = newestTime(streams.map(({ safeUntil }) => safeUntil));
-  const riskSince = newestTime(streams.map((one) => atRiskSince(one, now))) || began;
+  // If all streams were gone, the account had nothing to lose until the first one was restored.
+  const [firstRisk = began] = streams.map((one) => atRiskSince(one, now)).sort();
+  const riskSince = newestTime([last, firstRisk]);
   const lossMs = now - Date.parse(riskSince);
   const strictest = Math.min(
     ...streams.map(({ target }) => target.loseAtMostMs),
@@ -87,7 +88,7 @@ export function accountAlarms({ label, name, streams, reason, facts, now, causeO
   if (isLate) {
     const since = last === "" ? "has no stream with a backup" : `has not been backed up since ${timeText(last)}`;
     const hint = "Check the server and the credentials with: relight agent --check";
-    const failed = reason && reason.at > last ? { text: reason.text, hint } : undefined;
+    const failed = reason && (last === "" || reason.at > riskSince) ? { text: reason.text, hint } : undefined;
     const failure = repositoryFailure ?? failed ?? streams.map(causeOf).find(Boolean);
     // An account has a name once the agent has reached it.
     const isEmpty =

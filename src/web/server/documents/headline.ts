@@ -51,7 +51,7 @@ export function headline(facts: HeadlineFacts): readonly string[] {
   const isWhole = withoutBackup.length + stopped.length + unseen.length === 0;
   if (!worst && !total && isWhole) {
     return deleted > 0
-      ? ["The servers no longer have any of these streams.", "Open a stream to restore it from its last backup."]
+      ? ["The servers no longer have any of these streams.", "Each can be restored from its last backup."]
       : ["Nothing is backed up here yet.", "Begin with: relight backup"];
   }
   const waiting = `${counted(withoutBackup.length, "stream has", "streams have")} no backup yet`;
