@@ -153,7 +153,10 @@ describe("a cluster in operator mode", () => {
     await site.servers[2]?.kill();
 
     const applied = await relight(site, 3, "cluster", "apply", "--gone", "n3", "--yes", ...flagsOf(site));
-    assert.match(applied, /Left for a person:\n +- AUDIT\/MIRROR mirrors ORIGIN\/ORDERS[^\n]*\n[^\n]*\n\n/);
+    assert.match(
+      applied,
+      /Left for a person:\n +- AUDIT\/ALL was lost.*\n.*\n +- AUDIT\/MIRROR mirrors ORIGIN\/ORDERS.*\n.*\n\n/,
+    );
     await publishTo(site, "ORIGIN/ORDERS", 3);
     const origin = await payloadsOf(site, "ORIGIN/ORDERS");
     assert.deepEqual(origin.slice(0, -3), before.slice(0, 20));

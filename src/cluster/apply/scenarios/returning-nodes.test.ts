@@ -5,6 +5,7 @@ import { describe, it } from "node:test";
 import { assertRecovered, stepsDone } from "../../../../test/support/cluster-harness/recovery-outcome.ts";
 import { RecoveryScene } from "../../../../test/support/cluster-harness/recovery-scene.ts";
 import { scenarioVersions } from "../../../../test/support/cluster-harness/scenario-versions.ts";
+import { eventually } from "../../../../test/support/eventually.ts";
 import { isLong } from "../../../../test/support/tested-versions.ts";
 
 for (const version of scenarioVersions(["2.9", "2.10", "2.15"], ["2.15"])) {
@@ -50,7 +51,12 @@ for (const version of scenarioVersions(["2.9", "2.10", "2.15"], ["2.15"])) {
       assertRecovered(await scene.recover({ gone: [dead] }, { earlier: await scene.missed(dead) }));
       await scene.cluster.node(dead).launch();
       // 2.15 keeps the server out, although it calls itself healthy. Older versions accept it again after a moment.
-      const { light, reason } = await scene.statusOf(dead);
+      const { light, reason } = await eventually(async () => {
+        const verdict = await scene.statusOf(dead);
+        // A member is unhealthy until it has heard from the meta leader.
+        assert.match(verdict.reason, /under its old name/);
+        return verdict;
+      });
       const again = /is a member again under its old name/.test(reason);
       assert.ok(again ? version !== "2.15" : /is back under its old name/.test(reason), reason);
       assert.equal(light, again ? "yellow" : "red");
