@@ -58,9 +58,14 @@ async function readerAt(
 
 /** Changes some bytes in the middle of each pack that has messages of a large stream. */
 async function damagePacks(packs: string): Promise<void> {
-  for (const name of await readdir(packs)) {
-    const bytes = await readFile(join(packs, name));
-    if (bytes.length < 2 ** 22) continue;
+  const contents = await Array.fromAsync(await readdir(packs), async (name) => ({
+    name,
+    bytes: await readFile(join(packs, name)),
+  }));
+  // A slow backup writes checkpoints, and so smaller packs.
+  const leastBytes = Math.min(2 ** 22, Math.max(...contents.map(({ bytes }) => bytes.length)));
+  for (const { name, bytes } of contents) {
+    if (bytes.length < leastBytes) continue;
     await rm(join(packs, name));
     await writeFile(join(packs, name), bytes.fill("damage", bytes.length >> 1, (bytes.length >> 1) + 6));
   }
