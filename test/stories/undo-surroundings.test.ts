@@ -30,15 +30,18 @@ describe("the surroundings of an undo", () => {
       await using own = await UndoStage.start({ version: "2.15" });
       const old = await purged(own, "S", { storage });
       await createConsumer(own.nc, "S", { name: "work", inactive_threshold: 5e9 });
-      await createConsumer(own.nc, "S", { durable_name: "slow" });
       await using worker = new Fetcher(own.nc, "S", "work");
+      // A recent delivery shows the worker also to a plan that is made between two of its pulls.
+      const newer = await own.publish("S.a", "new", 1);
+      await eventually(() => assert.deepEqual([...worker.got], newer));
+      await createConsumer(own.nc, "S", { durable_name: "slow", deliver_policy: "new" });
       own.nc.subscribe("slow", { callback: () => {} });
       own.nc.publish("$JS.API.CONSUMER.MSG.NEXT.S.slow", JSON.stringify({ batch: 1, expires: 9e9 }), { reply: "slow" });
       await eventually(async () => assert.equal((await jsRequest(own.nc, "CONSUMER.INFO.S.work")).num_waiting, 1));
       const printed = await own.expect(0, "undo", "S", "--yes");
       assert.match(printed, /a worker is back at consumer "work"/);
       assert.doesNotMatch(printed, /the server deletes/);
-      await eventually(() => assert.deepEqual([[...worker.got], worker.unasked], [old, 0]));
+      await eventually(() => assert.deepEqual([[...worker.got], worker.unasked], [[...newer, ...old], 0]));
       const { config } = await jsRequest<ConsumerInfo>(own.nc, "CONSUMER.INFO.S.work");
       assert.deepEqual([config.description, config.inactive_threshold], [undefined, 5e9]);
     });
