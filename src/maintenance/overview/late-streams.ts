@@ -6,12 +6,12 @@ import { spanText } from "../../time/duration.ts";
 import { overdueSince } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { streamsWithoutBackup } from "./new-streams.ts";
-import type { RepositoryOverview } from "./overview.ts";
+import { atRiskSince, type RepositoryOverview } from "./overview.ts";
 
 export interface LateStream {
   readonly account: string;
   readonly stream: string;
-  /** Its last backup, or when it was first seen. */
+  /** Its last backup, its restore after a deletion, or when it was first seen. */
   readonly since: string;
   readonly limitMs: number;
   /** It has never been backed up. */
@@ -35,13 +35,14 @@ export function untriedStreams(facts: RepositoryFacts, overview: RepositoryOverv
       (name) => (failedAt.get(keyOf({ account, stream: name })) ?? "") >= since,
     );
   const targetOf = targetFinder(targets.content);
+  const now = Date.parse(overview.at);
   const all: readonly LateStream[] = [
     ...overview.streams
       .filter(({ vanishedAt, lossMs, target }) => vanishedAt === null && lossMs > target.loseAtMostMs)
-      .map((one) => ({ ...one, since: one.safeUntil, limitMs: one.target.loseAtMostMs, isNew: false })),
+      .map((one) => ({ ...one, since: atRiskSince(one, now), limitMs: one.target.loseAtMostMs, isNew: false })),
     ...streamsWithoutBackup(facts).map((one) => ({ ...one, limitMs: targetOf(one).loseAtMostMs, isNew: true })),
   ];
-  return all.filter((one) => Date.parse(overview.at) - Date.parse(one.since) > one.limitMs && !hasOwnFault(one));
+  return all.filter((one) => now - Date.parse(one.since) > one.limitMs && !hasOwnFault(one));
 }
 
 /** When the first of them became late. */

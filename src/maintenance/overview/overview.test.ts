@@ -5,6 +5,7 @@ import type { RestoreRecord } from "../../repository/restores/restore-records.ts
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { alarmChanges, alarmsOf } from "./alarms.ts";
 import { type CopyReport, copyReport, noFacts, type RepositoryFacts } from "./facts.ts";
+import { lateSince, untriedStreams } from "./late-streams.ts";
 import { overviewOf } from "./overview.ts";
 
 const minute = 60_000;
@@ -164,6 +165,13 @@ describe("alarms", () => {
     assert.deepEqual(causes({ ...known, newest: { ...known.newest, "new-streams": listed } }, "10:16"), [
       "a restore is running, and backups skip its streams",
     ]);
+  });
+
+  it("take no failure from before its restore for the cause of a late stream", () => {
+    const unexpected = [{ ...refusal, at: at("09:10") }];
+    const known = facts([deleted, entry("LOGS", "10:15")], { restores: [undo], unexpected });
+    assert.deepEqual(causes(known, "10:16"), [undefined]);
+    assert.equal(lateSince(untriedStreams(known, overviewOf(known, new Date(at("10:16"))))), at("10:15"));
   });
 
   it("last for a late account when one of its streams is restored", () => {

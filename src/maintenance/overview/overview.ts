@@ -3,6 +3,7 @@ import { returnFinder } from "../../repository/restores/restore-records.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { isInFuture } from "../../repository/snapshots/times.ts";
+import { newestTime } from "../../time/newest-time.ts";
 import type { RepositoryFacts, StreamDrills } from "./facts.ts";
 
 /** What would happen to one stream if it were lost now. */
@@ -83,6 +84,10 @@ export function overviewOf(facts: RepositoryFacts, now: Date): RepositoryOvervie
     verifiedAt: facts.newest.verification?.at ?? null,
   };
 }
+
+/** The time of the last backup, or of the restore that has brought the stream back since. Pure. */
+export const atRiskSince = ({ safeUntil, lossMs }: StreamOverview, now: number): string =>
+  newestTime([safeUntil, new Date(now - lossMs).toISOString()]);
 
 /** Below this number of messages, fixed costs dominate the time of a restore. */
 const fewMessages = 10_000;

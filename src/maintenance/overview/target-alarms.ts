@@ -8,7 +8,7 @@ import { newestTime } from "../../time/newest-time.ts";
 import { type Alarm, causedBy, type Failure, overdue, overdueSince } from "./alarm.ts";
 import type { NewStream, RepositoryFacts } from "./facts.ts";
 import { streamsWithoutBackup } from "./new-streams.ts";
-import type { StreamOverview } from "./overview.ts";
+import { atRiskSince, type StreamOverview } from "./overview.ts";
 import type { CauseOf } from "./stalled-streams.ts";
 
 interface AccountState {
@@ -34,15 +34,13 @@ const nothingCovered: Failure = {
   hint: "If that is intended, remove the account from the agent's file. Otherwise run: relight agent --check",
 };
 
-/** The time of the last backup, or of the restore that has brought the stream back since. */
-const atRiskSince = ({ lossMs }: StreamOverview, now: number): string => new Date(now - lossMs).toISOString();
-
 function lastFailure(
   { unexpected }: RepositoryFacts,
-  { account, stream, safeUntil }: StreamOverview,
+  { account, stream }: StreamOverview,
+  since: string,
 ): Failure | undefined {
   const failed = unexpected.findLast(
-    (one) => one.account === account && [stream, "*"].includes(one.stream) && one.at >= safeUntil && !isLoss(one),
+    (one) => one.account === account && [stream, "*"].includes(one.stream) && one.at >= since && !isLoss(one),
   );
   return failed && { text: failed.text, hint: streamHint };
 }
@@ -110,14 +108,15 @@ export function accountAlarms({ label, name, streams, reason, facts, now, causeO
     const about = { account, stream, until: null };
     // Where the whole account is late, one alarm says so.
     if (own > target.loseAtMostMs && (!isLate || own - lossMs > target.loseAtMostMs)) {
+      const since = atRiskSince(row, now);
       alarms.push({
         id: `stream-not-backed-up ${account}/${stream}`,
         kind: "stream-not-backed-up",
         ...about,
-        since: overdueSince(atRiskSince(row, now), target.loseAtMostMs),
+        since: overdueSince(since, target.loseAtMostMs),
         ...overdue(
           `${account}/${stream} has not been backed up since ${timeText(safeUntil)}, ${pastLimit(target.loseAtMostMs)}`,
-          lastFailure(facts, row) ?? repositoryFailure ?? causeOf(about),
+          lastFailure(facts, row, since) ?? repositoryFailure ?? causeOf(about),
           failures,
         ),
       });
