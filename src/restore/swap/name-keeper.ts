@@ -1,6 +1,7 @@
 import { nuid } from "@nats-io/nats-core";
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { withoutAside } from "../../jetstream/aside.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { interimNames, leftoversOf } from "../../jetstream/restore-leftovers.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
@@ -17,7 +18,7 @@ const harmlessRivals = 3;
 /**
  * Keeps a controller from creating a stream at the moment of its restore. Once one has taken the name, a temporary
  * stream overlaps the subjects, so that the server refuses further creations. Only an interest stream gets it from the
- * start: after a kill, it keeps the applications from creating their stream.
+ * start to the end: after a kill, it keeps the applications from creating their stream.
  */
 export class NameKeeper {
   readonly #api: JetStreamApi;
@@ -45,14 +46,19 @@ export class NameKeeper {
   }): Promise<void> {
     // A new interest stream acknowledges and drops every message until it has consumers.
     const wouldDrop = this.#config.retention === "interest";
-    if (!wouldDrop && !(isRival && (isCostly || ++this.#rivals >= harmlessRivals || this.#mayCollide))) return;
-    const id = nuid.next();
-    const config = placeholderOf(this.#config, id);
-    if (!config || this.#placeholder) return;
-    this.#placeholder = config.name;
-    await this.#api.createStream(config).catch((error: unknown) => {
-      if (!isRelightError(error, "TIMEOUT")) this.#placeholder = undefined;
-    });
+    if (wouldDrop || (isRival && (isCostly || ++this.#rivals >= harmlessRivals || this.#mayCollide))) {
+      await this.#hold(this.#config);
+    }
+  }
+
+  /**
+   * A single server frees the name of `live` before it removes the files, and so removes those of a stream that is
+   * created in between. Source: nats-server server/stream.go (`stop`).
+   */
+  async duringDeletion(live: StreamConfig, deletion: () => Promise<void>): Promise<void> {
+    if (this.isHolding || this.#api.topology !== "standalone" || live.storage === "memory") return await deletion();
+    await this.#hold(withoutAside(live));
+    await deletion().finally(() => this.release());
   }
 
   get isHolding(): boolean {
@@ -83,6 +89,19 @@ export class NameKeeper {
         "Do not delete the stream: that can hang servers before 2.11.9. Pause your controller, restart the servers " +
         "one at a time, and run the same command again.",
     });
+  }
+
+  async #hold(stream: StreamConfig): Promise<void> {
+    const config = placeholderOf(stream, nuid.next());
+    if (!config || this.#placeholder) return;
+    try {
+      // A user who may not delete it must not create it.
+      await this.#api.deleteStream(config.name);
+      this.#placeholder = config.name;
+      await this.#api.createStream(config);
+    } catch (error) {
+      if (!isRelightError(error, "TIMEOUT")) this.#placeholder = undefined;
+    }
   }
 
   get #mayCollide(): boolean {

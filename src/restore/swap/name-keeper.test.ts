@@ -1,0 +1,62 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { startController } from "../../../test/support/accidents/controller.ts";
+import { askLeader } from "../../../test/support/ask-leader.ts";
+import { createConsumer, purgeStream } from "../../../test/support/stream-setup.ts";
+import { testedVersions } from "../../../test/support/tested-versions.ts";
+import { UndoStage } from "../../../test/support/undo-stage.ts";
+
+const swaps = [
+  { words: ["undo", "S", "--yes"], messages: 25 },
+  { words: ["restore", "latest", "--if-exists", "replace"], messages: 20 },
+];
+
+async function purgeAfterBackup(stage: UndoStage): Promise<void> {
+  await stage.publish("S.old", "old", 20);
+  await stage.expect(0, "backup");
+  await purgeStream(stage.nc, "S");
+  await stage.publish("S.new", "new", 5);
+}
+
+for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
+  for (const { words, messages } of swaps) {
+    it(`MG-16: ${words[0]} keeps a controller out while a single ${version} removes the stream's files`, async () => {
+      await using stage = await UndoStage.start({ version });
+      await stage.create("S");
+      // The server removes these after it has freed the name, which gives the controller time.
+      for (let count = 0; count < 100; count++) await createConsumer(stage.nc, "S", { durable_name: `c${count}` });
+      await purgeAfterBackup(stage);
+
+      const stop = startController(stage.nc, { stream: { name: "S", subjects: ["S.>"] }, consumers: [] }, 1);
+      await stage.expect(0, ...words).finally(stop);
+      assert.equal((await askLeader(stage.nc, "S")).messages.length, messages);
+      assert.deepEqual(await stage.streamNames(), ["S"]);
+    });
+  }
+}
+
+it("MG-16: a user who may delete only the stream itself creates no temporary stream", async () => {
+  const actions = ["CREATE", "UPDATE", "INFO", "SNAPSHOT", "RESTORE", "MSG.GET"].map((action) => `${action}.*`);
+  const ofStreams = [...actions, "NAMES", "LIST", "DELETE.S"].map((request) => `$JS.API.STREAM.${request}`);
+  const allow = [
+    ...ofStreams,
+    "$JS.API.INFO",
+    "$JS.API.CONSUMER.>",
+    "$JS.SNAPSHOT.>",
+    "$JS.FC.>",
+    "_RELIGHT.>",
+    "$SYS.>",
+  ];
+  const users = [
+    { user: "app", password: "x" },
+    { user: "careful", password: "x", permissions: { publish: { allow } } },
+  ];
+  await using stage = await UndoStage.start({ version: "2.15", accounts: [{ name: "APP", users }], noAuthUser: "app" });
+  await stage.create("S");
+  await purgeAfterBackup(stage);
+
+  await stage.expect(0, "undo", "S", "--yes", "--user", "careful", "--password", "x");
+  await stage.publish("S.new", "later", 1);
+  assert.equal((await askLeader(stage.nc, "S")).messages.length, 26);
+  assert.deepEqual(await stage.streamNames(), ["S"]);
+});
