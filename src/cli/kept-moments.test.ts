@@ -3,9 +3,8 @@ import { it } from "node:test";
 import { runUntil } from "../../test/support/accidents/run-until.ts";
 import { startRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
-import { createStream } from "../../test/support/stream-setup.ts";
+import { createStream, removeTemporaryStreams } from "../../test/support/stream-setup.ts";
 import { withoutAside } from "../jetstream/aside.ts";
-import { isTemporary } from "../jetstream/restore-leftovers.ts";
 
 it("RN-2: a killed restore keeps the moment that its words meant", { skip: process.platform === "win32" }, async () => {
   // By its name the server is the same one behind the proxy.
@@ -36,8 +35,7 @@ it("RN-2: a killed restore keeps the moment that its words meant", { skip: proce
     );
     assert.equal(first.killedAt, `$JS.API.STREAM.DELETE.${name}`);
     // The killed replacement has left the stream blocked, and a temporary one that holds its subjects.
-    for (const stream of await session.api.streamNames())
-      if (isTemporary({ stream })) await session.api.deleteStream(stream);
+    await removeTemporaryStreams(session.api.connection);
     await session.api.updateStream(withoutAside((await session.api.streamInfo(name)).config));
     await story.publish(name, 3);
     await story.backUp();

@@ -6,7 +6,7 @@ import { checkedJson } from "../../test/support/checked-json.ts";
 import type { RelightRun } from "../../test/support/relight-process.ts";
 import { runRelight } from "../../test/support/relight-process.ts";
 import { RepositoryStory } from "../../test/support/repository-story.ts";
-import { createConsumer, purgeStream } from "../../test/support/stream-setup.ts";
+import { createConsumer, purgeStream, removeTemporaryStreams } from "../../test/support/stream-setup.ts";
 import { UndoScene } from "../../test/support/undo-scene.ts";
 
 describe("relight undo", () => {
@@ -88,6 +88,7 @@ describe("relight undo", () => {
     await killedAt("block", words);
     await killedAt("delete", words);
     await story.server.session.api.deleteStream("KILLED");
+    await removeTemporaryStreams(scene.nc);
     await scene.create();
     texts.push(...(await scene.publish(2)));
     assert.match((await run("undo", ...flags)).stdout, /KILLED is in the middle of an undo or merge/);

@@ -10,7 +10,7 @@ import { runRelight } from "../support/relight-process.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
 import { addStream, infoOf, publishTo } from "../support/site/fill-site.ts";
 import { SiteStory } from "../support/site/site-story.ts";
-import { purgeStream } from "../support/stream-setup.ts";
+import { purgeStream, removeTemporaryStreams } from "../support/stream-setup.ts";
 import { UndoScene } from "../support/undo-scene.ts";
 
 describe("MG-30: an undo is killed, and somebody repairs the stream by hand", () => {
@@ -50,6 +50,7 @@ describe("MG-30: an undo is killed, and somebody repairs the stream by hand", ()
     // Its notice would hold back alarms and backups for three minutes.
     for (const notice of await listReports(story.repository, "restore-under-way"))
       await story.store.delete(notice.name);
+    await removeTemporaryStreams(scene.nc);
     return { scene, texts, beforeLoss };
   }
 
@@ -117,6 +118,7 @@ it("MG-30: a site's merge at a time gets what only a killed merge has saved", as
   assert.equal(signal, "SIGKILL", stderr);
   // Its notice would hold back alarms and backups for three minutes.
   for (const notice of globSync(join(site.directory, "repository/reports/*restore-under-way*"))) await rm(notice);
+  await removeTemporaryStreams(await site.connect("SHOP"));
   await addStream(site, "SHOP/ORDERS", 5);
   await story.run(16, "backup", ...story.repository, ...site.flags);
   await story.run(0, "restore", beforeLoss, ...merge);

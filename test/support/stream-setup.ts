@@ -141,3 +141,9 @@ export async function awaitConsumers(nc: NatsConnection, stream: string, count: 
     assert.equal(state.consumer_count, count, `consumers that ${stream} knows`);
   });
 }
+
+/** What the manual tells a person to do who repairs a killed swap by hand. */
+export async function removeTemporaryStreams(nc: NatsConnection): Promise<void> {
+  const { streams } = await jsRequest<{ streams: string[] | null }>(nc, "STREAM.NAMES");
+  for (const name of streams ?? []) if (/_relight_\w{22}$/.test(name)) await jsRequest(nc, `STREAM.DELETE.${name}`);
+}

@@ -118,7 +118,8 @@ for (const [version, isCluster] of [
       const { api } = session;
       const deleteStream = async (name: string): Promise<void> => {
         await api.deleteStream(name);
-        if (times-- <= 0) return;
+        const isHeld = (await api.streamNames()).some((stream) => stream.startsWith("NACK"));
+        if (isHeld || times-- <= 0) return;
         await scene.create();
         taken.push(...(await scene.publish(3)));
       };

@@ -16,7 +16,8 @@ const steps = {
   start: /^/,
   block: /^\$JS\.API\.STREAM\.UPDATE\..*_RELIGHT\.BLOCKED/s,
   delete: /^\$JS\.API\.STREAM\.DELETE\.(?!\S*_relight_)/,
-  restore: /^\$JS\.API\.STREAM\.(?:RESTORE|CREATE)\..*_RELIGHT\.(?:RESTORED|ORIGIN|\w{22})/s,
+  // The temporary stream that holds the subjects has `no_ack`, and comes before the deletion.
+  restore: /^\$JS\.API\.STREAM\.(?:RESTORE|CREATE)\.(?!.*"no_ack":true).*_RELIGHT\.(?:RESTORED|ORIGIN|\w{22})/s,
   scale: /^\$JS\.API\.STREAM\.UPDATE\..*_RELIGHT\.RESTORED/s,
   open: /^\$JS\.API\.STREAM\.UPDATE\.(?!.*_RELIGHT\.)/s,
   append: /Relight-Original-Sequence/,
