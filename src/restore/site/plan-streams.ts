@@ -14,6 +14,7 @@ import { prepareRestore } from "../plan/prepare-restore.ts";
 import type { Refusal, RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { claimOf, shareQuota } from "../plan/share-quota.ts";
 import { targetStreams } from "../plan/target-streams.ts";
+import { temporaryOf, withoutStreams } from "../swap/name-keeper.ts";
 import { accountWith, whyClosed, withHosts } from "./account-target.ts";
 import type { Demand } from "./plan-room.ts";
 import type { PlannedAccount, PlannedStream } from "./site-plan.ts";
@@ -73,8 +74,10 @@ export async function planStreams(
     session = undefined;
   }
   const coming = streams.flatMap(({ backup }) => (backup ? [[backup.config.name, backup.config] as const] : []));
+  // The engine removes what a killed swap has left, which may hold a stream's subjects.
+  const temporary = streams.flatMap(({ stream }) => temporaryOf(seen, stream));
   const limited = {
-    ...seen,
+    ...withoutStreams(seen, temporary),
     coming: new Map(coming),
     account: (jwt && accountWith(jwt, seen.account)) || seen.account,
   };
