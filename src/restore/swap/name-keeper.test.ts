@@ -2,13 +2,15 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { startController } from "../../../test/support/accidents/controller.ts";
 import { askLeader } from "../../../test/support/ask-leader.ts";
+import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer, purgeStream } from "../../../test/support/stream-setup.ts";
 import { testedVersions } from "../../../test/support/tested-versions.ts";
+import { mergeOf, UndoScene } from "../../../test/support/undo-scene.ts";
 import { UndoStage } from "../../../test/support/undo-stage.ts";
 
 const swaps = [
   { words: ["undo", "S", "--yes"], messages: 25 },
-  { words: ["restore", "latest", "--if-exists", "replace"], messages: 20 },
+  { words: ["restore", "latest", "--if-exists", "replace", "--safety-snapshot"], messages: 20 },
 ];
 
 async function purgeAfterBackup(stage: UndoStage): Promise<void> {
@@ -59,4 +61,26 @@ it("MG-16: a user who may delete only the stream itself creates no temporary str
   await stage.publish("S.new", "later", 1);
   assert.equal((await askLeader(stage.nc, "S")).messages.length, 26);
   assert.deepEqual(await stage.streamNames(), ["S"]);
+});
+
+it("MG-16: stops if the name cannot be held and is taken during the deletion, and the next run goes on", async (t) => {
+  const accounts = [{ name: "APP", users: [{ user: "app", password: "x" }], jetstream: { max_streams: 1 } }];
+  await using story = await RepositoryStory.start("2.15", { accounts, noAuthUser: "app" });
+  const { session } = story.server;
+  const scene = await new UndoScene("S", session, story.repository).create();
+  const texts = await scene.publish(10);
+  await scene.backUp();
+  await purgeStream(scene.nc, "S");
+  texts.push(...(await scene.publish(2)));
+  const deleteStream = session.api.deleteStream.bind(session.api);
+  t.mock.method(session.api, "deleteStream", async (name: string): Promise<void> => {
+    await deleteStream(name);
+    if (name === "S") await scene.create();
+  });
+
+  const stopped = await scene.undo();
+  assert.match("error" in stopped ? stopped.error.hint : stopped.status, /restart the server/);
+  t.mock.reset();
+  mergeOf(await scene.undo());
+  assert.deepEqual(await scene.texts(), texts);
 });

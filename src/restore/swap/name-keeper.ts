@@ -8,7 +8,7 @@ import { versionRules } from "../../jetstream/version-rules.ts";
 import type { Context } from "../../system/context.ts";
 import { pause } from "../../system/until.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
-import { isUnanswered } from "./swap-errors.ts";
+import { createdDuringDeletion, isUnanswered } from "./swap-errors.ts";
 
 /** A controller that is quick enough to meet the restore shows itself in this time. */
 const headStartMs = 400;
@@ -54,11 +54,15 @@ export class NameKeeper {
   /**
    * A single server frees the name of `live` before it removes the files, and so removes those of a stream that is
    * created in between. Source: nats-server server/stream.go (`stop`).
+   *
+   * Throws SOURCE_CHANGED if the name could not be held, and somebody has taken it at once.
    */
   async duringDeletion(live: StreamConfig, deletion: () => Promise<void>): Promise<void> {
     if (this.isHolding || this.#api.topology !== "standalone" || live.storage === "memory") return await deletion();
     await this.#hold(withoutAside(live));
-    await deletion().finally(() => this.release());
+    if (this.isHolding) return await deletion().finally(() => this.release());
+    await deletion();
+    if (await this.#api.findStream(live.name)) throw createdDuringDeletion(live.name);
   }
 
   get isHolding(): boolean {

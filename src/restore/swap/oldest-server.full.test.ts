@@ -7,6 +7,7 @@ import { StageHost } from "../../../test/support/kills/stage-host.ts";
 import { StageStream } from "../../../test/support/kills/stage-streams.ts";
 import { contentOf } from "../../../test/support/kills/task.ts";
 import { createConsumer, purgeStream } from "../../../test/support/stream-setup.ts";
+import { UndoStage } from "../../../test/support/undo-stage.ts";
 
 for (const storage of ["file", "memory"]) {
   it(`undoes and replaces a stream in ${storage} storage on 2.9, whose consumer has a filter`, async () => {
@@ -32,3 +33,15 @@ for (const storage of ["file", "memory"]) {
     await assertHas([...old, ...(await orders.publish("last", 1))]);
   });
 }
+
+it("finishes an undo on 2.9 that was killed while a temporary stream held the subjects", async () => {
+  await using stage = await UndoStage.start({ version: "2.9" });
+  await stage.create("S");
+  await stage.publish("S.a", "old", 5);
+  await stage.expect(0, "backup");
+  await purgeStream(stage.nc, "S");
+  await stage.kill(({ subject }) => subject === "$JS.API.STREAM.DELETE.S", "undo", "S", "--yes");
+
+  await stage.expect(0, "undo", "S", "--yes");
+  assert.deepEqual([(await stage.info("S")).state.messages, await stage.streamNames()], [5, ["S"]]);
+});

@@ -5,6 +5,7 @@ import { isMarked } from "../../jetstream/held-consumer.ts";
 import { holderOf, isUnopened } from "../../jetstream/holder.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import { timings } from "../../jetstream/timings.ts";
+import { versionRules } from "../../jetstream/version-rules.ts";
 import { clockOf, type EventContext, throwIfCancelled, uncancelled } from "../../system/context.ts";
 import type { Patience } from "../../system/until.ts";
 import { type Findings, joinFindings } from "../plan/fault.ts";
@@ -145,7 +146,11 @@ export class ServerSteps implements SwapSteps {
     if (prepared.plan.action === "refuse") throw refusal(prepared);
     this.#noteHeld(prepared);
     const free = async (): Promise<void> => {
-      const change = (): Promise<void> => (state === "missing" ? this.#holdName(false) : this.#remove(state));
+      const change = async (): Promise<void> => {
+        await (state === "missing" ? this.#holdName(false) : this.#remove(state));
+        // Such a server restores the stream with its real subjects.
+        if (!versionRules(session.api.serverVersion).restoresClosed) await this.#keeper.release();
+      };
       // A transfer has the turn already when it calls this.
       if (state !== "missing" || isContinued) await (isStreamed ? change() : this.#inTurn(change));
       if (state !== "missing") await this.#keeper.letRivalGoFirst(uncancelled(this.#context));

@@ -19,6 +19,7 @@ const isAbort = (error: unknown): boolean => error instanceof Error && error.nam
 export function causeOf(error: unknown): SetbackCause {
   if (isAbort(error) || isRelightError(error, "CANCELLED")) return "cancelled";
   const { code, context } = asRelightError(error);
+  if (context.isCollision) return "dangerous";
   if (context.overtaken) return "consumers";
   if (context.isScaleUp === true) return "no-scale";
   if (code === "STREAM_EXISTS" || code === "SOURCE_CHANGED" || code === "STREAM_NOT_FOUND") return "contested";
@@ -39,6 +40,16 @@ export const planOutdated = (stream: string): RelightError =>
 
 export const nameTaken = (stream: string): RelightError =>
   new RelightError("STREAM_EXISTS", `Stream "${stream}" already exists`, { context: { stream } });
+
+export const createdDuringDeletion = (stream: string): RelightError =>
+  new RelightError(
+    "SOURCE_CHANGED",
+    `another program created "${stream}" just as the old stream was deleted. The new stream may have no files, and lose what it receives. The old messages are in the safety backup`,
+    {
+      context: { stream, isCollision: true },
+      hint: "Pause that program, restart the server, and run the same command again.",
+    },
+  );
 
 export const stillChanging = (stream: string, isBlocked = true): RelightError =>
   isBlocked

@@ -119,7 +119,10 @@ export class Swap {
     const outcome = hasDeleted(facts)
       ? `the original stream could NOT be put back (${why}), but no message is lost`
       : `"${name}" may be blocked now (${why}), but no message is lost`;
-    return withOutcome(gaveUp.error, outcome, options);
+    const firstStep = isRelightError(error, "STREAM_EXISTS")
+      ? "Pause the program that keeps creating the stream. "
+      : "";
+    return withOutcome(gaveUp.error, outcome, { ...options, hint: firstStep + options.hint });
   }
 
   get #places(): Readonly<Record<string, unknown>> {
