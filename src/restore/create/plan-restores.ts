@@ -24,7 +24,7 @@ import { targetStreams } from "../plan/target-streams.ts";
 import type { ExecutedRestore } from "../send/execute-restore.ts";
 import { RestoredOrigins } from "../send/restored-origins.ts";
 import { PlanChanged, verifiesWhileSending } from "../send/send-backup.ts";
-import { leftPlaceholders, temporaryOf, withoutStreams } from "../swap/name-keeper.ts";
+import { competesForStreams, leftPlaceholders, temporaryOf, withoutStreams } from "../swap/name-keeper.ts";
 import { createStream } from "./creation.ts";
 import { isNameTaken, planJob } from "./plan-job.ts";
 import { type ReplaceJob, Replacement } from "./replacement.ts";
@@ -277,6 +277,7 @@ function weightOf(prepared: PreparedRestore, parallel: number | undefined): numb
 function isSelfContained({ plan: { config }, facts, live: { existing, copies }, target }: PreparedRestore): boolean {
   if (!existing || copies.length > 0 || Math.max(facts.decodedBytes, existing.state.bytes) >= smallRoomBytes)
     return false;
+  if (competesForStreams(target, config)) return false;
   const isPlain = (one: StreamConfig): boolean =>
     originNames(one).length === 0 && limitOf(one.max_bytes) === Number.POSITIVE_INFINITY && one.storage !== "memory";
   const { max_storage, max_consumers } = limitsFor(target.account, config);

@@ -118,9 +118,9 @@ for (const [version, isCluster] of [
       const { api } = session;
       const deleteStream = async (name: string): Promise<void> => {
         await api.deleteStream(name);
-        const isHeld = (await api.streamNames()).some((stream) => stream.startsWith("NACK"));
-        if (isHeld || times-- <= 0) return;
-        await scene.create();
+        if (name !== "NACK" || times-- <= 0) return;
+        // Other subjects get past the temporary stream.
+        await scene.create({ subjects: ["NACK.a", "NACK.b"] });
         taken.push(...(await scene.publish(3)));
       };
       const watched = new Proxy(api, {

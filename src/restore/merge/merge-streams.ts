@@ -18,7 +18,7 @@ import type { RestorePlan, RestoreTarget } from "../plan/restore-plan.ts";
 import { roomForSwap, smallRoomBytes } from "../plan/room-needed.ts";
 import { reservationPriority } from "../plan/share-quota.ts";
 import { requireRestorable } from "../swap/may-restore.ts";
-import { leftPlaceholders, temporaryOf, withoutStreams } from "../swap/name-keeper.ts";
+import { competesForStreams, leftPlaceholders, temporaryOf, withoutStreams } from "../swap/name-keeper.ts";
 import { proveRoom } from "../swap/prove-room.ts";
 import { planOutdated } from "../swap/swap-errors.ts";
 import type { SwapJob } from "../swap/swap-job.ts";
@@ -365,10 +365,11 @@ async function byName(
   );
 }
 
-function weightOf({ prepared: { facts, plan, target }, append }: PlannedMerge): number {
+function weightOf({ prepared: { facts, plan, target }, append, live }: PlannedMerge): number {
   if (append) return 1;
   // Tight streams fit only in their order.
   if (target.tight) return Number.POSITIVE_INFINITY;
+  if (live && competesForStreams(target, plan.config)) return Number.POSITIVE_INFINITY;
   const isAlone = facts.decodedBytes > largeBytes || plan.route === "by-message" || plan.route === "through-mirror";
   return isAlone ? Number.POSITIVE_INFINITY : 1;
 }

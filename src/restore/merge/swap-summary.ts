@@ -38,4 +38,4 @@ export function swapSummary(
 }
 
 const latecomerNote = (messages: number): string =>
-  `somebody created the stream again during its swap${messages > 0 ? `; the ${countText(messages, "message")} that it got follow the others` : ""}`;
+  `somebody created the stream again during its swap${messages > 0 ? `; the others are followed by the ${countText(messages, "message")} that it got` : ""}`;

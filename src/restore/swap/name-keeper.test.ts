@@ -22,7 +22,7 @@ async function purgeAfterBackup(stage: UndoStage): Promise<void> {
 
 for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
   for (const { words, messages } of swaps) {
-    it(`MG-16: ${words[0]} keeps a controller out while a single ${version} removes the stream's files`, async () => {
+    it(`MG-16: ${words[0]} keeps a controller out on a single ${version}`, async () => {
       await using stage = await UndoStage.start({ version });
       await stage.create("S");
       // The server removes these after it has freed the name, which gives the controller time.
@@ -30,7 +30,7 @@ for (const version of testedVersions(["2.15"], "2.10", "2.12", "2.14")) {
       await purgeAfterBackup(stage);
 
       const stop = startController(stage.nc, { stream: { name: "S", subjects: ["S.>"] }, consumers: [] }, 1);
-      await stage.expect(0, ...words).finally(stop);
+      assert.doesNotMatch(await stage.expect(0, ...words).finally(stop), /created the stream again/);
       assert.equal((await askLeader(stage.nc, "S")).messages.length, messages);
       assert.deepEqual(await stage.streamNames(), ["S"]);
     });
@@ -84,3 +84,22 @@ it("MG-16: stops if the name cannot be held and is taken during the deletion, an
   mergeOf(await scene.undo());
   assert.deepEqual(await scene.texts(), texts);
 });
+
+for (const ifExists of [
+  ["merge", "--yes"],
+  ["replace", "--safety-snapshot"],
+]) {
+  it(`MG-16: --if-exists ${ifExists[0]} of several streams needs room for only one temporary stream`, async () => {
+    const names = ["A", "B", "C", "D"];
+    const accounts = [{ name: "APP", users: [{ user: "app", password: "x" }], jetstream: { max_streams: 5 } }];
+    await using stage = await UndoStage.start({ version: "2.15", accounts, noAuthUser: "app" });
+    for (const name of names) await stage.create(name);
+    for (const name of names) await stage.publish(`${name}.old`, "old", 3);
+    await stage.expect(0, "backup");
+    for (const name of names) await purgeStream(stage.nc, name);
+
+    await stage.expect(0, "restore", "latest", "--if-exists", ...ifExists);
+    assert.deepEqual(await stage.streamNames(), names);
+    for (const name of names) assert.equal((await stage.info(name)).state.messages, 3);
+  });
+}

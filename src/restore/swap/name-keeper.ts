@@ -1,14 +1,15 @@
 import { nuid } from "@nats-io/nats-core";
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
+import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
-import { withoutAside } from "../../jetstream/aside.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { interimNames, leftoversOf } from "../../jetstream/restore-leftovers.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import type { Context } from "../../system/context.ts";
 import { pause } from "../../system/until.ts";
+import { limitsFor } from "../plan/account-limits.ts";
 import type { RestoreTarget } from "../plan/restore-plan.ts";
-import { createdDuringDeletion, isUnanswered } from "./swap-errors.ts";
+import { createdWithoutFiles, isUnanswered } from "./swap-errors.ts";
 
 /** A controller that is quick enough to meet the restore shows itself in this time. */
 const headStartMs = 400;
@@ -16,9 +17,9 @@ const headStartMs = 400;
 const harmlessRivals = 3;
 
 /**
- * Keeps a controller from creating a stream at the moment of its restore. Once one has taken the name, a temporary
- * stream overlaps the subjects, so that the server refuses further creations. Only an interest stream gets it from the
- * start to the end: after a kill, it keeps the applications from creating their stream.
+ * Keeps a controller from creating a stream during its swap: a temporary stream overlaps the subjects, so that the
+ * server refuses the creation. After a kill it keeps the applications out too. So it exists from the start only where a
+ * creation can lose messages, and otherwise once a controller has taken the name.
  */
 export class NameKeeper {
   readonly #api: JetStreamApi;
@@ -46,23 +47,14 @@ export class NameKeeper {
   }): Promise<void> {
     // A new interest stream acknowledges and drops every message until it has consumers.
     const wouldDrop = this.#config.retention === "interest";
-    if (wouldDrop || (isRival && (isCostly || ++this.#rivals >= harmlessRivals || this.#mayCollide))) {
-      await this.#hold(this.#config);
-    }
+    const isDue = isRival && (isCostly || ++this.#rivals >= harmlessRivals || this.#mayCollide);
+    if (wouldDrop || this.#mayLoseFiles || isDue) await this.#hold();
   }
 
-  /**
-   * A single server frees the name of `live` before it removes the files, and so removes those of a stream that is
-   * created in between. Source: nats-server server/stream.go (`stop`).
-   *
-   * Throws SOURCE_CHANGED if the name could not be held, and somebody has taken it at once.
-   */
-  async duringDeletion(live: StreamConfig, deletion: () => Promise<void>): Promise<void> {
-    if (this.isHolding || this.#api.topology !== "standalone" || live.storage === "memory") return await deletion();
-    await this.#hold(withoutAside(live));
-    if (this.isHolding) return await deletion().finally(() => this.release());
-    await deletion();
-    if (await this.#api.findStream(live.name)) throw createdDuringDeletion(live.name);
+  /** Throws SOURCE_CHANGED if the name could not be held, and somebody has taken it at once. */
+  async afterDeletion(): Promise<void> {
+    const { name } = this.#config;
+    if (this.#mayLoseFiles && !this.isHolding && (await this.#api.findStream(name))) throw createdWithoutFiles(name);
   }
 
   get isHolding(): boolean {
@@ -80,9 +72,11 @@ export class NameKeeper {
     this.#placeholder = undefined;
   }
 
-  /** The error to end with, if the restore may have met a creation and deleting the result could hang the cluster. */
+  /** The error to end with, if the restore may have met a creation and left a broken stream. */
   collision(error: unknown): RelightError | undefined {
     const { name } = this.#config;
+    const hasMet = isRelightError(error, "STREAM_EXISTS") && error.context.errCode === ApiErrorCode.streamNameInUse;
+    if (hasMet && this.#mayLoseFiles) return createdWithoutFiles(name);
     if (!isUnanswered(error, name) || !this.#mayCollide || !versionRules(this.#api.serverVersion).hangsAfterCollision)
       return undefined;
     const cause = "Another program may have created it at the same moment";
@@ -95,8 +89,8 @@ export class NameKeeper {
     });
   }
 
-  async #hold(stream: StreamConfig): Promise<void> {
-    const config = placeholderOf(stream, nuid.next());
+  async #hold(): Promise<void> {
+    const config = placeholderOf(this.#config, nuid.next());
     if (!config || this.#placeholder) return;
     try {
       // A user who may not delete it must not create it.
@@ -108,11 +102,23 @@ export class NameKeeper {
     }
   }
 
+  /**
+   * A single server removes a stream's directory after it has freed the name, and after a restore that has met a
+   * creation. The directory may be the new stream's by then. Source: nats-server server/stream.go (`stop`, `RestoreStream`).
+   */
+  get #mayLoseFiles(): boolean {
+    return this.#api.topology === "standalone" && this.#config.storage !== "memory";
+  }
+
   get #mayCollide(): boolean {
     const isCluster = this.#api.connection.info?.cluster !== undefined;
     return isCluster && !this.#placeholder && versionRules(this.#api.serverVersion).restoresCollide;
   }
 }
+
+/** Whether the temporary stream of a swap could take the place that another restore needs under `max_streams`. Pure. */
+export const competesForStreams = ({ clustered, account }: RestoreTarget, config: StreamConfig): boolean =>
+  !clustered && limitsFor(account, config).max_streams > 0;
 
 /** Tells it from the other temporary streams of a restore. Pure. */
 const isPlaceholder = ({ no_ack, max_msgs }: StreamConfig): boolean => no_ack === true && max_msgs === 1;

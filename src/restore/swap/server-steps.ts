@@ -316,15 +316,12 @@ export class ServerSteps implements SwapSteps {
     }
     const consumers =
       taken && this.order.keeps ? await reportedConsumers(session, taken.info, uncancelled(this.#context)) : [];
-    const deletion = async (): Promise<void> => {
-      const live = await this.#lookAtOnce();
-      if (stateOf(this.facts, live) !== state) throw stillChanging(this.#stream);
-      throwIfCancelled(this.#cancellable);
-      this.facts.push({ kind: "deleting", taken, consumers });
-      await session.api.deleteStream(this.#stream);
-    };
-    // After a kill, only a restore of this stream would remove the temporary one.
-    await (this.order.content && this.info ? this.#keeper.duringDeletion(this.info.config, deletion) : deletion());
+    const live = await this.#lookAtOnce();
+    if (stateOf(this.facts, live) !== state) throw stillChanging(this.#stream);
+    throwIfCancelled(this.#cancellable);
+    this.facts.push({ kind: "deleting", taken, consumers });
+    await session.api.deleteStream(this.#stream);
+    if (taken && this.order.content) await this.#keeper.afterDeletion();
   }
 
   /** A temporary stream with its subjects would keep out a stream that is restored open. */

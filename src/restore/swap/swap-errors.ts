@@ -41,10 +41,10 @@ export const planOutdated = (stream: string): RelightError =>
 export const nameTaken = (stream: string): RelightError =>
   new RelightError("STREAM_EXISTS", `Stream "${stream}" already exists`, { context: { stream } });
 
-export const createdDuringDeletion = (stream: string): RelightError =>
+export const createdWithoutFiles = (stream: string): RelightError =>
   new RelightError(
     "SOURCE_CHANGED",
-    `another program created "${stream}" just as the old stream was deleted. The new stream may have no files, and lose what it receives. The old messages are in the safety backup`,
+    `another program created "${stream}" during its restore. The new stream may have no files, and lose what it receives. The old messages are in the safety backup`,
     {
       context: { stream, isCollision: true },
       hint: "Pause that program, restart the server, and run the same command again.",

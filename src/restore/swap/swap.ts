@@ -117,7 +117,7 @@ export class Swap {
     if (!gaveUp) return withOutcome(error, `"${name}" is complete, but takes no messages yet`, options);
     const why = asRelightError(error).message;
     const outcome = hasDeleted(facts)
-      ? `the original stream could NOT be put back (${why}), but no message is lost`
+      ? `the original stream could NOT be put back (${why}), but the safety backup has its messages`
       : `"${name}" may be blocked now (${why}), but no message is lost`;
     const firstStep = isRelightError(error, "STREAM_EXISTS")
       ? "Pause the program that keeps creating the stream. "
