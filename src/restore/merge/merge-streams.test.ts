@@ -116,16 +116,19 @@ for (const [version, isCluster] of [
       const taken = await scene.publish(2);
       let times = 2;
       const { api } = session;
-      const deleteStream = async (name: string): Promise<void> => {
-        await api.deleteStream(name);
-        if (name !== "NACK" || times-- <= 0) return;
+      // On a single server, a swap looks once after the deletion, and stops if the name is taken by then.
+      const last = api.topology === "standalone" ? "findStream" : "deleteStream";
+      const thenCreate = async (name: string): Promise<unknown> => {
+        const found = await api[last](name);
+        if (found || name !== "NACK" || times-- <= 0) return found;
         // Other subjects get past the temporary stream.
         await scene.create({ subjects: ["NACK.a", "NACK.b"] });
         taken.push(...(await scene.publish(3)));
+        return undefined;
       };
       const watched = new Proxy(api, {
         get: (_, key: keyof JetStreamApi) => {
-          const value = key === "deleteStream" ? deleteStream : api[key];
+          const value = key === last ? thenCreate : api[key];
           return typeof value === "function" ? value.bind(api) : value;
         },
       });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { startController } from "../../../test/support/accidents/controller.ts";
 import { askLeader } from "../../../test/support/ask-leader.ts";
+import { jsRequest } from "../../../test/support/js-request.ts";
 import { RepositoryStory } from "../../../test/support/repository-story.ts";
 import { createConsumer, purgeStream } from "../../../test/support/stream-setup.ts";
 import { testedVersions } from "../../../test/support/tested-versions.ts";
@@ -103,3 +104,29 @@ for (const ifExists of [
     for (const name of names) assert.equal((await stage.info(name)).state.messages, 3);
   });
 }
+
+for (const jetstream of [{ max_streams: 1 }, { max_file: 2 ** 20 }]) {
+  it(`MG-16: a killed undo goes on if ${Object.keys(jetstream)} has room for only the stream itself`, async () => {
+    const accounts = [{ name: "APP", users: [{ user: "app", password: "x" }], jetstream }];
+    await using stage = await UndoStage.start({ version: "2.14", accounts, noAuthUser: "app" });
+    await stage.create("S", { max_bytes: 2 ** 20 });
+    await purgeAfterBackup(stage);
+    await stage.kill(({ subject }) => subject === "$JS.API.STREAM.DELETE.S", "undo", "S", "--yes");
+
+    await stage.expect(0, "undo", "S", "--yes");
+    assert.deepEqual([(await stage.info("S")).state.messages, await stage.streamNames()], [25, ["S"]]);
+  });
+}
+
+it("MG-16: a replacement keeps out a controller whose subjects have changed since the backup", async () => {
+  await using stage = await UndoStage.start({ version: "2.14" });
+  await stage.create("S");
+  await purgeAfterBackup(stage);
+  const stream = { name: "S", subjects: ["today.>"] };
+  await jsRequest(stage.nc, "STREAM.UPDATE.S", stream);
+
+  const stop = startController(stage.nc, { stream, consumers: [] }, 1);
+  const said = await stage.expect(0, "restore", "latest", "--if-exists", "replace", "--safety-snapshot").finally(stop);
+  assert.doesNotMatch(said, /created the stream again/);
+  assert.deepEqual([(await stage.info("S")).state.messages, await stage.streamNames()], [20, ["S"]]);
+});

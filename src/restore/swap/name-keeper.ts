@@ -2,6 +2,7 @@ import { nuid } from "@nats-io/nats-core";
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import { ApiErrorCode } from "../../jetstream/api-error-codes.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import { withoutAside } from "../../jetstream/aside.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { interimNames, leftoversOf } from "../../jetstream/restore-leftovers.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
@@ -15,6 +16,11 @@ import { createdWithoutFiles, isUnanswered } from "./swap-errors.ts";
 const headStartMs = 400;
 /** Where a restore cannot collide with a creation, it is simply tried again so often. */
 const harmlessRivals = 3;
+const noRoomCodes: readonly unknown[] = [
+  ApiErrorCode.streamsLimit,
+  ApiErrorCode.storageExceeded,
+  ApiErrorCode.accountResourcesExceeded,
+];
 
 /**
  * Keeps a controller from creating a stream during its swap: a temporary stream overlaps the subjects, so that the
@@ -26,6 +32,7 @@ export class NameKeeper {
   readonly #config: StreamConfig;
   #placeholder: string | undefined;
   #rivals = 0;
+  #hasRoom = true;
 
   /** `left`: the temporary stream of a killed swap. It goes on holding the name. */
   constructor(api: JetStreamApi, config: StreamConfig, left?: string) {
@@ -41,20 +48,22 @@ export class NameKeeper {
   async beforeDeletion({
     isRival,
     isCostly,
+    live,
   }: {
     readonly isRival: boolean;
     readonly isCostly: boolean;
+    readonly live: StreamConfig | undefined;
   }): Promise<void> {
     // A new interest stream acknowledges and drops every message until it has consumers.
     const wouldDrop = this.#config.retention === "interest";
     const isDue = isRival && (isCostly || ++this.#rivals >= harmlessRivals || this.#mayCollide);
-    if (wouldDrop || this.#mayLoseFiles || isDue) await this.#hold();
+    if (wouldDrop || this.#mayLoseFiles || isDue) await this.#hold(live);
   }
 
-  /** Throws SOURCE_CHANGED if the name could not be held, and somebody has taken it at once. */
+  /** Throws SOURCE_CHANGED if somebody has taken the name at once, which other subjects allow even while it is held. */
   async afterDeletion(): Promise<void> {
     const { name } = this.#config;
-    if (this.#mayLoseFiles && !this.isHolding && (await this.#api.findStream(name))) throw createdWithoutFiles(name);
+    if (this.#mayLoseFiles && (await this.#api.findStream(name))) throw createdWithoutFiles(name);
   }
 
   get isHolding(): boolean {
@@ -70,6 +79,17 @@ export class NameKeeper {
   async release(): Promise<void> {
     if (this.#placeholder) await this.#api.deleteStream(this.#placeholder).catch(ignoring("PERMISSION_DENIED"));
     this.#placeholder = undefined;
+  }
+
+  /** Whether the temporary stream may have taken the room whose lack this error reports. */
+  isInTheWay(error: unknown): boolean {
+    return this.isHolding && isRelightError(error) && noRoomCodes.includes(error.context.errCode);
+  }
+
+  /** Releases the name for the rest of the swap. Throws what the API throws. */
+  giveWay(): Promise<void> {
+    this.#hasRoom = false;
+    return this.release();
   }
 
   /** The error to end with, if the restore may have met a creation and left a broken stream. */
@@ -89,9 +109,9 @@ export class NameKeeper {
     });
   }
 
-  async #hold(): Promise<void> {
-    const config = placeholderOf(this.#config, nuid.next());
-    if (!config || this.#placeholder) return;
+  async #hold(live: StreamConfig | undefined): Promise<void> {
+    const config = placeholderOf(this.#config, nuid.next(), live && withoutAside(live).subjects);
+    if (!config || this.#placeholder || !this.#hasRoom) return;
     try {
       // A user who may not delete it must not create it.
       await this.#api.deleteStream(config.name);
@@ -123,14 +143,25 @@ export const competesForStreams = ({ clustered, account }: RestoreTarget, config
 /** Tells it from the other temporary streams of a restore. Pure. */
 const isPlaceholder = ({ no_ack, max_msgs }: StreamConfig): boolean => no_ack === true && max_msgs === 1;
 
-/** It never acknowledges a message. Where a subject has a wildcard, it does not even get one. Pure. */
-export function placeholderOf({ name, subjects = [], placement }: StreamConfig, id: string): StreamConfig | undefined {
+/**
+ * It never acknowledges a message. Where a subject has a wildcard, it does not even get one. A controller may know
+ * `liveSubjects` instead of those of the backup. Pure.
+ */
+export function placeholderOf(
+  { name, subjects = [], placement }: StreamConfig,
+  id: string,
+  liveSubjects: readonly string[] = [],
+): StreamConfig | undefined {
   const wildcard = /(?<=^|\.)[*>](?=\.|$)/g;
-  const subject = subjects.find((one) => one.search(wildcard) >= 0) ?? subjects[0];
-  if (subject === undefined) return undefined;
+  const overlapping = (all: readonly string[]): readonly string[] => {
+    const unused = all.filter((one) => one.search(wildcard) >= 0).map((one) => one.replace(wildcard, id));
+    return unused.length > 0 ? unused : all.slice(0, 1);
+  };
+  const held = new Set([subjects, liveSubjects].flatMap(overlapping));
+  if (held.size === 0) return undefined;
   return {
     name: interimNames.origin(name, id),
-    subjects: [interimNames.originSubject(id), subject.replace(wildcard, id)],
+    subjects: [interimNames.originSubject(id), ...held],
     storage: "file",
     num_replicas: 1,
     no_ack: true,

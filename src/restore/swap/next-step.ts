@@ -158,7 +158,7 @@ export function afterSetback(facts: readonly SwapFact[]): { readonly pauseMs: nu
   const setbacks = allOf(since(facts, "gave-up"), "setback");
   const cause = setbacks.at(-1)?.cause;
   const isRestored = since(facts, "planned", "gave-up", "deleting").some(({ kind }) => kind === "restored");
-  if (cause === "misplaced" && setbacks.length < mostAttempts) return { pauseMs: 0 };
+  if ((cause === "misplaced" || cause === "no-room") && setbacks.length < mostAttempts) return { pauseMs: 0 };
   if (work === "create") {
     // It has nothing to put back. A cluster needs a while to clear a killed or a deleted restore away.
     const isLeftBehind = (isContinued || hasDeleted(facts)) && (cause === "contested" || cause === "timeout");

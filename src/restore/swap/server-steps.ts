@@ -239,6 +239,12 @@ export class ServerSteps implements SwapSteps {
   }
 
   async setback(thrown: unknown): Promise<void> {
+    if (this.#keeper.isInTheWay(thrown)) {
+      // If this fails, the next try ends here again.
+      await this.#inTurn(() => this.#keeper.giveWay()).catch(() => {});
+      this.facts.push({ kind: "setback", cause: "no-room", error: thrown });
+      return;
+    }
     const collision = this.order.work === "create" ? undefined : this.#keeper.collision(thrown);
     const cause = collision ? "dangerous" : (await this.#isOnDeadServer(thrown)) ? "no-scale" : causeOf(thrown);
     this.facts.push({ kind: "setback", cause, error: collision ?? thrown });
@@ -327,9 +333,10 @@ export class ServerSteps implements SwapSteps {
   /** A temporary stream with its subjects would keep out a stream that is restored open. */
   async #holdName(isRival: boolean): Promise<void> {
     const { keeps, entry } = this.order;
-    if (keeps) await this.#keeper.beforeDeletion({ isRival, isCostly: false });
+    const live = this.info?.config;
+    if (keeps) await this.#keeper.beforeDeletion({ isRival, isCostly: false, live });
     else if (this.#isTight && mayBeClosed(entry.config, this.#job.session.api.serverVersion)) {
-      await this.#keeper.beforeDeletion({ isRival, isCostly: true });
+      await this.#keeper.beforeDeletion({ isRival, isCostly: true, live });
     }
   }
 

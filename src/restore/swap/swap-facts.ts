@@ -47,7 +47,7 @@ export interface Saved {
  * `contested`: somebody else has changed the stream or taken its name. `consumers`: somebody was quicker with a
  * consumer. `no-scale`: a single replica could not get the others. `no-receiver`: no server took the archive.
  * `misplaced`: the cluster chose a dead server for the archive, and chooses anew each time. `dangerous`: any further
- * request could do harm.
+ * request could do harm. `no-room`: the restore did not fit beside the temporary stream, which is gone now.
  */
 export type SetbackCause =
   | "contested"
@@ -55,6 +55,7 @@ export type SetbackCause =
   | "no-scale"
   | "no-receiver"
   | "misplaced"
+  | "no-room"
   | "timeout"
   | "failure"
   | "cancelled"
