@@ -12,6 +12,7 @@ import { addStream, infoOf, publishTo } from "../support/site/fill-site.ts";
 import { SiteStory } from "../support/site/site-story.ts";
 import { purgeStream, removeTemporaryStreams } from "../support/stream-setup.ts";
 import { UndoScene } from "../support/undo-scene.ts";
+import { UndoStage } from "../support/undo-stage.ts";
 
 describe("MG-30: an undo is killed, and somebody repairs the stream by hand", () => {
   let story: RepositoryStory;
@@ -123,4 +124,21 @@ it("MG-30: a site's merge at a time gets what only a killed merge has saved", as
   await story.run(16, "backup", ...story.repository, ...site.flags);
   await story.run(0, "restore", beforeLoss, ...merge);
   assert.equal((await infoOf(site, "SHOP/ORDERS")).state.messages, 39);
+});
+
+it("MG-30: other restores after a killed undo take neither the stream's subjects nor its name", async () => {
+  await using stage = await UndoStage.start({ version: "2.14" });
+  await stage.create("S");
+  const texts = await stage.publish("S.a", "old", 20);
+  await stage.expect(0, "backup");
+  await purgeStream(stage.nc, "S");
+  texts.push(...(await stage.publish("S.a", "new", 5)));
+
+  await stage.kill(({ text }) => /STREAM\.UPDATE\.S .*_RELIGHT\.BLOCKED/s.test(text), "undo", "S", "--yes");
+  assert.match(await stage.expect(0, "restore", "latest", "S", "--as", "COPY"), /subjects are left out/);
+  await stage.kill(({ subject }) => subject === "$JS.API.STREAM.DELETE.S", "undo", "S", "--yes");
+  assert.match(await stage.expect(1, "restore", "latest", "S"), /To keep them, run: relight undo S/);
+
+  await stage.expect(0, "undo", "S", "--yes");
+  assert.deepEqual(await stage.texts("S"), texts);
 });

@@ -28,6 +28,7 @@ import { competesForStreams, leftPlaceholders, temporaryOf, withoutStreams } fro
 import { createStream } from "./creation.ts";
 import { isNameTaken, planJob } from "./plan-job.ts";
 import { type ReplaceJob, Replacement } from "./replacement.ts";
+import { mergeUnfinished, savedByKilledMerges } from "./unfinished-merges.ts";
 
 /** A large stream keeps both cores busy, and holds some 50 MiB while it is sent. */
 const weights = { all: 8, large: 4 };
@@ -60,7 +61,13 @@ export async function planRestores(job: RestoreJob, ground: Ground): Promise<Wor
     pending,
     onFailure,
   });
-  return new Restores(job, { ...ground, target }, planned, left);
+  // A site's restore finishes such merges itself.
+  const merging = choices.ifExists === "replace" || job.sharesLog ? undefined : await savedByKilledMerges(job);
+  const { refused = [], allowed = [] } = Object.groupBy(planned, ({ plan }) =>
+    plan.action === "create" && merging?.has(plan.stream) ? "refused" : "allowed",
+  );
+  for (const { plan } of refused) job.fail(plan.stream, mergeUnfinished(plan.stream));
+  return new Restores(job, { ...ground, target }, allowed, left);
 }
 
 class Restores implements Work {

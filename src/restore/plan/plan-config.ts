@@ -85,10 +85,11 @@ function rename(
   }
   changes.push(`renamed from ${original} to ${name}`);
   const subjects = (config.subjects ?? []) as readonly string[];
+  // A blocked stream needs its subjects back.
   const clash = target.streams.find(
     (info) =>
       info.config.name !== name &&
-      info.config.subjects?.some((theirs) => subjects.some((own) => subjectsOverlap(own, theirs))),
+      withoutAside(info.config).subjects?.some((theirs) => subjects.some((own) => subjectsOverlap(own, theirs))),
   );
   if (!clash) return;
   delete config.subjects;
