@@ -3,6 +3,7 @@ import { latestStates } from "../repository/log/latest-followed.ts";
 import { readDifferences } from "../repository/reports/differences.ts";
 import { listReports, type ReportName } from "../repository/reports/reports.ts";
 import type { Repository } from "../repository/repository.ts";
+import { readMergeReports, unfinishedMerges } from "../repository/restores/merge-notes.ts";
 import { inEffect, readRestores, restoresSince } from "../repository/restores/restore-records.ts";
 import type { SnapshotName } from "../repository/snapshots/catalogue.ts";
 import { findSnapshot } from "../repository/snapshots/find-snapshot.ts";
@@ -52,13 +53,17 @@ export async function statesOf(repository: Repository, moment: Moment): Promise<
 
 type States = readonly (readonly [string, StreamState])[];
 
-/** No backup has the result of a merge until the next one. */
+/** No backup has the result of a merge until the next one, nor what a killed merge has saved. */
 async function warnOfMerges(repository: Repository, states: States, reports: readonly ReportName[]): Promise<States> {
-  const since = restoresSince(await readRestores(repository, { after: states.map(([, { entry }]) => entry), reports }));
+  const restores = await readRestores(repository, { after: states.map(([, { entry }]) => entry), reports });
+  const since = restoresSince(restores);
+  const unfinished = unfinishedMerges(await readMergeReports(repository, reports), restores);
   return states.map(([key, state]) => {
     const merge = inEffect(since(state.entry)).findLast(({ action, safety }) => action === "merge" && safety);
-    if (!merge) return [key, state];
-    const warning = `this backup is from before the undo or merge of ${timeText(merge.at)}, and may lack what that kept or brought back; ${Flag.ifExists} merge gets that too`;
+    const saved = unfinished.get(key)?.saved.findLast((one) => one.messages > 0 && one.takenAt > state.entry.takenAt);
+    const mergedAt = saved?.takenAt ?? merge?.at;
+    if (mergedAt === undefined) return [key, state];
+    const warning = `this backup is from before the undo or merge of ${timeText(mergedAt)}, and may lack what that kept or brought back; ${Flag.ifExists} merge gets that too`;
     return [key, { ...state, warnings: [...(state.warnings ?? []), warning] }];
   });
 }

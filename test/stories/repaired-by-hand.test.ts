@@ -3,13 +3,16 @@ import { globSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { LocalServer } from "../../src/drill/servers/local-server.ts";
 import { withoutAside } from "../../src/jetstream/aside.ts";
 import { listReports } from "../../src/repository/reports/reports.ts";
 import { runUntil } from "../support/accidents/run-until.ts";
+import { askLeader } from "../support/ask-leader.ts";
 import { runRelight } from "../support/relight-process.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
 import { addStream, infoOf, publishTo } from "../support/site/fill-site.ts";
 import { SiteStory } from "../support/site/site-story.ts";
+import { withConnection } from "../support/sites.ts";
 import { purgeStream, removeTemporaryStreams } from "../support/stream-setup.ts";
 import { UndoScene } from "../support/undo-scene.ts";
 import { UndoStage } from "../support/undo-stage.ts";
@@ -137,7 +140,15 @@ it("MG-30: other restores after a killed undo take neither the stream's subjects
   await stage.kill(({ text }) => /STREAM\.UPDATE\.S .*_RELIGHT\.BLOCKED/s.test(text), "undo", "S", "--yes");
   assert.match(await stage.expect(0, "restore", "latest", "S", "--as", "COPY"), /subjects are left out/);
   await stage.kill(({ subject }) => subject === "$JS.API.STREAM.DELETE.S", "undo", "S", "--yes");
-  assert.match(await stage.expect(1, "restore", "latest", "S"), /To keep them, run: relight undo S/);
+  assert.match(await stage.expect(1, "restore", "latest", "S"), /Finish that first: relight undo S/);
+  await removeTemporaryStreams(stage.nc);
+  assert.match(await stage.expect(1, "restore", "latest", "S", "--as", "OTHER"), /would take its subjects/);
+
+  await using standby = await LocalServer.start({ version: "2.14", name: "standby" });
+  const failover = ["restore", "latest", "S", "--server", standby.url];
+  assert.match(await stage.expect(0, ...failover), /from before the undo or merge .*--if-exists merge/);
+  await stage.expect(0, ...failover, "--if-exists", "merge", "--yes", "--site", "alone", "--to-site", "standby");
+  await withConnection(standby.url, async (nc) => assert.equal((await askLeader(nc, "S")).messages.length, 25));
 
   await stage.expect(0, "undo", "S", "--yes");
   assert.deepEqual(await stage.texts("S"), texts);

@@ -28,7 +28,7 @@ import { competesForStreams, leftPlaceholders, temporaryOf, withoutStreams } fro
 import { createStream } from "./creation.ts";
 import { isNameTaken, planJob } from "./plan-job.ts";
 import { type ReplaceJob, Replacement } from "./replacement.ts";
-import { mergeUnfinished, savedByKilledMerges } from "./unfinished-merges.ts";
+import { conflictWithMerges, readUnfinishedMerges } from "./unfinished-merges.ts";
 
 /** A large stream keeps both cores busy, and holds some 50 MiB while it is sent. */
 const weights = { all: 8, large: 4 };
@@ -62,11 +62,13 @@ export async function planRestores(job: RestoreJob, ground: Ground): Promise<Wor
     onFailure,
   });
   // A site's restore finishes such merges itself.
-  const merging = choices.ifExists === "replace" || job.sharesLog ? undefined : await savedByKilledMerges(job);
-  const { refused = [], allowed = [] } = Object.groupBy(planned, ({ plan }) =>
-    plan.action === "create" && merging?.has(plan.stream) ? "refused" : "allowed",
-  );
-  for (const { plan } of refused) job.fail(plan.stream, mergeUnfinished(plan.stream));
+  const merges = choices.ifExists === "replace" || job.sharesLog ? [] : await readUnfinishedMerges(job);
+  const allowed: PreparedRestore[] = [];
+  for (const one of planned) {
+    const conflict = conflictWithMerges(one.plan, merges);
+    if (conflict) job.fail(one.plan.stream, conflict);
+    else allowed.push(one);
+  }
   return new Restores(job, { ...ground, target }, allowed, left);
 }
 

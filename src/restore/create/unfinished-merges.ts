@@ -1,31 +1,44 @@
 import { ignoring, RelightError } from "../../errors.ts";
-import { Flag } from "../../hints/flag.ts";
+import { subjectsOverlap } from "../../formats/subjects/subject-pattern.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { accountName } from "../../jetstream/accounts/account-name.ts";
-import { readMergeReports, unfinishedMerges } from "../../repository/restores/merge-notes.ts";
+import { type MergeNote, readMergeReports, unfinishedMerges } from "../../repository/restores/merge-notes.ts";
 import { readRestores } from "../../repository/restores/restore-records.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
+import type { RestorePlan } from "../plan/restore-plan.ts";
 
-/**
- * The streams that a killed merge has saved with messages. The record of any restore ends that merge, and nothing would
- * report those messages as missing. Empty if the notes cannot be read, which must not stop a restore.
- */
-export async function savedByKilledMerges({ session, options }: RestoreJob): Promise<ReadonlySet<string>> {
-  const repository = (options.repository ?? options.recordIn)?.target;
+/** Those of the job's account. Empty if the notes cannot be read, which must not stop a restore. */
+export async function readUnfinishedMerges({
+  session,
+  options: { repository },
+}: RestoreJob): Promise<readonly MergeNote[]> {
   const reports = repository && (await readMergeReports(repository).catch(ignoring()));
-  if (!repository || !reports?.length) return new Set();
+  if (!repository || !reports?.length) return [];
   const [account, restores] = await Promise.all([accountName(session.api), readRestores(repository).catch(ignoring())]);
-  const notes = restores ? [...unfinishedMerges(reports, restores).values()] : [];
-  const own = notes.filter((note) => note.account === account && note.saved.some(({ messages }) => messages > 0));
-  return new Set(own.map(({ stream }) => stream));
+  return restores ? [...unfinishedMerges(reports, restores).values()].filter((note) => note.account === account) : [];
 }
 
-export const mergeUnfinished = (stream: string): RelightError =>
-  new RelightError(
-    "RESTORE_REFUSED",
-    `"${stream}" is in the middle of an undo or merge, which has saved messages that this backup may lack`,
-    {
-      context: { stream },
-      hint: `To do without them, pass ${Flag.ifExists} replace. To keep them, run: ${shellCommand`relight undo ${stream}`}`,
-    },
+/**
+ * Why a stream must not be created now. Under the name of a merge's stream, its record would end the merge, and nothing
+ * would report the saved messages as missing. With its subjects, it would get the publishers' messages. Pure.
+ */
+export function conflictWithMerges(
+  { action, stream, config }: RestorePlan,
+  notes: readonly MergeNote[],
+): RelightError | undefined {
+  if (action !== "create") return undefined;
+  const note = notes.find((one) =>
+    one.stream === stream
+      ? one.saved.some(({ messages }) => messages > 0)
+      : one.config.subjects?.some((theirs) => config.subjects?.some((own) => subjectsOverlap(own, theirs))),
   );
+  if (!note) return undefined;
+  const reason =
+    note.stream === stream
+      ? "which has saved messages that this backup may lack"
+      : `and "${stream}" would take its subjects`;
+  return new RelightError("RESTORE_REFUSED", `"${note.stream}" is in the middle of an undo or merge, ${reason}`, {
+    context: { stream },
+    hint: `Finish that first: ${shellCommand`relight undo ${note.stream}`}`,
+  });
+}
