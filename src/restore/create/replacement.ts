@@ -80,6 +80,7 @@ export class Replacement implements SwapContent {
   /** Throws what {@link Swap} throws. */
   async finish(): Promise<ExecutedRestore> {
     const { session, journal, origins, wait } = this.#job;
+    const planned = this.#prepared.live.existing?.state;
     const { sent, deleted, overtaken, ...swapped } = await this.#notingPutBack(() => this.#swap.run());
     const [done, info] = [sent as ExecutedRestore, swapped.info as StreamInfo];
     const seconds = (clockOf(this.#context).now() - this.#started) / 1000;
@@ -87,7 +88,9 @@ export class Replacement implements SwapContent {
     const [first, ...rivals] = deleted.map(({ taken }) => taken.saved);
     origins.wasRestored(this.#prepared, first);
     await journal.end(plan.stream);
+    const late = first && planned ? first.streamLastSequence - planned.last_seq : 0;
     const notes = [
+      ...(late > 0 ? [lateNote(late)] : []),
       ...this.#copyNotes,
       ...rivals.map(rivalNote),
       ...overtakenNotes(overtaken),
@@ -164,6 +167,9 @@ export class Replacement implements SwapContent {
     }
   }
 }
+
+const lateNote = (messages: number): string =>
+  `the old stream received ${countText(messages, "message")} after the plan was made, which the restored one lacks too; see the safety backup`;
 
 const rivalNote = ({ messages, place }: SavedStream): string =>
   `somebody created the stream again meanwhile; that one had ${countText(messages, "message")}, and is in ${placeText(place)}`;

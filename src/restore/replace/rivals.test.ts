@@ -4,10 +4,12 @@ import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startController } from "../../../test/support/accidents/controller.ts";
 import { askLeader } from "../../../test/support/ask-leader.ts";
+import type { StreamRestoreResult } from "../../../test/support/flat-restores.ts";
 import { judgeTask } from "../../../test/support/kills/judge-task.ts";
 import { PreparedJob } from "../../../test/support/kills/prepared-job.ts";
 import { StageHost } from "../../../test/support/kills/stage-host.ts";
 import { contentOf } from "../../../test/support/kills/task.ts";
+import { RepositoryStory } from "../../../test/support/repository-story.ts";
 
 describe("a replacement that is not alone", { concurrency: true }, () => {
   it("keeps a controller out, and saves every message that a publisher got acknowledged", async () => {
@@ -46,6 +48,24 @@ describe("a replacement that is not alone", { concurrency: true }, () => {
       acknowledged.filter((payload) => !kept.has(payload)),
       [],
     );
+  });
+
+  it("counts the messages that arrive between its plan and its block", async (t) => {
+    await using story = await RepositoryStory.start("2.14");
+    const { api } = story.server.session;
+    await api.createStream({ name: "S", subjects: ["S.>"] });
+    await story.publish("S", 5);
+    await story.backUp();
+    const update = api.updateStream.bind(api);
+    const publishFirst: typeof update = (...words) => story.publish("S", 3).then(() => update(...words));
+    t.mock.method(api, "updateStream", publishFirst, { times: 1 });
+
+    let notes = "";
+    const onResult = (result: StreamRestoreResult): void => {
+      if (result.status === "restored") notes = String(result.done.outcome.notes);
+    };
+    await story.restore({}, { ifExists: "replace", safetyDirectory: story.server.path("safety"), onResult });
+    assert.match(notes, /received 3 messages after the plan/);
   });
 
   it("is done by one of several commands that begin at once, and the server lives on", async () => {
