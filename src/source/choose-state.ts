@@ -57,7 +57,9 @@ type States = readonly (readonly [string, StreamState])[];
 async function warnOfMerges(repository: Repository, states: States, reports: readonly ReportName[]): Promise<States> {
   const restores = await readRestores(repository, { after: states.map(([, { entry }]) => entry), reports });
   const since = restoresSince(restores);
-  const unfinished = unfinishedMerges(await readMergeReports(repository, reports), restores);
+  // In its own site, a restore finishes a killed merge or is refused.
+  const begun = repository.target === repository ? [] : await readMergeReports(repository, reports);
+  const unfinished = unfinishedMerges(begun, restores);
   return states.map(([key, state]) => {
     const merge = inEffect(since(state.entry)).findLast(({ action, safety }) => action === "merge" && safety);
     const saved = unfinished.get(key)?.saved.findLast((one) => one.messages > 0 && one.takenAt > state.entry.takenAt);

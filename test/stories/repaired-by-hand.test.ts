@@ -8,6 +8,7 @@ import { withoutAside } from "../../src/jetstream/aside.ts";
 import { listReports } from "../../src/repository/reports/reports.ts";
 import { runUntil } from "../support/accidents/run-until.ts";
 import { askLeader } from "../support/ask-leader.ts";
+import { jsRequest } from "../support/js-request.ts";
 import { runRelight } from "../support/relight-process.ts";
 import { RepositoryStory } from "../support/repository-story.ts";
 import { addStream, infoOf, publishTo } from "../support/site/fill-site.ts";
@@ -152,4 +153,21 @@ it("MG-30: other restores after a killed undo take neither the stream's subjects
 
   await stage.expect(0, "undo", "S", "--yes");
   assert.deepEqual(await stage.texts("S"), texts);
+});
+
+it("MG-30: a killed undo does not stop the restore of a stream that has taken over its subjects", async () => {
+  await using stage = await UndoStage.start({ version: "2.14" });
+  await stage.create("S");
+  await stage.publish("S.a", "old", 20);
+  await stage.expect(0, "backup");
+  await purgeStream(stage.nc, "S");
+  await stage.kill(({ subject }) => subject === "$JS.API.STREAM.DELETE.S", "undo", "S", "--yes");
+  await removeTemporaryStreams(stage.nc);
+  await stage.create("NEXT", { subjects: ["S.>"] });
+  const texts = await stage.publish("S.a", "new", 5);
+  await stage.run("backup");
+  await jsRequest(stage.nc, "STREAM.DELETE.NEXT");
+
+  await stage.expect(0, "restore", "latest", "NEXT");
+  assert.deepEqual(await stage.texts("NEXT"), texts);
 });

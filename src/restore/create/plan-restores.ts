@@ -65,7 +65,7 @@ export async function planRestores(job: RestoreJob, ground: Ground): Promise<Wor
   const merges = choices.ifExists === "replace" || job.sharesLog ? [] : await readUnfinishedMerges(job);
   const allowed: PreparedRestore[] = [];
   for (const one of planned) {
-    const conflict = conflictWithMerges(one.plan, merges);
+    const conflict = conflictWithMerges(one, merges);
     if (conflict) job.fail(one.plan.stream, conflict);
     else allowed.push(one);
   }

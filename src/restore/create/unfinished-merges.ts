@@ -5,7 +5,7 @@ import { accountName } from "../../jetstream/accounts/account-name.ts";
 import { type MergeNote, readMergeReports, unfinishedMerges } from "../../repository/restores/merge-notes.ts";
 import { readRestores } from "../../repository/restores/restore-records.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
-import type { RestorePlan } from "../plan/restore-plan.ts";
+import type { PreparedRestore } from "../plan/prepare-restore.ts";
 
 /** Those of the job's account. Empty if the notes cannot be read, which must not stop a restore. */
 export async function readUnfinishedMerges({
@@ -20,17 +20,18 @@ export async function readUnfinishedMerges({
 
 /**
  * Why a stream must not be created now. Under the name of a merge's stream, its record would end the merge, and nothing
- * would report the saved messages as missing. With its subjects, it would get the publishers' messages. Pure.
+ * would report the saved messages as missing. A copy with its subjects would get the publishers' messages. Pure.
  */
 export function conflictWithMerges(
-  { action, stream, config }: RestorePlan,
+  { source, plan: { action, stream, config } }: PreparedRestore,
   notes: readonly MergeNote[],
 ): RelightError | undefined {
   if (action !== "create") return undefined;
   const note = notes.find((one) =>
     one.stream === stream
       ? one.saved.some(({ messages }) => messages > 0)
-      : one.config.subjects?.some((theirs) => config.subjects?.some((own) => subjectsOverlap(own, theirs))),
+      : one.stream === source.stream &&
+        one.config.subjects?.some((theirs) => config.subjects?.some((own) => subjectsOverlap(own, theirs))),
   );
   if (!note) return undefined;
   const reason =
