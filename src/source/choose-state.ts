@@ -32,6 +32,8 @@ export interface Moment {
   readonly latestAt?: Date | undefined;
   /** Safety snapshots count as backups. Only a merge wants that: it must find every message, and it drops none. */
   readonly withSafety?: boolean | undefined;
+  /** The caller finishes killed merges, so they need no warning. */
+  readonly finishesMerges?: boolean | undefined;
 }
 
 /** Throws SNAPSHOT_NOT_FOUND. */
@@ -44,7 +46,7 @@ export async function statesOf(repository: Repository, moment: Moment): Promise<
   const differencesOf = await readDifferences(repository, reports);
   const isLastBackup = snapshot === "latest" && !at && !withSafety;
   return new Map(
-    (isLastBackup ? await warnOfMerges(repository, states, reports) : states).map(([key, state]) => {
+    (isLastBackup ? await warnOfMerges(repository, states, reports, moment) : states).map(([key, state]) => {
       const differences = [...new Set([state.entry, state.next ?? state.entry].flatMap(differencesOf))];
       return [key, differences.length > 0 ? { ...state, differences } : state];
     }),
@@ -54,21 +56,29 @@ export async function statesOf(repository: Repository, moment: Moment): Promise<
 type States = readonly (readonly [string, StreamState])[];
 
 /** No backup has the result of a merge until the next one, nor what a killed merge has saved. */
-async function warnOfMerges(repository: Repository, states: States, reports: readonly ReportName[]): Promise<States> {
+async function warnOfMerges(
+  repository: Repository,
+  states: States,
+  reports: readonly ReportName[],
+  { finishesMerges }: Moment,
+): Promise<States> {
   const restores = await readRestores(repository, { after: states.map(([, { entry }]) => entry), reports });
   const since = restoresSince(restores);
-  // In its own site, a restore finishes a killed merge or is refused.
-  const begun = repository.target === repository ? [] : await readMergeReports(repository, reports);
-  const unfinished = unfinishedMerges(begun, restores);
+  const unfinished = unfinishedMerges(finishesMerges ? [] : await readMergeReports(repository, reports), restores);
   return states.map(([key, state]) => {
     const merge = inEffect(since(state.entry)).findLast(({ action, safety }) => action === "merge" && safety);
-    const saved = unfinished.get(key)?.saved.findLast((one) => one.messages > 0 && one.takenAt > state.entry.takenAt);
-    const mergedAt = saved?.takenAt ?? merge?.at;
-    if (mergedAt === undefined) return [key, state];
-    const warning = `this backup is from before the undo or merge of ${timeText(mergedAt)}, and may lack what that kept or brought back; ${Flag.ifExists} merge gets that too`;
-    return [key, { ...state, warnings: [...(state.warnings ?? []), warning] }];
+    const saved = unfinished.get(key)?.saved.filter((one) => one.messages > 0 && one.takenAt > state.entry.takenAt);
+    const warnings = [...(merge ? [mergedText(merge.at)] : []), ...(saved ?? []).map(savedText)];
+    return [key, warnings.length > 0 ? { ...state, warnings: [...(state.warnings ?? []), ...warnings] } : state];
   });
 }
+
+const mergedText = (at: string): string =>
+  `this backup is from before the undo or merge of ${timeText(at)}, and may lack what that kept or brought back; ${Flag.ifExists} merge gets that too`;
+
+/** It names the time, because "latest" no longer leads to those messages after the next backup. */
+const savedText = ({ takenAt }: StreamEntry): string =>
+  `an unfinished undo or merge has saved messages that this backup may lack; a restore of this stream with ${Flag.at} ${takenAt} ${Flag.ifExists} merge adds them`;
 
 /** "latest" includes what a follower has stored since the last snapshot. */
 async function statesOfSnapshot(repository: Repository, moment: Moment): Promise<States> {

@@ -147,8 +147,10 @@ it("MG-30: other restores after a killed undo take neither the stream's subjects
 
   await using standby = await LocalServer.start({ version: "2.14", name: "standby" });
   const failover = ["restore", "latest", "S", "--server", standby.url];
-  assert.match(await stage.expect(0, ...failover), /from before the undo or merge .*--if-exists merge/);
-  await stage.expect(0, ...failover, "--if-exists", "merge", "--yes", "--site", "alone", "--to-site", "standby");
+  const warning = /has saved messages .* (--at \S+ --if-exists merge)/;
+  assert.match(await stage.expect(0, "restore", "latest", "S", "--if-exists", "replace", "--dry-run"), warning);
+  const advice = warning.exec(await stage.expect(0, ...failover))?.[1]?.split(" ") ?? assert.fail("no warning");
+  await stage.expect(0, ...failover, ...advice, "--yes", "--site", "alone", "--to-site", "standby");
   await withConnection(standby.url, async (nc) => assert.equal((await askLeader(nc, "S")).messages.length, 25));
 
   await stage.expect(0, "undo", "S", "--yes");

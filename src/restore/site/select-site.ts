@@ -44,7 +44,11 @@ export interface SiteSelection extends Moment {
 
 /** Throws SNAPSHOT_NOT_FOUND, STREAM_NOT_FOUND, NO_STREAMS, and the repository's read errors. */
 export async function selectSite(repository: Repository, given: SiteSelection): Promise<SiteBackup> {
-  const selection: SiteSelection = { ...given, withSafety: given.withSafety ?? given.withGone ?? false };
+  const selection: SiteSelection = {
+    ...given,
+    withSafety: given.withSafety ?? given.withGone ?? false,
+    finishesMerges: repository.target === repository,
+  };
   const { snapshot, streams, withGone = false, latestAt } = selection;
   const all = [...(await statesOf(repository, selection)).values()];
   const at = selection.at ?? timeIn(snapshot) ?? (snapshot === "latest" ? latestAt : lastLook(all));
