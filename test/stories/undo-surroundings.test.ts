@@ -127,8 +127,7 @@ describe("the surroundings of an undo", () => {
   it("MG-46: a person may cancel an undo that was killed during the hold, or append instead", async () => {
     const old = await purged(stage, "K");
     await createConsumer(stage.nc, "K", { durable_name: "work", description: "mine", inactive_threshold: 3_600e9 });
-    const fresh = await stage.publish("K.new", "new", 1);
-    await answer(stage.nc, await fetchMessages(stage.nc, "K", "work", 1));
+    const fresh = await stage.publish("K.new", "new", 2);
     for (const [words, texts] of [
       [["--cancel"], fresh],
       [
@@ -136,6 +135,8 @@ describe("the surroundings of an undo", () => {
         [...fresh, ...old],
       ],
     ] as const) {
+      // Only a consumer with a recent delivery is held.
+      await answer(stage.nc, await fetchMessages(stage.nc, "K", "work", 1));
       await stage.kill(({ text }) => text.includes("held by a swap"), "undo", "K", "--yes");
       await eventually(async () => assert.equal((await consumerOf("K")).config.max_expires, 1e6));
       await stage.expect(0, "undo", "K", ...words);
