@@ -135,10 +135,18 @@ export const accidents: readonly Accident[] = [
     },
   },
   {
-    ...ofStream("a server returns with an empty disk", "AUDIT", (world) =>
-      world.restart(world.server, () => rm(world.server.storeDirectory, { recursive: true })),
-    ),
+    name: "a server returns with an empty disk",
     isSlow: true,
+    async play(world, alarm) {
+      // The next backup and the cluster's next probe each raise an alarm. The command of one must end both.
+      const bothAlarms: AwaitAlarm = async () => {
+        const commands = await alarm();
+        if (world.cluster) await alarm();
+        return commands;
+      };
+      const wipe = (): Promise<void> => rm(world.server.storeDirectory, { recursive: true });
+      await ofStream("", "AUDIT", () => world.restart(world.server, wipe)).play(world, bothAlarms);
+    },
   },
   {
     name: "a server returns with an old disk",
