@@ -61,7 +61,7 @@ export async function planRestores(job: RestoreJob, ground: Ground): Promise<Wor
     pending,
     onFailure,
   });
-  // A site's restore finishes such merges itself.
+  // A site's restore finishes killed merges itself.
   const merges = choices.ifExists === "replace" || job.sharesLog ? [] : await readUnfinishedMerges(job);
   const allowed: PreparedRestore[] = [];
   for (const one of planned) {

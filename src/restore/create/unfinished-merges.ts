@@ -19,8 +19,8 @@ export async function readUnfinishedMerges({
 }
 
 /**
- * Why a stream must not be created now. Under the name of a merge's stream, its record would end the merge, and nothing
- * would report the saved messages as missing. A copy with its subjects would get the publishers' messages. Pure.
+ * Refuses a creation that would spoil a killed merge. A restore of the same stream would end that merge without its
+ * saved messages. A copy with the stream's subjects would get the publishers' messages. Pure.
  */
 export function conflictWithMerges(
   { source, plan: { action, stream, config } }: PreparedRestore,

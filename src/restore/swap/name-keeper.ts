@@ -60,7 +60,7 @@ export class NameKeeper {
     if (wouldDrop || this.#mayLoseFiles || isDue) await this.#hold(live);
   }
 
-  /** Throws SOURCE_CHANGED if somebody has taken the name at once, which other subjects allow even while it is held. */
+  /** Throws SOURCE_CHANGED if the name is taken again. A stream with other subjects gets past the temporary one. */
   async afterDeletion(): Promise<void> {
     const { name } = this.#config;
     if (this.#mayLoseFiles && (await this.#api.findStream(name))) throw createdWithoutFiles(name);
@@ -81,7 +81,7 @@ export class NameKeeper {
     this.#placeholder = undefined;
   }
 
-  /** Whether the temporary stream may have taken the room whose lack this error reports. */
+  /** Whether the server has run out of room while the temporary stream exists. */
   isInTheWay(error: unknown): boolean {
     return this.isHolding && isRelightError(error) && noRoomCodes.includes(error.context.errCode);
   }
@@ -123,8 +123,8 @@ export class NameKeeper {
   }
 
   /**
-   * A single server removes a stream's directory after it has freed the name, and after a restore that has met a
-   * creation. The directory may be the new stream's by then. Source: nats-server server/stream.go (`stop`, `RestoreStream`).
+   * A single server can remove the files of a stream that is created during a deletion or a restore of that name.
+   * Source: nats-server server/stream.go (`stop`, `RestoreStream`).
    */
   get #mayLoseFiles(): boolean {
     return this.#api.topology === "standalone" && this.#config.storage !== "memory";

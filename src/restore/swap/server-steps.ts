@@ -148,7 +148,7 @@ export class ServerSteps implements SwapSteps {
     const free = async (): Promise<void> => {
       const change = async (): Promise<void> => {
         await (state === "missing" ? this.#holdName(false) : this.#remove(state));
-        // Such a server restores the stream with its real subjects.
+        // A 2.9 server restores the stream with its real subjects, which the temporary stream overlaps.
         if (!versionRules(session.api.serverVersion).restoresClosed) await this.#keeper.release();
       };
       // A transfer has the turn already when it calls this.
