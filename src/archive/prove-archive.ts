@@ -9,6 +9,7 @@ import type { Manifest } from "../formats/directory/manifest.ts";
 import { type KnownMessages, withLimits } from "../formats/edit/with-limits.ts";
 import { releaseRows } from "../formats/filestore/pending-columns.ts";
 import { Kernels } from "../formats/kernels/kernels.ts";
+import { isLasting } from "../jetstream/held-consumer.ts";
 import { clockOf, type EventContext } from "../system/context.ts";
 import { fileSystemError } from "../system/files/file-system-error.ts";
 import { archivedConsumers } from "./captured-state.ts";
@@ -162,10 +163,10 @@ export function sameAsProven({ archive, manifest }: StoredStream, messages: numb
  * and those with fewer replicas on other servers. The manifest has them, so restores and edits add them from there.
  */
 
-/** The durable consumers that only the manifest has. Pure. */
+/** The durable and the held consumers that only the manifest has. Pure. */
 export function unarchivedConsumers(manifest: Manifest | undefined): ArchivedConsumer[] {
   if (manifest === undefined) return [];
-  const absent = manifest.consumers.filter(({ archived, config }) => archived === "absent" && config.durable_name);
+  const absent = manifest.consumers.filter(({ archived, config }) => archived === "absent" && isLasting(config));
   return archivedConsumers(absent, manifest.content.streamLastSequence);
 }
 

@@ -3,6 +3,7 @@ import type { ArchivedConsumer } from "../../formats/archive/archive-inspector.t
 import { archiveFacts } from "../../formats/directory/archive-facts.ts";
 import { type Manifest, type ManifestConsumer, manifestVersion } from "../../formats/directory/manifest.ts";
 import type { ConsumerInfo } from "../../jetstream/api-types.ts";
+import { isLasting } from "../../jetstream/held-consumer.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { missingConsumers } from "./listed-consumers.ts";
 import type { StreamMovement } from "./stream-movement.ts";
@@ -28,7 +29,7 @@ export function buildManifest(input: ManifestInput): Manifest {
     if (consumer.archived === "absent") {
       input.notes.push(
         `consumer "${consumer.name}" is not in the archive (kept in memory, or on another node); its configuration ` +
-          `and position are in the manifest${consumer.config.durable_name ? ". Relight restores this consumer, but the nats CLI does not" : ""}`,
+          `and position are in the manifest${isLasting(consumer.config) ? ". Relight restores this consumer, but the nats CLI does not" : ""}`,
       );
     } else if (consumer.archived === "behind") {
       input.notes.push(

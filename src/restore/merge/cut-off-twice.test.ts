@@ -26,7 +26,7 @@ async function failMerge({ name, session, repository }: UndoScene, instead: Part
   assert.match("error" in ended ? String(ended.error) : "", /cut off/);
 }
 
-describe("a merge whose restore has made no consumers, and whose second run fails too", () => {
+describe("a merge whose restore has made no consumers", () => {
   let story: RepositoryStory;
   before(async () => {
     story = await RepositoryStory.start("2.15");
@@ -35,7 +35,7 @@ describe("a merge whose restore has made no consumers, and whose second run fail
 
   for (const accident of ["purge", "deletion"] as const) {
     for (const when of ["before", "after"] as const) {
-      it(`MG-44: has its consumers after a ${accident}, and a failure ${when} it deletes the leftover`, async () => {
+      it(`MG-44: has its consumers after a ${accident}, and a second failure ${when} it deletes the leftover`, async () => {
         const [name, { session }] = [`${accident}_${when}`, story.server];
         const { api } = session;
         const scene = await new UndoScene(
@@ -74,4 +74,25 @@ describe("a merge whose restore has made no consumers, and whose second run fail
       });
     }
   }
+
+  it("MG-44: has an ephemeral consumer that was in use, although no message came during the merge", async () => {
+    const [name, { session }] = ["idle", story.server];
+    const scene = await new UndoScene(name, session, await story.init(new DiskStore(story.server.path(name)))).create();
+    const old = await scene.publish(4);
+    await scene.backUp();
+    await scene.createAgain();
+    await scene.publish(1);
+    const config = { name: "ephemeral", inactive_threshold: 600e9, description: "mine" };
+    await createConsumer(scene.nc, name, config);
+    await scene.consume(config.name, 1);
+
+    await failMerge(scene, {
+      updateStream: (given: StreamConfig) => (asideStage(given) ? session.api.updateStream(given) : cutOff()),
+    });
+    await jsRequest(scene.nc, `CONSUMER.DELETE.${name}.${config.name}`);
+
+    mergeOf(await scene.mergeLatest());
+    assert.partialDeepStrictEqual(await jsRequest(scene.nc, `CONSUMER.INFO.${name}.${config.name}`), { config });
+    assert.deepEqual(await scene.consume(config.name, 4), old);
+  });
 });

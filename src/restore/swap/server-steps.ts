@@ -96,6 +96,8 @@ export class ServerSteps implements SwapSteps {
     await keepAtOrigins(session.api, found.config);
     if (this.order.keeps) await pauseMirrorOfQueue(context, session.api, found.config);
     if (found.state.consumer_count > 0 && (await this.#workers.hold(context, patience, found.config))) {
+      // After a kill, a merge knows only from the marks in its safety backup which consumers had workers.
+      if (this.order.keeps) this.#job.safety.outdate(this.#stream);
       // That took long, so the stream may be another one by now.
       if (stateOf(this.facts, await this.#lookAtOnce()) !== "serving" || this.info?.created !== found.created) return;
     }

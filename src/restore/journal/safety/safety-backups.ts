@@ -28,6 +28,7 @@ interface Kept {
   readonly saved: SavedStream;
   readonly store: SafetyStore;
   readonly isAhead: boolean;
+  readonly isOutdated?: boolean;
 }
 
 export interface SafetyRules {
@@ -70,7 +71,7 @@ export class SafetyBackups {
     const last = found?.info.created === info.created ? found : undefined;
     const counts = ({ state }: StreamInfo): string => `${state.last_seq} ${state.messages} ${state.consumer_count}`;
     const { store, all } =
-      last && counts(last.info) === counts(info)
+      last && !last.isOutdated && counts(last.info) === counts(info)
         ? { store: last.store, all: [last.saved] }
         : await this.#save(context, [info], { near, earlier: last?.saved });
     const saved = all[0] as SavedStream;
@@ -78,6 +79,12 @@ export class SafetyBackups {
     await store.keep(saved);
     this.#last.set(info.config.name, { info, saved, store, isAhead: false });
     return saved;
+  }
+
+  /** The stream has changed in a way that its counts do not show, so {@link save} must not reuse its last backup. */
+  outdate(stream: string): void {
+    const last = this.#last.get(stream);
+    if (last) this.#last.set(stream, { ...last, isOutdated: true });
   }
 
   /** Frees what is remembered of a stream that is done. */
