@@ -3,6 +3,7 @@ import { adaptConsumer, withFields } from "../jetstream/adapt-consumer.ts";
 import type { ConsumerConfig, ConsumerInfo, StreamConfig } from "../jetstream/api-types.ts";
 import { comparedConsumer, describeFields, differingFields } from "../jetstream/compared-config.ts";
 import { subjectsOf } from "../jetstream/consumer-filters.ts";
+import { withoutHold } from "../jetstream/held-consumer.ts";
 import type { ServerVersion } from "../jetstream/server-version.ts";
 import type { Refusal } from "../restore/plan/restore-plan.ts";
 import { startNote, startWithin, withExistingStart } from "../restore/send/publish/start-within.ts";
@@ -76,14 +77,14 @@ export interface SentConsumer {
   readonly refusal: string | undefined;
 }
 
-/** Removes metadata of the server, and adapts the rest to the server version and the stream. Pure. */
+/** Removes the server's metadata and a swap's hold, and adapts the rest to the server version and the stream. Pure. */
 export function consumerToSend(
   name: string,
   config: ConsumerConfig,
   stream: StreamConfig,
   version: ServerVersion,
 ): SentConsumer {
-  const { metadata, ...rest } = config;
+  const { metadata, ...rest } = withoutHold(config);
   const own = Object.entries(metadata ?? {}).filter(([key]) => !key.startsWith("_nats."));
   const wanted = { ...rest, durable_name: name, ...(own.length > 0 ? { metadata: Object.fromEntries(own) } : {}) };
   const { fields, notes, refusal } = adaptConsumer(wanted, { stream, version });

@@ -6,6 +6,7 @@ import { answer, fetchMessages } from "../../test/support/pull.ts";
 import { StoryServer } from "../../test/support/story-server.ts";
 import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
 import { updateStream } from "../../test/support/update-stream.ts";
+import { held } from "../jetstream/held-consumer.ts";
 
 type Config = Readonly<Record<string, unknown>>;
 
@@ -26,6 +27,21 @@ describe("an update of the consumers of an existing stream", () => {
     assert.equal(updated.status, "updated", updated.error?.message);
     assert.equal(updated.messages, 20);
     assert.equal((await updateStream(session, config, [consumer, others])).status, "unchanged");
+  });
+
+  it("does not pass on the hold of a swap, during which the backup was made", async () => {
+    await using story = await StoryServer.start("2.15");
+    const { nc, session } = story;
+    const stream = { name: "A", subjects: ["a"] };
+    await createStream(nc, stream);
+    await createConsumer(nc, "A", { durable_name: "changed" });
+    const names = ["changed", "created"];
+    const wanted = names.map((durable_name) => held({ durable_name, ack_policy: "explicit", description: "mine" }, 0));
+    assert.equal((await updateStream(session, stream, wanted)).status, "updated");
+    for (const name of names) {
+      const { config } = await jsRequest<{ config: Config }>(nc, `CONSUMER.INFO.A.${name}`);
+      assert.deepEqual([config.description, config.max_expires], ["mine", undefined]);
+    }
   });
 
   it("reports losses and fixed settings before anything is sent", async () => {

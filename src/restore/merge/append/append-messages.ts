@@ -5,6 +5,7 @@ import { type Message, messagesOf } from "../../../formats/message-batches.ts";
 import type { SequenceRanges } from "../../../formats/sequence-ranges.ts";
 import { gotNoAnswer } from "../../../jetstream/api-error.ts";
 import type { AccountInfo, StreamConfig, StreamInfo } from "../../../jetstream/api-types.ts";
+import { withoutHold } from "../../../jetstream/held-consumer.ts";
 import { removesAcknowledged } from "../../../jetstream/limit-of.ts";
 import { maxPayloadOf } from "../../../jetstream/link-limit.ts";
 import type { Session } from "../../../jetstream/session.ts";
@@ -233,7 +234,9 @@ async function* inWindows(
 async function createConsumers({ api }: Session, planned: PlannedAppend, { config }: StreamInfo): Promise<Fault[]> {
   const faults: Fault[] = [];
   for (const consumer of planned.comingBack) {
-    const made = recreatedConsumer({ ...consumerFacts(consumer), state: undefined }, config, api.serverVersion);
+    // A safety backup has it as a swap has held it, and no release follows here.
+    const own = { ...consumerFacts(consumer), config: withoutHold(consumer.config), state: undefined };
+    const made = recreatedConsumer(own, config, api.serverVersion);
     await api
       .request(`CONSUMER.CREATE.${config.name}.${consumer.name}`, { stream_name: config.name, config: made })
       .catch((error: unknown) => {

@@ -11,6 +11,8 @@ import { answer, fetchMessages } from "../../../../test/support/pull.ts";
 import { createConsumer, purgeStream } from "../../../../test/support/stream-setup.ts";
 import { testedCases } from "../../../../test/support/tested-versions.ts";
 import { UndoStage } from "../../../../test/support/undo-stage.ts";
+import type { ConsumerInfo } from "../../../jetstream/api-types.ts";
+import { held } from "../../../jetstream/held-consumer.ts";
 
 /** The shortest that servers accept, so that no run can rely on it. */
 const duplicate_window = 100_000_000;
@@ -99,6 +101,21 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
         /"all" comes back.*consumer "fresh": lost with/s,
       );
       await eventually(async () => assert.equal((await jsRequest(stage.nc, "CONSUMER.INFO.LOST.all")).num_pending, 8));
+    });
+
+    it("creates a consumer with its own settings, although the backup has it as a swap has held it", async () => {
+      const own = { durable_name: "work", description: "mine", inactive_threshold: 3600e9 };
+      await stage.create("WAS_HELD");
+      await createConsumer(stage.nc, "WAS_HELD", held(own, 7200e9));
+      await stage.publish("WAS_HELD.old", "old", 2);
+      await stage.expect(16, "backup", "WAS_HELD");
+      await jsRequest(stage.nc, "STREAM.DELETE.WAS_HELD");
+      await stage.create("WAS_HELD");
+      await stage.publish("WAS_HELD.new", "new", 1);
+      await stage.expect(0, "undo", "WAS_HELD", "--append", "--yes");
+      const { config } = await eventually(() => jsRequest<ConsumerInfo>(stage.nc, "CONSUMER.INFO.WAS_HELD.work"));
+      assert.partialDeepStrictEqual(config, own);
+      assert.equal(config.max_expires, undefined);
     });
 
     it("counts the repeats of a consumer that is newer than the backup, or has a gap in its acknowledgements", async () => {
