@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import type { ConsumerInfo } from "../../src/jetstream/api-types.ts";
+import { held } from "../../src/jetstream/held-consumer.ts";
 import { fillStream } from "../support/fill.ts";
 import { publishOne } from "../support/publish.ts";
 import { answer, fetchMessages } from "../support/pull.ts";
@@ -53,6 +54,21 @@ for (const version of ["2.14", "2.15"]) {
         assert.doesNotMatch(kept.stdout, /deletes consumer/);
         const { config, ack_floor } = await info(stream, "billing");
         assert.deepEqual([config.inactive_threshold ?? 0, ack_floor.stream_seq], [0, 20]);
+      });
+
+      it(`warns of the own threshold of one that a swap had held, or removes it: ${storage}`, async () => {
+        const stream = `HELD_${storage}`;
+        await createStream(story.nc, { name: stream, storage });
+        const own = { durable_name: "billing", description: "mine", inactive_threshold: 600 * second };
+        await createConsumer(story.nc, stream, held(own, 7_200 * second));
+        await relight("stream", "backup", stream, story.path(stream));
+        await story.session.api.deleteStream(stream);
+
+        assert.match((await relight("stream", "restore", story.path(stream), "--dry-run")).stdout, /within 10 min/);
+        const { stdout } = await relight("stream", "restore", story.path(stream), "--lift-inactive-threshold");
+        assert.match(stdout, /--inactive-threshold 600s/);
+        const { inactive_threshold = 0, max_expires = 0, description } = (await info(stream, "billing")).config;
+        assert.deepEqual([inactive_threshold, max_expires, description], [0, 0, "mine"]);
       });
 
       it(`rejects duplicates of messages from right before the backup, or warns about them: ${storage}`, async () => {

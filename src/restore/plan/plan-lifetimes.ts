@@ -2,7 +2,7 @@ import type { ArchiveFacts, ConsumerFacts } from "../../formats/directory/archiv
 import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
-import { isMarked } from "../../jetstream/held-consumer.ts";
+import { held, isHeld, isKept, isMarked, withoutHold } from "../../jetstream/held-consumer.ts";
 import { spanText } from "../../time/duration.ts";
 import { consumerNames } from "./consumer-names.ts";
 import type { RestoreSource } from "./restore-plan.ts";
@@ -20,8 +20,19 @@ export interface LifetimesPlan {
 }
 
 /** How long a server keeps an idle consumer, in ns; undefined: forever. Pure. */
-export function idleLimit({ config }: ConsumerFacts): number | undefined {
+export function idleLimit({ config }: Pick<ConsumerFacts, "config">): number | undefined {
   return Number(config.inactive_threshold ?? 0) || (config.durable_name ? undefined : ephemeralNs);
+}
+
+/** The same once a swap has released it. Pure. */
+export const ownIdleLimit = ({ config }: Pick<ConsumerFacts, "config">): number | undefined =>
+  idleLimit({ config: withoutHold(config) });
+
+/** A swap's mark has the threshold too, and the release would set it again from there. */
+function liftedFields({ config }: ConsumerFacts): ConsumerChange["fields"] {
+  if (!isKept(config)) return { inactive_threshold: null };
+  const { description = null } = isHeld(config) ? held(config, 0) : withoutHold(config);
+  return { inactive_threshold: null, description };
 }
 
 /**
@@ -39,9 +50,9 @@ export function planLifetimes(
   const warnings: string[] = [];
   for (const consumer of consumers.filter(({ config }) => config.durable_name)) {
     const { name, config } = consumer;
-    const limit = idleLimit(consumer);
+    const limit = ownIdleLimit(consumer);
     if (limit !== undefined && lift) {
-      change.push({ name, fields: { inactive_threshold: null } });
+      change.push({ name, fields: liftedFields(consumer) });
       changes.push(
         `consumer "${name}" is restored without its inactive_threshold; to set it again once its program runs: ` +
           shellCommand`nats consumer edit ${stream} ${name} --inactive-threshold ${limit / 1e9}s`,
@@ -60,7 +71,7 @@ export function planLifetimes(
     }
   }
   const ephemeral = consumers.filter(({ name, config }) => !config.durable_name && !inUse.includes(name));
-  for (const [limit, alike] of Map.groupBy(ephemeral, (consumer) => idleLimit(consumer) ?? ephemeralNs)) {
+  for (const [limit, alike] of Map.groupBy(ephemeral, (consumer) => ownIdleLimit(consumer) ?? ephemeralNs)) {
     warnings.push(
       `the server deletes ephemeral ${consumerNames(alike)} unless a client subscribes within ${spanText(limit / 1e6)} of the restore`,
     );

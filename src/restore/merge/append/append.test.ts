@@ -112,7 +112,10 @@ for (const [version, size] of testedCases<readonly [string, 1 | 3]>(
       await jsRequest(stage.nc, "STREAM.DELETE.WAS_HELD");
       await stage.create("WAS_HELD");
       await stage.publish("WAS_HELD.new", "new", 1);
-      await stage.expect(0, "undo", "WAS_HELD", "--append", "--yes");
+      assert.match(
+        await stage.expect(0, "undo", "WAS_HELD", "--append", "--yes"),
+        /deletes consumer "work" after 60 min/,
+      );
       const { config } = await eventually(() => jsRequest<ConsumerInfo>(stage.nc, "CONSUMER.INFO.WAS_HELD.work"));
       assert.partialDeepStrictEqual(config, own);
       assert.equal(config.max_expires, undefined);

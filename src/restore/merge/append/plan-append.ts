@@ -11,10 +11,12 @@ import type { Merge } from "../../../source/merge/merge-histories.ts";
 import type { RemovedAgain } from "../../../source/merge/within-limits.ts";
 import { drain } from "../../../source/read-edited.ts";
 import type { Context } from "../../../system/context.ts";
+import { spanText } from "../../../time/duration.ts";
 import { limitRefusals, withStream } from "../../plan/account-limits.ts";
 import { consumerNames } from "../../plan/consumer-names.ts";
 import { type Fault, notesWithFaults } from "../../plan/fault.ts";
 import { fullWarnings } from "../../plan/full-stream.ts";
+import { ownIdleLimit } from "../../plan/plan-lifetimes.ts";
 import type { Reach } from "../../plan/receiving-streams.ts";
 import type { Refusal, RestoreTarget } from "../../plan/restore-plan.ts";
 import { fieldOf } from "../../send/publish/acted-upon-headers.ts";
@@ -148,6 +150,7 @@ export async function planAppend(context: Context, given: AppendCase): Promise<P
       ...notesWithFaults({ faults: given.faults }),
       ...fullWarnings(config, after, true),
       ...appendWarnings({ config, copies: copies.filter((name) => reach.get(name)?.messages !== 0), hasRollups }),
+      ...expiryWarnings(comingBack, config),
       ...(staysGone.length > 0 ? [notBack] : []),
       ...(replaced.length > 0
         ? [`${consumerNames(replaced)}: not brought back, because a newer consumer has some of the same subjects`]
@@ -202,4 +205,13 @@ function roomRefusals(
     filled = withStream(filled, other.config, other.bytes, undefined);
   }
   return [];
+}
+
+function expiryWarnings(comingBack: readonly ArchivedConsumer[], { retention }: StreamConfig): string[] {
+  const loss = retention === "interest" ? ", and then drops the messages that no other consumer waits for" : "";
+  return [...Map.groupBy(comingBack, ownIdleLimit)].flatMap(([limit, alike]) =>
+    limit === undefined
+      ? []
+      : `start the workers first: the server deletes ${consumerNames(alike)} after ${spanText(limit / 1e6)} without one${loss}`,
+  );
 }
