@@ -30,12 +30,13 @@ describe("a cluster stays the same site", () => {
 
     it(`ST-11: ${version}: through a total loss under its old name`, async () => {
       await using shared = await SharedRepository.start();
+      // Started later, it could get a port of the old cluster, and would then be at the site's address.
+      await using fresh = await LocalCluster.start({ version, prefix: "new" });
       {
         await using old = await LocalCluster.start({ version });
         await write(old.url, real, "ORDERS", 3);
         await shared.backUp(old);
       }
-      await using fresh = await LocalCluster.start({ version, prefix: "new" });
       await write(fresh.url, ["after the loss"], "ORDERS", 3);
       assert.equal(await shared.backUp(fresh.servers[0]), "relight-2 claims relight");
       await shared.ends(0, fresh.servers[2], "site move relight");
