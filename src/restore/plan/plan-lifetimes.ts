@@ -2,10 +2,12 @@ import type { ArchiveFacts, ConsumerFacts } from "../../formats/directory/archiv
 import type { ConsumerChange } from "../../formats/edit/archive-edit.ts";
 import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
+import type { StreamConfig } from "../../jetstream/api-types.ts";
 import { held, isHeld, isKept, isMarked, withoutHold } from "../../jetstream/held-consumer.ts";
 import { spanText } from "../../time/duration.ts";
 import { consumerNames } from "./consumer-names.ts";
 import type { RestoreSource } from "./restore-plan.ts";
+import { isShortLived, thresholdLimit } from "./workers-in-use.ts";
 
 /**
  * How long a server keeps an ephemeral consumer without a subscriber. Source: nats-server server/consumer.go
@@ -24,9 +26,15 @@ export function idleLimit({ config }: Pick<ConsumerFacts, "config">): number | u
   return Number(config.inactive_threshold ?? 0) || (config.durable_name ? undefined : ephemeralNs);
 }
 
-/** The same once a swap has released it. Pure. */
-export const ownIdleLimit = ({ config }: Pick<ConsumerFacts, "config">): number | undefined =>
-  idleLimit({ config: withoutHold(config) });
+/** The same without a swap's hold. A consumer without a threshold gets the one of its stream's limits. Pure. */
+export function ownIdleLimit({ config }: Pick<ConsumerFacts, "config">, stream: StreamConfig): number | undefined {
+  const inherited = thresholdLimit(stream);
+  return idleLimit({ config: withoutHold(config) }) ?? (Number.isFinite(inherited) ? inherited : undefined);
+}
+
+/** A restore sets a short threshold back only when a worker has returned. */
+const keptLimit = (consumer: ConsumerFacts): number | undefined =>
+  isShortLived(consumer) ? idleLimit(consumer) : undefined;
 
 /** A swap's mark has the threshold too, and the release would set it again from there. */
 function liftedFields({ config }: ConsumerFacts): ConsumerChange["fields"] {
@@ -42,7 +50,7 @@ function liftedFields({ config }: ConsumerFacts): ConsumerChange["fields"] {
  */
 export function planLifetimes(
   { consumers, lastTime }: Pick<ArchiveFacts, "consumers" | "lastTime">,
-  stream: string,
+  stream: StreamConfig,
   { lift, now, inUse = [] }: Pick<RestoreSource, "inUse"> & { readonly lift: boolean; readonly now: number },
 ): LifetimesPlan {
   const change: ConsumerChange[] = [];
@@ -50,16 +58,17 @@ export function planLifetimes(
   const warnings: string[] = [];
   for (const consumer of consumers.filter(({ config }) => config.durable_name)) {
     const { name, config } = consumer;
-    const limit = ownIdleLimit(consumer);
+    const limit = ownIdleLimit(consumer, stream);
     if (limit !== undefined && lift) {
       change.push({ name, fields: liftedFields(consumer) });
       changes.push(
         `consumer "${name}" is restored without its inactive_threshold; to set it again once its program runs: ` +
-          shellCommand`nats consumer edit ${stream} ${name} --inactive-threshold ${limit / 1e9}s`,
+          shellCommand`nats consumer edit ${stream.name} ${name} --inactive-threshold ${limit / 1e9}s`,
       );
     } else if (limit !== undefined && !inUse.includes(name)) {
+      const span = spanText((keptLimit(consumer) ?? limit) / 1e6);
       warnings.push(
-        `the server deletes consumer "${name}" and its position unless its program uses it within ${spanText(limit / 1e6)} of the restore ` +
+        `the server deletes consumer "${name}" and its position unless its program uses it within ${span} of the restore ` +
           `(inactive_threshold); ${Flag.liftInactiveThreshold} keeps it`,
       );
     }
@@ -71,7 +80,8 @@ export function planLifetimes(
     }
   }
   const ephemeral = consumers.filter(({ name, config }) => !config.durable_name && !inUse.includes(name));
-  for (const [limit, alike] of Map.groupBy(ephemeral, (consumer) => ownIdleLimit(consumer) ?? ephemeralNs)) {
+  const byLimit = Map.groupBy(ephemeral, (one) => keptLimit(one) ?? ownIdleLimit(one, stream) ?? ephemeralNs);
+  for (const [limit, alike] of byLimit) {
     warnings.push(
       `the server deletes ephemeral ${consumerNames(alike)} unless a client subscribes within ${spanText(limit / 1e6)} of the restore`,
     );

@@ -53,7 +53,7 @@ function planOneWay(source: RestoreSource, target: RestoreTarget, options: Resto
     ({ name, config: own }) => !isOwnConsumer(own) && !consumers.leaveOut.some((left) => left.name === name),
   );
   const lift = options.liftInactiveThreshold ?? false;
-  const lifetimes = planLifetimes({ ...facts, consumers: restored }, stream, { lift, now, inUse: source.inUse });
+  const lifetimes = planLifetimes({ ...facts, consumers: restored }, config, { lift, now, inUse: source.inUse });
   const original = (options.config ?? source.config).name;
   const besideOriginal = stream !== original && target.streams.some((info) => info.config.name === original);
   const copies = planPushCopies(besideOriginal ? restored : [], { original, copy: stream });

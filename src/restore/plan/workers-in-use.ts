@@ -40,7 +40,7 @@ export const withWaitingPulls = (consumers: readonly ConsumerInfo[]): string[] =
 const safeThresholdNs = timings.workersReturn.withinMs * 1e6;
 
 /** Whether the server would delete it sooner than a worker may need to return. Pure. */
-export function isShortLived({ config }: ConsumerInfo): boolean {
+export function isShortLived({ config }: Pick<ConsumerInfo, "config">): boolean {
   const threshold = Number(withoutHold(config).inactive_threshold ?? 0);
   return threshold > 0 && threshold < safeThresholdNs && !config.deliver_subject;
 }

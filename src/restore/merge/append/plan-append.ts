@@ -207,11 +207,11 @@ function roomRefusals(
   return [];
 }
 
-function expiryWarnings(comingBack: readonly ArchivedConsumer[], { retention }: StreamConfig): string[] {
-  const loss = retention === "interest" ? ", and then drops the messages that no other consumer waits for" : "";
-  return [...Map.groupBy(comingBack, ownIdleLimit)].flatMap(([limit, alike]) =>
+function expiryWarnings(comingBack: readonly ArchivedConsumer[], stream: StreamConfig): string[] {
+  const loss = stream.retention === "interest" ? ", and then drops the messages that no other consumer waits for" : "";
+  return [...Map.groupBy(comingBack, (one) => ownIdleLimit(one, stream))].flatMap(([limit, alike]) =>
     limit === undefined
       ? []
-      : `start the workers first: the server deletes ${consumerNames(alike)} after ${spanText(limit / 1e6)} without one${loss}`,
+      : `the server deletes ${consumerNames(alike)} after ${spanText(limit / 1e6)} without a worker${loss}`,
   );
 }
