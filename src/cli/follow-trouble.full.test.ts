@@ -184,6 +184,10 @@ describe("following in trouble", () => {
       await publishAll(nc, [{ subject: "S" }, { subject: "N" }]);
       await has("S", 21);
       await has("N", 1);
+      // Their snapshots are stored a moment before the follower goes on from them.
+      await publishAll(nc, [{ subject: "S" }, { subject: "N" }]);
+      await has("S", 22);
+      await has("N", 2);
       await createStream(nc, { name: "LAST", subjects: ["LAST"] });
       await publishAll(nc, [{ subject: "S" }, { subject: "LAST" }]);
       const { code, stdout, stderr } = await follower.stop();
@@ -191,7 +195,7 @@ describe("following in trouble", () => {
       const lacks = /lacks the last changes of \$G\/BIG( and \$G\/LAST)?: /.exec(stdout + stderr);
       assert.ok(lacks, stdout + stderr);
       assert.equal(code, 3);
-      await has("S", 22);
+      await has("S", 23);
       if (!lacks[1]) await has("LAST", 1);
     });
   }
