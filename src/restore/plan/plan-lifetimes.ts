@@ -36,7 +36,7 @@ export function ownIdleLimit({ config }: Pick<ConsumerFacts, "config">, stream: 
 const keptLimit = (consumer: ConsumerFacts): number | undefined =>
   isShortLived(consumer) ? idleLimit(consumer) : undefined;
 
-/** A swap's mark has the threshold too, and the release would set it again from there. */
+/** A swap keeps the threshold in the description too. The release would restore it from there. */
 function liftedFields({ config }: ConsumerFacts): ConsumerChange["fields"] {
   if (!isKept(config)) return { inactive_threshold: null };
   const { description = null } = isHeld(config) ? held(config, 0) : withoutHold(config);

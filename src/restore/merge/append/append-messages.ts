@@ -234,7 +234,7 @@ async function* inWindows(
 async function createConsumers({ api }: Session, planned: PlannedAppend, { config }: StreamInfo): Promise<Fault[]> {
   const faults: Fault[] = [];
   for (const consumer of planned.comingBack) {
-    // A safety backup has it as a swap has held it, and no release follows here.
+    // A consumer from a safety backup may be held, and nothing would release it later.
     const own = { ...consumerFacts(consumer), config: withoutHold(consumer.config), state: undefined };
     const made = recreatedConsumer(own, config, api.serverVersion);
     await api
