@@ -213,7 +213,8 @@ async function queueOrigin(setting: Setting): Promise<boolean> {
   await stage.expect(0, "backup", "ALL");
   await purgeStream(stage.nc, "ALL");
   await using link = await TcpProxy.start({ targetPort: stage.servers[0]?.port ?? 0, delayMs: 150 });
-  const words = [...undo(setting, "ALL"), "--server", `nats://127.0.0.1:${link.port}`];
+  // The link shares its event loop with the publisher below, so on a busy machine it stalls for seconds.
+  const words = [...undo(setting, "ALL"), "--server", link.url, "--timeout", "60s"];
   const canPause = minorOf(setting) >= 14;
   let [sent, isOver] = [old.length, false];
   const undoing = stage.expect(canPause ? 0 : 1, ...words).finally(() => {
