@@ -11,22 +11,25 @@ export async function inParallel<Item>(
   await Promise.all(Array.from({ length: Math.min(atOnce, items.length) }, worker));
 }
 
-/** Does the work when it is its turn. */
-export type Turns = <Result>(work: () => Promise<Result>) => Promise<Result>;
+/** Does the work when it is its turn. It counts as `weight` works, by default one, and at most as the whole limit. */
+export type Turns = <Result>(work: () => Promise<Result>, weight?: number) => Promise<Result>;
 
-/** A limit that several callers share: never more than `atOnce` of their works run at a time. */
+/** A limit that several callers share: never more than `atOnce` of their works run at a time. They begin in order. */
 export function inTurns(atOnce: number): Turns {
-  const waiting: (() => void)[] = [];
+  const waiting: { readonly share: number; readonly begin: () => void }[] = [];
   let free = atOnce;
-  return async (work) => {
-    if (free > 0) free--;
-    else await new Promise<void>((resolve) => waiting.push(resolve));
+  return async (work, weight = 1) => {
+    const share = Math.min(weight, atOnce);
+    if (waiting.length === 0 && share <= free) free -= share;
+    else await new Promise<void>((begin) => waiting.push({ share, begin }));
     try {
       return await work();
     } finally {
-      const next = waiting.shift();
-      if (next) next();
-      else free++;
+      free += share;
+      while (waiting[0] && waiting[0].share <= free) {
+        free -= waiting[0].share;
+        waiting.shift()?.begin();
+      }
     }
   };
 }

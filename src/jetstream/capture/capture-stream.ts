@@ -4,6 +4,7 @@ import { pause, until } from "../../system/until.ts";
 import type { StreamInfo } from "../api-types.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import { timings } from "../timings.ts";
+import { averageMessageBytes } from "./answer-budget.ts";
 import type { CaptureEnd, CaptureRange, CaptureReader, CaptureSink } from "./capture-sink.ts";
 import { type CaptureMethod, chooseMethods, isImported } from "./choose-method.ts";
 import { type Fitting, fittingMethods } from "./fitting-methods.ts";
@@ -118,7 +119,7 @@ async function read(api: JetStreamApi, info: StreamInfo, options: Reading): Prom
       config: info.config,
       from: next,
       lastBefore: state.last_seq,
-      averageBytes: state.bytes / state.messages,
+      averageBytes: averageMessageBytes(info),
       silenceMs: options.silenceMs ?? 4_000,
     }).catch((error: unknown) => interruptionOf(error, next));
     if (end.next > next || end.outcome === "done") backBy = undefined;

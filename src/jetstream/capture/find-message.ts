@@ -2,9 +2,11 @@ import { isRelightError } from "../../errors.ts";
 import type { StreamInfo } from "../api-types.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import { linkLimit, mayGetMessages, tooLargeForLink } from "../link-limit.ts";
+import { averageMessageBytes, withinBudget } from "./answer-budget.ts";
 import type { CaptureSink } from "./capture-sink.ts";
 import { captureHeaders } from "./capture-stream.ts";
 import { chooseMethods, isImported } from "./choose-method.ts";
+import { getMessage } from "./read-by-message-get.ts";
 
 export interface MessageQuery {
   readonly seq: number;
@@ -37,14 +39,8 @@ export async function findMessage(
 ): Promise<FoundMessage | undefined> {
   if (!mayGetMessages(api, info)) return findByConsumer(api, info, query);
   try {
-    type Message = {
-      readonly seq: number;
-      readonly subject: string;
-      readonly time: string;
-      readonly hdrs?: string;
-      readonly data?: string;
-    };
-    const { message } = await api.request<{ readonly message: Message }>(`STREAM.MSG.GET.${info.config.name}`, query);
+    const message = await withinBudget(api, averageMessageBytes(info), () => getMessage(api, info.config.name, query));
+    if (!message) return undefined;
     const { seq, subject, time, hdrs = "", data = "" } = message;
     const headers = Buffer.from(hdrs, "base64").toString("latin1");
     return { seq, subject, timeMs: Date.parse(time), headers, payload: Buffer.from(data, "base64") };

@@ -3,6 +3,7 @@ import { RelightError } from "../../errors.ts";
 import { permissionDenied } from "../permission-denied.ts";
 import { Silence } from "../silence.ts";
 import { onRefusedPublish } from "../wire/wire.ts";
+import { messagesInBudget, withinBudget } from "./answer-budget.ts";
 import type { CaptureEnd, CaptureRange } from "./capture-sink.ts";
 import { directGetAnswer } from "./direct-get-answer.ts";
 import { rawMessage } from "./raw-message.ts";
@@ -127,7 +128,7 @@ function receive(message: Msg, range: CaptureRange, reading: Reading): BatchEnd 
 }
 
 /** Maximum number of parallel requests. */
-const atOnce = 64;
+const mostAtOnce = 64;
 
 interface Answer {
   readonly headers: Buffer;
@@ -141,6 +142,7 @@ interface Answer {
  */
 export async function readBySingleDirectGet(range: CaptureRange): Promise<CaptureEnd> {
   const { through, sink, signal } = range;
+  const atOnce = Math.min(mostAtOnce, messagesInBudget(range.averageBytes));
   let next = range.from;
   try {
     while (next <= through) {
@@ -171,9 +173,11 @@ export async function readBySingleDirectGet(range: CaptureRange): Promise<Captur
 
 class Refused extends Error {}
 
-async function get({ api, stream, silenceMs }: CaptureRange, query: object): Promise<Answer> {
+async function get({ api, stream, silenceMs, averageBytes }: CaptureRange, query: object): Promise<Answer> {
   const subject = `${api.prefix}.DIRECT.GET.${stream}`;
-  const message = await api.connection.request(subject, JSON.stringify(query), { timeout: silenceMs });
+  const message = await withinBudget(api, averageBytes, () =>
+    api.connection.request(subject, JSON.stringify(query), { timeout: silenceMs }),
+  );
   const { headers, payload } = rawMessage(message);
   return { headers: Buffer.from(headers), payload };
 }

@@ -3,6 +3,7 @@ import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import { ApiErrorCode } from "../api-error-codes.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import { mayGetMessages } from "../link-limit.ts";
+import { messagesInBudget, withinBudget } from "./answer-budget.ts";
 import type { CaptureEnd, CaptureRange, CaptureSink } from "./capture-sink.ts";
 
 /** A message as STREAM.MSG.GET answers with it. */
@@ -16,7 +17,6 @@ export interface StoredMessage {
 }
 
 export const mostInFlight = 256;
-const bytesInFlight = 16 * 1024 * 1024;
 
 const encoder = new TextEncoder();
 
@@ -26,8 +26,10 @@ const encoder = new TextEncoder();
  * skipped.
  */
 export async function readByMessageGet(range: CaptureRange): Promise<CaptureEnd> {
-  const { api, stream, through, sink, signal } = range;
-  const window = Math.max(1, Math.min(mostInFlight, Math.floor(bytesInFlight / Math.max(1, range.averageBytes))));
+  const { api, stream, through, sink, signal, averageBytes } = range;
+  const window = Math.min(mostInFlight, messagesInBudget(averageBytes));
+  const get = (query: object): Promise<StoredMessage | undefined> =>
+    withinBudget(api, averageBytes, () => getMessage(api, stream, query));
   let next = range.from;
   let { fitsThrough } = range;
   let isInGap = false;
@@ -49,13 +51,13 @@ export async function readByMessageGet(range: CaptureRange): Promise<CaptureEnd>
         skipsGap = isInGap && allFit;
       }
       if (skipsGap) {
-        const first = await getMessage(api, stream, { seq: next, next_by_subj: ">" });
+        const first = await get({ seq: next, next_by_subj: ">" });
         if (!first || first.seq > through) break;
         next = take(range, first);
       }
       const [from, end] = [next, Math.min(next + window - 1, last)];
       const rest: Promise<StoredMessage | undefined>[] = [];
-      for (let seq = from; seq <= end; seq++) rest.push(getMessage(api, stream, { seq }));
+      for (let seq = from; seq <= end; seq++) rest.push(get({ seq }));
       // Wait for all requests before another reading begins.
       for (const answer of await Promise.allSettled(rest)) {
         if (answer.status === "rejected") throw answer.reason;

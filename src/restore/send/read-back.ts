@@ -1,13 +1,16 @@
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { messagesInBudget } from "../../jetstream/capture/answer-budget.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { largestPossible, maxPayloadOf } from "../../jetstream/link-limit.ts";
 import { onceKnown } from "../../jetstream/once-known.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
+import { inParallel } from "../../system/in-parallel.ts";
 import { type Patience, until } from "../../system/until.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import { awaitConsumers } from "./await-consumers.ts";
@@ -85,9 +88,11 @@ async function readBack(context: Context, session: Session, { plan, facts }: Pre
   const read = async (seq: number): Promise<void> => {
     if (!(await findMessage(api, info, { seq }))) unreadable.push(seq);
   };
+  const samples = facts.samples.filter((seq) => seq >= first);
+  // Each request to a distant server takes time, but each sample may be one of the largest messages.
+  const atOnce = messagesInBudget(Math.min(largestPossible(info), maxPayloadOf(api)));
   try {
-    // In parallel, because each request to a distant server takes time.
-    await Promise.all(facts.samples.filter((seq) => seq >= first).map(read));
+    await inParallel(samples, atOnce, read);
   } catch (error) {
     if (!isRelightError(error, "PERMISSION_DENIED", "SNAPSHOT_UNSUPPORTED")) throw error;
     const note = `the message counts match, but no message could be read back: ${error.message}`;

@@ -1,0 +1,79 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { readBackup } from "../../src/archive/read-backup.ts";
+import { backupStream } from "../../src/backup/stream/backup-stream.ts";
+import { captureStream } from "../../src/jetstream/capture/capture-stream.ts";
+import { readBySubject } from "../../src/jetstream/capture/read-by-subject.ts";
+import { directorySources } from "../../src/source/directory-source.ts";
+import { restoreStreams } from "../support/flat-restores.ts";
+import { StoryServer } from "../support/story-server.ts";
+import { createStream } from "../support/stream-setup.ts";
+
+const tool = "relight test";
+const payload = Buffer.alloc(1_000_000, "large");
+const slowLink = { bytesPerSecond: 10_000_000 };
+
+/** With an eighth of the default `max_pending`, messages of 1 MB act like those of 8 MB. */
+const startServer = (): Promise<StoryServer> =>
+  StoryServer.start("2.12", { monitor: true, config: "max_pending: 8MB" });
+
+async function fill({ nc }: StoryServer, name: string, payloads: readonly Uint8Array[]): Promise<void> {
+  await createStream(nc, { name, subjects: [`${name}.>`], allow_direct: true });
+  for (const [index, one] of payloads.entries()) await nc.request(`${name}.${index}`, one, { timeout: 60_000 });
+}
+
+async function assertNoSlowConsumer({ server }: StoryServer): Promise<void> {
+  const varz = (await (await fetch(`${server.monitorUrl}/varz`)).json()) as { readonly slow_consumers: number };
+  assert.equal(varz.slow_consumers, 0);
+}
+
+async function assertRestored(story: StoryServer, names: readonly string[], messages: number): Promise<void> {
+  for (const stream of names) {
+    await backupStream(story.session, { stream, directory: story.path(`all/${stream}`), tool });
+    await story.session.api.deleteStream(stream);
+  }
+  const { session } = await story.through(slowLink);
+  const sources = directorySources(await readBackup(story.path("all")));
+  await restoreStreams(session, { sources, ifExists: "fail", tool });
+  await assertNoSlowConsumer(story);
+  for (const name of names) assert.equal((await story.session.api.streamInfo(name)).state.messages, messages);
+}
+
+describe("large messages do not overflow the connection", () => {
+  it("when several restored streams are read back at once", async () => {
+    await using story = await startServer();
+    const names = Array.from({ length: 8 }, (_, index) => `S${index}`);
+    for (const name of names) await fill(story, name, [payload, payload, payload]);
+    await assertRestored(story, names, 3);
+  });
+
+  it("when the samples of a restored stream are far larger than its average message", async () => {
+    await using story = await startServer();
+    const small: Uint8Array[] = Array(20).fill(new Uint8Array(1));
+    const run = [payload, ...small, payload, ...small, payload, new Uint8Array(1)];
+    await fill(story, "MIXED", Array(8).fill(run).flat());
+    for (let seq = run.length; seq <= 8 * run.length; seq += run.length)
+      await story.session.api.request("STREAM.MSG.DELETE.MIXED", { seq, no_erase: true });
+    await assertRestored(story, ["MIXED"], 8 * (run.length - 1));
+  });
+
+  for (const method of ["message-get", "single-direct-get", "subject"] as const) {
+    it(`when two streams are read by ${method}`, async () => {
+      await using story = await startServer();
+      const names = ["A", "B"];
+      for (const name of names) await fill(story, name, Array(14).fill(payload));
+      const { api } = (await story.through(slowLink)).session;
+      let messages = 0;
+      const sink = { take: () => void messages++, room: async () => {} };
+      const read = async (name: string): Promise<unknown> => {
+        const info = await api.streamInfo(name);
+        return method === "subject"
+          ? readBySubject(api, info, { except: new Set(), after: 0, sink })
+          : captureStream(api, info, { methods: [method], sink, silenceMs: 20_000 });
+      };
+      await Promise.all(names.map(read));
+      await assertNoSlowConsumer(story);
+      assert.equal(messages, 28);
+    });
+  }
+});
