@@ -3,6 +3,7 @@ import { ignoring, isRelightError, RelightError } from "../errors.ts";
 import { serverJson } from "../formats/json/server-json.ts";
 import { type Context, clockOf } from "../system/context.ts";
 import { retry } from "../system/until.ts";
+import { timeoutFor } from "./answer-budget.ts";
 import { apiError, hasErrCode, requestError } from "./api-error.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { AccountInfo, ApiErrorBody, ConsumerInfo, StreamConfig, StreamInfo } from "./api-types.ts";
@@ -125,7 +126,8 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
     let data: Uint8Array;
     try {
       const payload = body === undefined ? "" : serverJson(body);
-      const send = () => this.connection.request(full, payload, { timeout: options.timeoutMs ?? this.timeoutMs });
+      const send = () =>
+        this.connection.request(full, payload, { timeout: options.timeoutMs ?? timeoutFor(this, this.timeoutMs) });
       const mayExpire = this.account !== undefined && onlyReads.test(subject);
       data = (await (mayExpire ? againAfterReconnect(this.connection, send) : send())).data;
     } catch (error) {

@@ -3,7 +3,9 @@ import { describe, it } from "node:test";
 import { readBackup } from "../../src/archive/read-backup.ts";
 import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import { captureStream } from "../../src/jetstream/capture/capture-stream.ts";
+import { findMessage } from "../../src/jetstream/capture/find-message.ts";
 import { readBySubject } from "../../src/jetstream/capture/read-by-subject.ts";
+import { BucketWriter } from "../../src/restore/merge/keys/bucket-writer.ts";
 import { directorySources } from "../../src/source/directory-source.ts";
 import { restoreStreams } from "../support/flat-restores.ts";
 import { StoryServer } from "../support/story-server.ts";
@@ -76,4 +78,42 @@ describe("large messages do not overflow the connection", () => {
       assert.equal(messages, 28);
     });
   }
+});
+
+describe("a message of 8 MB that takes longer than the default timeout", { concurrency: true }, () => {
+  const huge = Buffer.alloc(8_000_000, "huge");
+  const slowerLink = { bytesPerSecond: 1_400_000 };
+  const options = { maxPayload: 16 * 1024 * 1024, config: 'write_deadline: "60s"' };
+
+  it("is read, and a request behind it is answered", async () => {
+    await using story = await StoryServer.start("2.12", options);
+    await fill(story, "HUGE", [huge]);
+    const { proxy, session } = await story.through(slowerLink, "5s");
+    const { api } = session;
+    const behind = proxy.stallAfter("toClient", 100_000).then(() => {
+      proxy.resume("toClient");
+      return api.streamNames();
+    });
+    const [message, names] = await Promise.all([findMessage(api, await api.streamInfo("HUGE"), { seq: 1 }), behind]);
+    assert.deepEqual([message?.payload?.length, names], [huge.length, ["HUGE"]]);
+  });
+
+  it("is captured without an interruption", async () => {
+    await using story = await StoryServer.start("2.12", options);
+    await fill(story, "HUGE", [huge]);
+    const { api } = (await story.through(slowerLink, "5s")).session;
+    let messages = 0;
+    const sink = { take: () => void messages++, room: async () => {} };
+    const { interruptions } = await captureStream(api, await api.streamInfo("HUGE"), { sink });
+    assert.deepEqual([messages, interruptions], [1, []]);
+  });
+
+  it("is written to a KV bucket once", async () => {
+    await using story = await StoryServer.start("2.12", options);
+    await createStream(story.nc, { name: "KV_huge", subjects: ["$KV.huge.>"] });
+    const { api } = (await story.through(slowerLink, "5s")).session;
+    const writer = new BucketWriter({}, api, await api.streamInfo("KV_huge"), { kind: "key-value", onStored() {} });
+    await writer.writeEntry("key", new Uint8Array(0), huge);
+    assert.equal((await api.streamInfo("KV_huge")).state.messages, 1);
+  });
 });

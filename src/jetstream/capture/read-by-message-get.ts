@@ -1,9 +1,9 @@
 import { isRelightError } from "../../errors.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
+import { messagesInBudget, withinBudget } from "../answer-budget.ts";
 import { ApiErrorCode } from "../api-error-codes.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import { mayGetMessages } from "../link-limit.ts";
-import { messagesInBudget, withinBudget } from "./answer-budget.ts";
 import type { CaptureEnd, CaptureRange, CaptureSink } from "./capture-sink.ts";
 
 /** A message as STREAM.MSG.GET answers with it. */
@@ -29,7 +29,7 @@ export async function readByMessageGet(range: CaptureRange): Promise<CaptureEnd>
   const { api, stream, through, sink, signal, averageBytes } = range;
   const window = Math.min(mostInFlight, messagesInBudget(averageBytes));
   const get = (query: object): Promise<StoredMessage | undefined> =>
-    withinBudget(api, averageBytes, () => getMessage(api, stream, query));
+    withinBudget(api, { averageBytes }, () => getMessage(api, stream, query));
   let next = range.from;
   let { fitsThrough } = range;
   let isInGap = false;

@@ -1,5 +1,6 @@
 import { RelightError } from "../../../errors.ts";
 import type { Message } from "../../../formats/message-batches.ts";
+import { timeoutFor } from "../../../jetstream/answer-budget.ts";
 import { ApiErrorCode } from "../../../jetstream/api-error-codes.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { ackIn, permissionDenied, subscriptionError } from "../../../jetstream/permission-denied.ts";
@@ -63,11 +64,13 @@ export class AppendWindow implements Disposable {
       const options = { reply: replies[at] as string, ...rawHeaders(appendedHeaders(one, to)) };
       this.#api.connection.publish(one.subject, one.payload, options);
     }
+    const largestBytes = messages.reduce((most, { payload }) => Math.max(most, payload.length), 0);
+    const timeoutMs = timeoutFor(this.#api, this.#api.timeoutMs, largestBytes);
     while (this.#open > 0 && !this.#failure) {
       const { promise, resolve } = Promise.withResolvers<void>();
       const before = this.#open;
       this.#heard = resolve;
-      const stop = clockOf(this.#context).after(this.#api.timeoutMs, resolve);
+      const stop = clockOf(this.#context).after(timeoutMs, resolve);
       await promise.finally(stop);
       if (this.#open === before) this.#fail(this.#unanswered());
     }

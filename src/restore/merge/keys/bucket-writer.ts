@@ -1,5 +1,6 @@
 import type { BucketKind } from "../../../archive/read/bucket-content.ts";
 import { isRelightError, RelightError } from "../../../errors.ts";
+import { timeoutFor } from "../../../jetstream/answer-budget.ts";
 import { requestError } from "../../../jetstream/api-error.ts";
 import { ApiErrorCode, busyCodes } from "../../../jetstream/api-error-codes.ts";
 import type { ApiErrorBody, StreamInfo } from "../../../jetstream/api-types.ts";
@@ -87,7 +88,8 @@ export class BucketWriter {
   }
 
   async #publish(subject: string, headers: Uint8Array, payload: Uint8Array): Promise<ApiErrorBody | undefined> {
-    const { connection, timeoutMs: timeout } = this.#api;
+    const { connection, timeoutMs } = this.#api;
+    const timeout = timeoutFor(this.#api, timeoutMs, payload.length);
     const { name } = this.#info.config;
     if (headers.length + payload.length > maxPayloadOf(this.#api)) {
       return { code: 400, description: "a message is larger than max_payload" };
