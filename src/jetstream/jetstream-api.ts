@@ -3,7 +3,6 @@ import { ignoring, isRelightError, RelightError } from "../errors.ts";
 import { serverJson } from "../formats/json/server-json.ts";
 import { type Context, clockOf } from "../system/context.ts";
 import { retry } from "../system/until.ts";
-import { timeoutFor } from "./answer-budget.ts";
 import { apiError, hasErrCode, requestError } from "./api-error.ts";
 import { ApiErrorCode } from "./api-error-codes.ts";
 import type { AccountInfo, ApiErrorBody, ConsumerInfo, StreamConfig, StreamInfo } from "./api-types.ts";
@@ -13,6 +12,7 @@ import { readLimitedList } from "./read-limited-list.ts";
 import type { List, ListPage, ListSource } from "./read-list.ts";
 import { readPart } from "./read-part.ts";
 import { parseServerVersion, type ServerVersion } from "./server-version.ts";
+import { requestOverLink } from "./slow-link.ts";
 import { timings } from "./timings.ts";
 import type { Wire } from "./wire/wire.ts";
 
@@ -126,8 +126,9 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
     let data: Uint8Array;
     try {
       const payload = body === undefined ? "" : serverJson(body);
+      const sendWithin = (timeout: number) => this.connection.request(full, payload, { timeout });
       const send = () =>
-        this.connection.request(full, payload, { timeout: options.timeoutMs ?? timeoutFor(this, this.timeoutMs) });
+        options.timeoutMs === undefined ? requestOverLink(this, full, sendWithin) : sendWithin(options.timeoutMs);
       const mayExpire = this.account !== undefined && onlyReads.test(subject);
       data = (await (mayExpire ? againAfterReconnect(this.connection, send) : send())).data;
     } catch (error) {

@@ -10,17 +10,24 @@ const everyMs = 250;
 export class Silence implements Disposable {
   #stop: () => void;
   #checks = 0;
+  readonly #pauseMs: number;
 
   constructor(limitMs: number, check: (tooLong: boolean) => void, context: Context = {}) {
     const clock = clockOf(context);
     const pauseMs = Math.min(everyMs, Math.max(1, limitMs / 4));
+    this.#pauseMs = pauseMs;
     // Unlike `every`, this keeps the process alive, so that a closed connection ends with an error.
     const look = (): void => {
       this.#stop = clock.after(pauseMs, look);
       this.#checks++;
-      check(this.#checks * pauseMs > limitMs);
+      check(this.ms > limitMs);
     };
     this.#stop = clock.after(pauseMs, look);
+  }
+
+  /** How long nothing was heard. */
+  get ms(): number {
+    return this.#checks * this.#pauseMs;
   }
 
   heard(): void {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import type { Msg } from "@nats-io/nats-core";
 import { readBackup } from "../../src/archive/read-backup.ts";
 import { backupStream } from "../../src/backup/stream/backup-stream.ts";
 import { captureStream } from "../../src/jetstream/capture/capture-stream.ts";
@@ -59,6 +60,17 @@ describe("large messages do not overflow the connection", () => {
     await assertRestored(story, ["MIXED"], 8 * (run.length - 1));
   });
 
+  it("when a run of them is far above the stream's average", async () => {
+    await using story = await startServer();
+    await fill(story, "RUN", [...Array(20).fill(payload), ...Array(500).fill(new Uint8Array(1))]);
+    const { api } = (await story.through(slowLink)).session;
+    let messages = 0;
+    const sink = { take: () => void messages++, room: async () => {} };
+    await captureStream(api, await api.streamInfo("RUN"), { methods: ["message-get"], sink });
+    await assertNoSlowConsumer(story);
+    assert.equal(messages, 520);
+  });
+
   for (const method of ["message-get", "single-direct-get", "subject"] as const) {
     it(`when two streams are read by ${method}`, async () => {
       await using story = await startServer();
@@ -106,6 +118,16 @@ describe("a message of 8 MB that takes longer than the default timeout", { concu
     const sink = { take: () => void messages++, room: async () => {} };
     const { interruptions } = await captureStream(api, await api.streamInfo("HUGE"), { sink });
     assert.deepEqual([messages, interruptions], [1, []]);
+  });
+
+  it("is no reason to wait longer for an answer that is not on its way", async () => {
+    await using story = await StoryServer.start("2.12", options);
+    const { api } = (await story.through({}, "5s")).session;
+    const asked = Promise.withResolvers<Msg>();
+    story.nc.subscribe("$JS.API.SILENT", { callback: (_, message) => asked.resolve(message) });
+    await story.nc.flush();
+    const late = setTimeout(async () => (await asked.promise).respond("{}"), 25_000);
+    await assert.rejects(api.request("SILENT"), { code: "TIMEOUT" }).finally(() => clearTimeout(late));
   });
 
   it("is written to a KV bucket once", async () => {

@@ -2,11 +2,10 @@ import { ignoring, isRelightError, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { pause, until } from "../../system/until.ts";
-import { messageSizeOf, timeoutFor } from "../answer-budget.ts";
 import type { StreamInfo } from "../api-types.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
-import { maxPayloadOf } from "../link-limit.ts";
 import { timings } from "../timings.ts";
+import { averageMessageBytes } from "./answer-budget.ts";
 import type { CaptureEnd, CaptureRange, CaptureReader, CaptureSink } from "./capture-sink.ts";
 import { type CaptureMethod, chooseMethods, isImported } from "./choose-method.ts";
 import { type Fitting, fittingMethods } from "./fitting-methods.ts";
@@ -23,7 +22,7 @@ export interface CaptureOptions extends Pick<CaptureRange, "sink" | "inboxPrefix
   readonly sparesConsumer?: boolean | undefined;
   /** How many messages beyond the end may be read, to catch up with those that are overwritten meanwhile. */
   readonly further?: number | undefined;
-  /** How long the server may be silent before the rest is requested again, in milliseconds. */
+  /** How long the server may be silent before the rest is requested again, in milliseconds. Default 4,000. */
   readonly silenceMs?: number | undefined;
   /** How long a server may take to come back, in milliseconds. Default 30,000. */
   readonly comingBackMs?: number | undefined;
@@ -121,8 +120,8 @@ async function read(api: JetStreamApi, info: StreamInfo, options: Reading): Prom
       config: info.config,
       from: next,
       lastBefore: state.last_seq,
-      averageBytes: messageSizeOf(api, info).averageBytes,
-      silenceMs: options.silenceMs ?? defaultSilenceMs(api),
+      averageBytes: averageMessageBytes(info),
+      silenceMs: options.silenceMs ?? 4_000,
     }).catch((error: unknown) => interruptionOf(error, next));
     if (end.next > next || end.outcome === "done") backBy = undefined;
     next = end.next;
@@ -147,10 +146,6 @@ async function read(api: JetStreamApi, info: StreamInfo, options: Reading): Prom
   checkSameStream(info, after);
   return { methods, interruptions, after };
 }
-
-/** A reader hears a message only when all of it has arrived. */
-const defaultSilenceMs = (api: JetStreamApi): number =>
-  timeoutFor(api, Math.max(4_000, api.timeoutMs - 1_000), maxPayloadOf(api));
 
 const passing = ["TIMEOUT", "CONNECT_FAILED", "CONNECTION_LOST", "STREAM_OFFLINE", "JETSTREAM_UNAVAILABLE"] as const;
 

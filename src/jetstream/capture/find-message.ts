@@ -1,8 +1,8 @@
 import { isRelightError } from "../../errors.ts";
-import { messageSizeOf, withinBudget } from "../answer-budget.ts";
 import type { StreamInfo } from "../api-types.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import { linkLimit, mayGetMessages, tooLargeForLink } from "../link-limit.ts";
+import { averageMessageBytes, withinBudget } from "./answer-budget.ts";
 import type { CaptureSink } from "./capture-sink.ts";
 import { captureHeaders } from "./capture-stream.ts";
 import { chooseMethods, isImported } from "./choose-method.ts";
@@ -39,7 +39,7 @@ export async function findMessage(
 ): Promise<FoundMessage | undefined> {
   if (!mayGetMessages(api, info)) return findByConsumer(api, info, query);
   try {
-    const message = await withinBudget(api, messageSizeOf(api, info), () => getMessage(api, info.config.name, query));
+    const message = await withinBudget(api, averageMessageBytes(info), () => getMessage(api, info.config.name, query));
     if (!message) return undefined;
     const { seq, subject, time, hdrs = "", data = "" } = message;
     const headers = Buffer.from(hdrs, "base64").toString("latin1");

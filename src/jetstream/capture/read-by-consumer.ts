@@ -6,6 +6,7 @@ import type { ConsumerInfo } from "../api-types.ts";
 import { overwritesMessages } from "../limit-of.ts";
 import { permissionDenied } from "../permission-denied.ts";
 import { Silence } from "../silence.ts";
+import { drained, transferMs } from "../slow-link.ts";
 import { DeliveryScanner } from "../wire/protocol-reader.ts";
 import { onRefusedPublish, type Wire, type WireMessage } from "../wire/wire.ts";
 import type { CaptureEnd, CaptureRange } from "./capture-sink.ts";
@@ -115,6 +116,7 @@ class OrderedReading {
   /** How many heartbeats in a row arrived while the server had messages left but sent none. */
   #withheld = 0;
   #isHeldBack = false;
+  #isDraining = false;
 
   constructor(range: CaptureRange, connection: Wire) {
     this.#range = range;
@@ -283,10 +285,20 @@ class OrderedReading {
   }
 
   #check(tooLong: boolean): void {
-    const { signal, silenceMs } = this.#range;
+    const { api, signal } = this.#range;
     if (signal?.aborted) this.#interrupt("cancelled");
     else if (this.#connection.isClosed()) this.#interrupt("the connection was closed");
-    else if (tooLong) this.#interrupt(`nothing arrived for ${silenceMs / 1000} s`);
+    else if (tooLong && this.#silence.ms > transferMs(api)) this.#interruptIfSilent();
+    else if (tooLong && !this.#isDraining) {
+      this.#isDraining = true;
+      void drained(this.#connection).then(() => this.#interruptIfSilent());
+    }
+  }
+
+  #interruptIfSilent(): void {
+    const { silenceMs } = this.#range;
+    this.#isDraining = false;
+    if (this.#silence.ms > silenceMs) this.#interrupt(`nothing arrived for ${silenceMs / 1000} s`);
   }
 
   #done(): void {

@@ -1,9 +1,10 @@
 import { createInbox, type Msg, RequestError } from "@nats-io/nats-core";
 import { RelightError } from "../../errors.ts";
-import { messagesInBudget, withinBudget } from "../answer-budget.ts";
 import { permissionDenied } from "../permission-denied.ts";
 import { Silence } from "../silence.ts";
+import { transferMs } from "../slow-link.ts";
 import { onRefusedPublish } from "../wire/wire.ts";
+import { messagesInBudget, withinBudget } from "./answer-budget.ts";
 import type { CaptureEnd, CaptureRange } from "./capture-sink.ts";
 import { directGetAnswer } from "./direct-get-answer.ts";
 import { rawMessage } from "./raw-message.ts";
@@ -175,8 +176,9 @@ class Refused extends Error {}
 
 async function get({ api, stream, silenceMs, averageBytes }: CaptureRange, query: object): Promise<Answer> {
   const subject = `${api.prefix}.DIRECT.GET.${stream}`;
-  const message = await withinBudget(api, { averageBytes }, () =>
-    api.connection.request(subject, JSON.stringify(query), { timeout: silenceMs }),
+  const timeout = Math.max(silenceMs, transferMs(api, averageBytes));
+  const message = await withinBudget(api, averageBytes, () =>
+    api.connection.request(subject, JSON.stringify(query), { timeout }),
   );
   const { headers, payload } = rawMessage(message);
   return { headers: Buffer.from(headers), payload };

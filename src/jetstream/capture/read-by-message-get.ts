@@ -1,9 +1,9 @@
 import { isRelightError } from "../../errors.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
-import { messagesInBudget, withinBudget } from "../answer-budget.ts";
 import { ApiErrorCode } from "../api-error-codes.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import { mayGetMessages } from "../link-limit.ts";
+import { messagesInBudget, withinBudget } from "./answer-budget.ts";
 import type { CaptureEnd, CaptureRange, CaptureSink } from "./capture-sink.ts";
 
 /** A message as STREAM.MSG.GET answers with it. */
@@ -17,6 +17,8 @@ export interface StoredMessage {
 }
 
 export const mostInFlight = 256;
+/** The share of a large message's size that is still expected after each smaller one. */
+const fading = 0.8;
 
 const encoder = new TextEncoder();
 
@@ -27,9 +29,14 @@ const encoder = new TextEncoder();
  */
 export async function readByMessageGet(range: CaptureRange): Promise<CaptureEnd> {
   const { api, stream, through, sink, signal, averageBytes } = range;
-  const window = Math.min(mostInFlight, messagesInBudget(averageBytes));
+  // Large messages often come in runs, so the latest ones say more about the next than the average does.
+  let expectedBytes = averageBytes;
+  const pass = (message: StoredMessage): number => {
+    expectedBytes = Math.max(averageBytes, expectedBytes * fading, ((message.data?.length ?? 0) * 3) / 4);
+    return take(range, message);
+  };
   const get = (query: object): Promise<StoredMessage | undefined> =>
-    withinBudget(api, { averageBytes }, () => getMessage(api, stream, query));
+    withinBudget(api, expectedBytes, () => getMessage(api, stream, query));
   let next = range.from;
   let { fitsThrough } = range;
   let isInGap = false;
@@ -53,15 +60,16 @@ export async function readByMessageGet(range: CaptureRange): Promise<CaptureEnd>
       if (skipsGap) {
         const first = await get({ seq: next, next_by_subj: ">" });
         if (!first || first.seq > through) break;
-        next = take(range, first);
+        next = pass(first);
       }
+      const window = Math.min(mostInFlight, messagesInBudget(expectedBytes));
       const [from, end] = [next, Math.min(next + window - 1, last)];
       const rest: Promise<StoredMessage | undefined>[] = [];
       for (let seq = from; seq <= end; seq++) rest.push(get({ seq }));
       // Wait for all requests before another reading begins.
       for (const answer of await Promise.allSettled(rest)) {
         if (answer.status === "rejected") throw answer.reason;
-        if (answer.value) next = take(range, answer.value);
+        if (answer.value) next = pass(answer.value);
       }
       isInGap = next === from;
       next = Math.max(next, end + 1);

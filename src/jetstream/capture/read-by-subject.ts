@@ -1,9 +1,9 @@
 import type { Context } from "../../system/context.ts";
 import { inParallel } from "../../system/in-parallel.ts";
-import { messageSizeOf, messagesInBudget, withinBudget } from "../answer-budget.ts";
 import type { StreamInfo } from "../api-types.ts";
 import type { JetStreamApi } from "../jetstream-api.ts";
 import { linkLimit } from "../link-limit.ts";
+import { averageMessageBytes, messagesInBudget, withinBudget } from "./answer-budget.ts";
 import type { CaptureSink } from "./capture-sink.ts";
 import { getMessage, type StoredMessage, take } from "./read-by-message-get.ts";
 
@@ -31,15 +31,15 @@ export async function readBySubject(
   // No answer can be twice as large as the whole stream.
   if (2 * info.state.bytes + JSON.stringify(info).length > linkLimit(api, info)) return false;
   const stream = info.config.name;
-  const size = messageSizeOf(api, info);
-  const atOnce = Math.min(mostAtOnce, messagesInBudget(size.averageBytes));
+  const messageBytes = averageMessageBytes(info);
+  const atOnce = Math.min(mostAtOnce, messagesInBudget(messageBytes));
   const found: StoredMessage[] = [];
   let bytes = 0;
   for await (const subjects of subjectPages(api, stream)) {
     await inParallel(Object.keys(subjects), atOnce, async (subject) => {
       signal?.throwIfAborted();
       if (except.has(subject) || bytes > mostBytes) return;
-      const message = await withinBudget(api, size, () => getMessage(api, stream, { last_by_subj: subject }));
+      const message = await withinBudget(api, messageBytes, () => getMessage(api, stream, { last_by_subj: subject }));
       if (message === undefined || message.seq <= after) return;
       found.push(message);
       bytes += subject.length + (message.hdrs?.length ?? 0) + (message.data?.length ?? 0);

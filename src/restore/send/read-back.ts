@@ -1,11 +1,12 @@
 import { ignoring, isRelightError, RelightError } from "../../errors.ts";
-import { messageSizeOf, messagesInBudget } from "../../jetstream/answer-budget.ts";
 import type { StreamConfig, StreamInfo } from "../../jetstream/api-types.ts";
+import { messagesInBudget } from "../../jetstream/capture/answer-budget.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
 import { isOwnConsumer } from "../../jetstream/capture/own-consumers.ts";
 import { isLed } from "../../jetstream/is-led.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { largestPossible, maxPayloadOf } from "../../jetstream/link-limit.ts";
 import { onceKnown } from "../../jetstream/once-known.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { type Context, clockOf, uncancelled } from "../../system/context.ts";
@@ -89,7 +90,7 @@ async function readBack(context: Context, session: Session, { plan, facts }: Pre
   };
   const samples = facts.samples.filter((seq) => seq >= first);
   // Each request to a distant server takes time, but each sample may be one of the largest messages.
-  const atOnce = messagesInBudget(messageSizeOf(api, info).largestBytes);
+  const atOnce = messagesInBudget(Math.min(largestPossible(info), maxPayloadOf(api)));
   try {
     await inParallel(samples, atOnce, read);
   } catch (error) {

@@ -1,9 +1,9 @@
 import { RelightError } from "../../../errors.ts";
 import type { Message } from "../../../formats/message-batches.ts";
-import { timeoutFor } from "../../../jetstream/answer-budget.ts";
 import { ApiErrorCode } from "../../../jetstream/api-error-codes.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { ackIn, permissionDenied, subscriptionError } from "../../../jetstream/permission-denied.ts";
+import { transferMs } from "../../../jetstream/slow-link.ts";
 import { onRefusedPublish } from "../../../jetstream/wire/wire.ts";
 import { type Context, clockOf } from "../../../system/context.ts";
 import { rawHeaders } from "../../send/publish/message-publisher.ts";
@@ -65,7 +65,7 @@ export class AppendWindow implements Disposable {
       this.#api.connection.publish(one.subject, one.payload, options);
     }
     const largestBytes = messages.reduce((most, { payload }) => Math.max(most, payload.length), 0);
-    const timeoutMs = timeoutFor(this.#api, this.#api.timeoutMs, largestBytes);
+    const timeoutMs = transferMs(this.#api, largestBytes);
     while (this.#open > 0 && !this.#failure) {
       const { promise, resolve } = Promise.withResolvers<void>();
       const before = this.#open;

@@ -1,6 +1,5 @@
 import type { BucketKind } from "../../../archive/read/bucket-content.ts";
 import { isRelightError, RelightError } from "../../../errors.ts";
-import { timeoutFor } from "../../../jetstream/answer-budget.ts";
 import { requestError } from "../../../jetstream/api-error.ts";
 import { ApiErrorCode, busyCodes } from "../../../jetstream/api-error-codes.ts";
 import type { ApiErrorBody, StreamInfo } from "../../../jetstream/api-types.ts";
@@ -8,6 +7,7 @@ import { getMessage } from "../../../jetstream/capture/read-by-message-get.ts";
 import type { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
 import { linkLimit, maxPayloadOf, messageGetBytes } from "../../../jetstream/link-limit.ts";
 import { ackIn, permissionDenied } from "../../../jetstream/permission-denied.ts";
+import { transferMs } from "../../../jetstream/slow-link.ts";
 import { timings } from "../../../jetstream/timings.ts";
 import type { Context } from "../../../system/context.ts";
 import { retry } from "../../../system/until.ts";
@@ -88,8 +88,8 @@ export class BucketWriter {
   }
 
   async #publish(subject: string, headers: Uint8Array, payload: Uint8Array): Promise<ApiErrorBody | undefined> {
-    const { connection, timeoutMs } = this.#api;
-    const timeout = timeoutFor(this.#api, timeoutMs, payload.length);
+    const { connection } = this.#api;
+    const timeout = transferMs(this.#api, payload.length);
     const { name } = this.#info.config;
     if (headers.length + payload.length > maxPayloadOf(this.#api)) {
       return { code: 400, description: "a message is larger than max_payload" };
