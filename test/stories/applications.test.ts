@@ -5,7 +5,7 @@ import { testedCases } from "../support/tested-versions.ts";
 type Case = readonly [story: keyof typeof applicationStories, version: string, size: 1 | 3, way: Setting["way"]];
 
 describe("what applications see of an undo", { concurrency: 4 }, () => {
-  for (const size of [1, 3] as const) {
+  for (const size of testedCases<1 | 3>([3], 1)) {
     it(`MG-40: nats.go goes on after a swap on ${size === 1 ? "a single server" : "three replicas"}`, async () => {
       await workersGoOn({ version: "2.15", size, way: "swap" }, ["go consume", "go fetch", "go ordered"]);
     });

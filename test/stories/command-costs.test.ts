@@ -71,6 +71,9 @@ const jobs: readonly Job[] = [
   { line: "undo GONE --yes", result: restored("GONE") },
 ];
 
+/** The quick run measures only the commands that a recovery or a daily backup needs. */
+const essential = /^(?:status|backup|restore LATE|undo \w+ --yes)/;
+
 /** With more room, V8 lets garbage pile up, which would look like growth. */
 const smallHeap = "--max-old-space-size=96 --max-semi-space-size=2";
 
@@ -133,7 +136,7 @@ describe(`with ten times the history and the keys, and ${lostKeys} lost ones`, {
     for (const flag of ["--all", "--json"]) assert.deepEqual(idsIn(await listed(flag)), ids);
   });
 
-  for (const job of jobs) {
+  for (const job of jobs.filter(({ line }) => isLong || essential.test(line))) {
     it(`relight ${job.line} ${job.reads ? `reads more only of the ${job.reads}` : "costs the same"}`, async (test) => {
       const [one, ten] = (await Array.fromAsync(scenes, (scene) => costOf(job, scene))) as [Cost, Cost];
       const figures = [one, ten]
