@@ -127,8 +127,7 @@ export class JetStreamApi<Connection extends Wire = NatsConnection> {
     try {
       const payload = body === undefined ? "" : serverJson(body);
       const sendWithin = (timeout: number) => this.connection.request(full, payload, { timeout });
-      const send = () =>
-        options.timeoutMs === undefined ? requestOverLink(this, full, sendWithin) : sendWithin(options.timeoutMs);
+      const send = () => requestOverLink(this, { subject: full, ...options }, sendWithin);
       const mayExpire = this.account !== undefined && onlyReads.test(subject);
       data = (await (mayExpire ? againAfterReconnect(this.connection, send) : send())).data;
     } catch (error) {

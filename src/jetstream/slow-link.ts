@@ -28,12 +28,12 @@ export async function drained(connection: Wire): Promise<void> {
  */
 export function requestOverLink<Answer>(
   api: Api,
-  subject: string,
+  { subject, timeoutMs = api.timeoutMs }: { readonly subject: string; readonly timeoutMs?: number | undefined },
   send: (timeoutMs: number) => Promise<Answer>,
 ): Promise<Answer> {
-  const { timeoutMs } = api;
   const longestMs = transferMs(api);
-  if (longestMs <= timeoutMs) return send(timeoutMs);
+  // A caller with a shorter timeout only probes, and expects silence.
+  if (timeoutMs < api.timeoutMs || timeoutMs >= longestMs) return send(timeoutMs);
   return new Promise((resolve, reject) => {
     const answer = send(longestMs);
     const giveUp = (): void =>

@@ -104,10 +104,13 @@ describe("a message of 8 MB that takes longer than the default timeout", { concu
     const { api } = session;
     const behind = proxy.stallAfter("toClient", 100_000).then(() => {
       proxy.resume("toClient");
-      return api.streamNames();
+      return api.request<{ readonly streams: string[] }>("STREAM.NAMES", undefined, { timeoutMs: 5_500 });
     });
-    const [message, names] = await Promise.all([findMessage(api, await api.streamInfo("HUGE"), { seq: 1 }), behind]);
-    assert.deepEqual([message?.payload?.length, names], [huge.length, ["HUGE"]]);
+    const [message, { streams }] = await Promise.all([
+      findMessage(api, await api.streamInfo("HUGE"), { seq: 1 }),
+      behind,
+    ]);
+    assert.deepEqual([message?.payload?.length, streams], [huge.length, ["HUGE"]]);
   });
 
   it("is captured without an interruption", async () => {

@@ -24,7 +24,7 @@ export interface CaptureOptions extends Pick<CaptureRange, "sink" | "inboxPrefix
   readonly further?: number | undefined;
   /** How long the server may be silent before the rest is requested again, in milliseconds. Default 4,000. */
   readonly silenceMs?: number | undefined;
-  /** How long a server may take to come back, in milliseconds. Default 30,000. */
+  /** How long a server may take to come back, in milliseconds. Default 30,000, or more with a long timeout. */
   readonly comingBackMs?: number | undefined;
 }
 
@@ -94,7 +94,8 @@ interface Reading extends CaptureOptions, Pick<CaptureRange, "through" | "fitsTh
 }
 
 async function read(api: JetStreamApi, info: StreamInfo, options: Reading): Promise<Captured> {
-  const { signal, through, comingBackMs = timings.comingBack.withinMs } = options;
+  // A request that is sent during an election gets no answer, so there must be time for a second one.
+  const { signal, through, comingBackMs = Math.max(timings.comingBack.withinMs, 1.5 * api.timeoutMs) } = options;
   const clock = clockOf(options);
   const { name } = info.config;
   const { state } = info;

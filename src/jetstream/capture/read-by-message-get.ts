@@ -36,7 +36,10 @@ export async function readByMessageGet(range: CaptureRange): Promise<CaptureEnd>
     return take(range, message);
   };
   const get = (query: object): Promise<StoredMessage | undefined> =>
-    withinBudget(api, expectedBytes, () => getMessage(api, stream, query));
+    withinBudget(api, expectedBytes, () => {
+      signal?.throwIfAborted();
+      return getMessage(api, stream, query);
+    });
   let next = range.from;
   let { fitsThrough } = range;
   let isInGap = false;
@@ -76,6 +79,7 @@ export async function readByMessageGet(range: CaptureRange): Promise<CaptureEnd>
     }
     return { outcome: "done", next: through + 1 };
   } catch (error) {
+    if (signal?.aborted && error === signal.reason) return { outcome: "interrupted", next, reason: "cancelled" };
     if (isRelightError(error, "TIMEOUT", "CONNECTION_LOST", "JETSTREAM_UNAVAILABLE", "STREAM_OFFLINE")) {
       return { outcome: "interrupted", next, reason: error.message };
     }
