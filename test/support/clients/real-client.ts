@@ -2,12 +2,13 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { mkdir, readFile, rename, rm } from "node:fs/promises";
+import { readFile, rename } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { runGo } from "../../../src/drill/servers/fetch-from-go.ts";
 import { runProgram } from "../../../src/drill/servers/run-program.ts";
 import { serverCache } from "../../../src/drill/servers/server-cache.ts";
+import { FileLock } from "../../../src/system/files/file-lock.ts";
 
 /** The official clients, each in a small program that uses its default options. */
 export const clientKinds = [
@@ -96,8 +97,10 @@ async function programOf(language: string | undefined): Promise<{ command: strin
   const source = join(here, "go");
   const hash = createHash("sha256");
   for (const file of ["main.go", "go.mod"]) hash.update(await readFile(join(source, file)));
+  // On a fresh machine Go compiles its standard library too, which is quicker without optimization and C.
+  const flags = ["-buildvcs=false", "-gcflags=all=-N -l -dwarf=false", "-ldflags=-w"];
   const build = (target: string): Promise<unknown> =>
-    runGo(["build", "-buildvcs=false", "-o", target, "."], source, process.env);
+    runGo(["build", ...flags, "-o", target, "."], source, { ...process.env, CGO_ENABLED: "0" });
   return { command: [await cached(`go-${hash.digest("hex").slice(0, 12)}`, build)] };
 }
 
@@ -107,12 +110,12 @@ const making = new Map<string, Promise<string>>();
 function cached(name: string, make: (target: string) => Promise<unknown>): Promise<string> {
   const provide = async (): Promise<string> => {
     const path = join(dirname(await serverCache(process.env)), "clients", name);
+    // Several test files begin together, and each would compile the same program.
+    await using _lock = await FileLock.take(`${path}.lock`, { waitMs: 1_800_000, what: `the client ${name}` });
     if (existsSync(path)) return path;
     const partial = `${path}.${process.pid}.partial`;
-    await mkdir(dirname(path), { recursive: true });
     await make(partial);
-    // Another test may have been quicker.
-    await rename(partial, path).catch(() => rm(partial, { recursive: true, force: true }));
+    await rename(partial, path);
     return path;
   };
   const made = making.get(name) ?? provide();
