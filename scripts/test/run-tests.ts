@@ -145,7 +145,7 @@ async function runFile(pass: Pass, runner: TestRunner, file: string): Promise<vo
 
 /** Takes files from the list until it is empty, with one runner. */
 async function runList(pass: Pass, list: string[], { givesWay = true } = {}): Promise<void> {
-  await using runner = new TestRunner(pass === "quick" ? testLimits : longLimits, { givesWay });
+  await using runner = new TestRunner(pass === "quick" ? testLimits : longLimits, { givesWay, isShared: !flags.full });
   for (let file = list.shift(); file && !interrupted.signal.aborted; file = list.shift())
     await runFile(pass, runner, file);
 }

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { getPriority, setPriority } from "node:os";
 import { relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { heapFlags, sharedProcessFlags } from "../../test/support/node-flags.ts";
 import type { TestEvent } from "./test-process.ts";
 
 export interface TestFileResult {
@@ -30,15 +31,6 @@ export const testLimits: TestLimits = { testMs: 540_000, silenceMs: 600_000 };
 export const longLimits: TestLimits = { testMs: 3_500_000, silenceMs: 3_600_000 };
 
 /**
- * Each instance of the kernels has memory outside of the heap, and V8 answers a few of them with a full collection.
- * Tests make thousands. With these flags, such tests take half the time. Node 22 lacks the first one.
- */
-const heapFlags =
-  Number.parseInt(process.versions.node, 10) < 24
-    ? []
-    : ["--external-memory-accounted-in-global-limit", "--initial-old-space-size=256", "--min-semi-space-size=16"];
-
-/**
  * The product sets the first two while it runs, and each other set of flags has its own compile cache. The third hides
  * the collector from it: a forced collection is quick in a command, but slow in a heap with many test files.
  */
@@ -51,13 +43,18 @@ const collectorFlags = ["--expose-gc", "--no-concurrent-array-buffer-sweeping", 
 export class TestRunner implements AsyncDisposable {
   readonly #limits: TestLimits;
   readonly #givesWay: boolean;
+  readonly #isShared: boolean;
   #child: ChildProcess | undefined;
   #output = "";
 
-  /** `givesWay`: its files, and all that they start, get a core only when files with clusters leave one. */
-  constructor(limits: TestLimits, { givesWay = false } = {}) {
+  /**
+   * `givesWay`: its files, and all that they start, get a core only when files with clusters leave one.
+   * `isShared`: the caller will not end the process after each file.
+   */
+  constructor(limits: TestLimits, { givesWay = false, isShared = false } = {}) {
     this.#limits = limits;
     this.#givesWay = givesWay;
+    this.#isShared = isShared;
   }
 
   /** Runs one file, given by its absolute path. A runner takes each file only once, and one at a time. */
@@ -114,6 +111,7 @@ export class TestRunner implements AsyncDisposable {
         "--disable-warning=ExperimentalWarning",
         `--test-timeout=${this.#limits.testMs}`,
         ...heapFlags,
+        ...(this.#isShared ? sharedProcessFlags : []),
         ...collectorFlags,
       ],
       stdio: ["ignore", "pipe", "pipe", "ipc"],

@@ -15,7 +15,8 @@ const [module = "", mark] = process.argv.slice(2);
 const { main } = (await import(module)) as typeof import("../../src/cli/main.ts");
 
 async function run({ args, ...surroundings }: CommandOrder): Promise<void> {
-  setSurroundings(surroundings);
+  // Cached code fits only one set of V8's flags, so this process would replace the cache of commands that run alone.
+  setSurroundings({ ...surroundings, env: { ...surroundings.env, NODE_DISABLE_COMPILE_CACHE: "1" } });
   // Commands read it to suggest what was typed.
   process.argv = [...process.argv.slice(0, 2), ...args];
   process.channel?.unref();

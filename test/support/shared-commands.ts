@@ -2,6 +2,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import type { Socket } from "node:net";
 import type { CommandOrder } from "./command-process.ts";
+import { heapFlags, sharedProcessFlags } from "./node-flags.ts";
 import type { RelightRun } from "./relight-process.ts";
 
 const mark = randomUUID();
@@ -53,7 +54,7 @@ export function runInSharedProcess(module: URL, order: CommandOrder): Promise<Re
 function start(module: URL, env: NodeJS.ProcessEnv): ChildProcess {
   const child = fork(new URL("command-process.ts", import.meta.url), [module.href, mark], {
     env,
-    execArgv: ["--disable-warning=ExperimentalWarning"],
+    execArgv: ["--disable-warning=ExperimentalWarning", ...heapFlags, ...sharedProcessFlags],
     stdio: ["ignore", "pipe", "pipe", "ipc"],
   });
   for (const stream of [child.stdout, child.stderr]) stream?.setEncoding("utf8");
