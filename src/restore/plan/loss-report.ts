@@ -1,0 +1,80 @@
+import type { SuggestedCommand } from "../../hints/shell-command.ts";
+
+/** What an operator has to tell other people after a restore, an undo or a recovery. It is plain data. */
+export interface LossReport {
+  readonly back: readonly DataBack[];
+  readonly onlyInBackup: readonly DataInBackup[];
+  readonly inNoBackup: readonly DataGap[];
+}
+
+interface OfStream {
+  readonly stream: string;
+  /** Set in a report of several accounts. */
+  readonly account?: string | undefined;
+}
+
+export type DataUnit = "message" | "key" | "object";
+
+export interface DataBack extends OfStream {
+  readonly count: number;
+  readonly unit: DataUnit;
+}
+
+/** Data that a backup has, and the server has not. */
+export interface DataInBackup extends OfStream {
+  /**
+   * `missing`: the restore has not brought it back. `later`: it is newer than the chosen point in time. `limits`: the
+   * stream has no room for it. `rewritten`: old values of keys that were written or deleted after the backup.
+   * `replaced`: it was in the stream that was replaced. `unclear`: jobs that workers may have finished. `failed`: the
+   * restore of the stream has failed. `unchecked`: the repository could not be read for the comparison.
+   */
+  readonly reason: "missing" | "later" | "limits" | "rewritten" | "replaced" | "unclear" | "failed" | "unchecked";
+  /** Null: unknown. */
+  readonly count: number | null;
+  readonly unit: DataUnit;
+  /** With `rewritten`: the first names. */
+  readonly names?: readonly string[] | undefined;
+  /** The time of that backup; RFC 3339. Null for a directory. */
+  readonly backup: string | null;
+  /** It keeps a loss open: `status` shows that, and retention keeps the backup. */
+  readonly isOpen: boolean;
+  /** The command that gets the data. Null: the hint of an error says what to do. */
+  readonly command: SuggestedCommand | null;
+}
+
+/** The time between a stream's last backup and its loss. What the stream received then may be gone. */
+export interface DataGap extends OfStream {
+  /** RFC 3339. Null: a directory without messages does not tell. */
+  readonly from: string | null;
+  /** The loss was no later than this. */
+  readonly until: string;
+  /** Null: unknown, and perhaps none. */
+  readonly messages: number | null;
+}
+
+/** Pure. */
+export const joinReports = (reports: readonly LossReport[]): LossReport => ({
+  back: reports.flatMap(({ back }) => back),
+  onlyInBackup: reports.flatMap(({ onlyInBackup }) => onlyInBackup),
+  inNoBackup: reports.flatMap(({ inNoBackup }) => inNoBackup),
+});
+
+/** The same report, for a result that has several accounts. Pure. */
+export const inAccount = ({ back, onlyInBackup, inNoBackup }: LossReport, account: string): LossReport => ({
+  back: back.map((one) => ({ ...one, account })),
+  onlyInBackup: onlyInBackup.map((one) => ({ ...one, account })),
+  inNoBackup: inNoBackup.map((one) => ({ ...one, account })),
+});
+
+/** Only then may a result say that everything is whole. Pure. */
+export const isWhole = ({ onlyInBackup, inNoBackup }: LossReport): boolean =>
+  onlyInBackup.length + inNoBackup.length === 0;
+
+/** The report of a stream whose restore has failed or was refused. Pure. */
+export const failedReport = (stream: string): LossReport => ({
+  back: [],
+  onlyInBackup: [
+    { stream, reason: "failed", count: null, unit: "message", backup: null, isOpen: false, command: null },
+  ],
+  inNoBackup: [],
+});
