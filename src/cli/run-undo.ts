@@ -9,7 +9,7 @@ import { newestEntries } from "../repository/log/latest-followed.ts";
 import type { Repository } from "../repository/repository.ts";
 import { keyOf, latestEntries } from "../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
-import { type Accident, accidentText } from "../restore/choose/accident.ts";
+import { accidentText, toldAccident } from "../restore/choose/accident.ts";
 import { chooseBackups, limitsWithoutRoom, optionsToRestore } from "../restore/choose/choose-backups.ts";
 import { Accidents } from "../restore/choose/find-accidents.ts";
 import { RestoreLog } from "../restore/job/restore-log.ts";
@@ -48,7 +48,7 @@ export async function listAccidents(
     const found = await (await Accidents.open(repository, session)).all();
     const streams = [...Map.groupBy(found, ({ stream }) => stream)].map(([stream, own]) => ({
       name: nameToType(session, { account, stream }),
-      accidents: own.map(({ states: _states, ...accident }): Accident => ({ ...accident, account })),
+      accidents: own.map((one) => ({ ...toldAccident(one), account })),
     }));
     return { account, streams, present: [] };
   });
@@ -143,7 +143,8 @@ async function beforeAccident(
 
 /** A server counts a message as acknowledged that is purged after its delivery. */
 function beforeQueuePurge({ takenAt }: StreamEntry, { merge, config }: RestorePlan): NextTry | undefined {
-  if (!merge || config.retention === "limits") return undefined;
+  // The summary has the command for an unclear case.
+  if (!merge || config.retention === "limits" || merge.isUnclear) return undefined;
   return { why: "If it was purged all the same, name a time before that, such as that of a backup", to: takenAt };
 }
 

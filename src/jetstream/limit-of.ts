@@ -4,6 +4,11 @@ import type { StreamConfig } from "./api-types.ts";
 /** A limit of a stream's configuration as a number to compare with. Servers write 0 or -1 for "none". */
 export const limitOf = (value: unknown): number => (Number(value) > 0 ? Number(value) : Number.POSITIVE_INFINITY);
 
+/** The settings by which a stream removes messages. */
+export const limitNames = ["max_msgs", "max_bytes", "max_age", "max_msgs_per_subject"] as const;
+
+export type Limits = { readonly [Name in (typeof limitNames)[number]]?: number };
+
 /** Whether a new message can remove one that is not the oldest. */
 export const overwritesMessages = (config: StreamConfig): boolean =>
   Number.isFinite(limitOf(config.max_msgs_per_subject)) || config.allow_rollup_hdrs === true;

@@ -8,6 +8,8 @@ import { RestoreJob } from "./job/restore-job.ts";
 import type { StreamRestoreResult } from "./job/restore-result.ts";
 import type { RunOptions } from "./job/run-options.ts";
 import { PendingRestores } from "./journal/pending/pending-restores.ts";
+import { readKnownBackups } from "./losses/find-losses.ts";
+import { LossCheck } from "./losses/loss-check.ts";
 import { planMerges } from "./merge/plan-merges.ts";
 import { observeTarget } from "./plan/observe-target.ts";
 import { attachLeftSources } from "./send/copies/continue-copies.ts";
@@ -36,8 +38,11 @@ export async function restoreStreams(session: Session, given: RestoreStreamsOpti
   await job.lock?.take(names);
   const pending = shared.pending ?? (await PendingRestores.open(session.api));
   if (!choices.dryRun) await job.journal?.settle(session);
+  // Before the streams are looked at: against a later backup, they would seem to have gone back.
+  const backups = choices.dryRun ? undefined : await readKnownBackups(job, sources);
   const seen = shared.target ?? (await observeTarget(session));
   const ground = { sources, pending, target: choices.dryRun ? seen : await attachLeftSources(session.api, seen) };
+  job.review = backups && new LossCheck(job, backups, ground.target);
 
   const works =
     choices.ifExists === "merge"
@@ -46,7 +51,7 @@ export async function restoreStreams(session: Session, given: RestoreStreamsOpti
   const asked = works.flatMap((work) => work.asked);
   if (asked.length > 0 && agree && !(await agree(asked))) throw new RelightError("CANCELLED", "nothing was changed");
   for (const work of works) await job.run(work);
-  return job.results;
+  return job.reportedResults;
 }
 
 /** Sources read their own site. All that a restore keeps is about the servers, and so belongs to theirs. */

@@ -48,7 +48,8 @@ export async function statesOf(repository: Repository, moment: Moment): Promise<
   return new Map(
     (isLastBackup ? await warnOfMerges(repository, states, reports, moment) : states).map(([key, state]) => {
       const differences = [...new Set([state.entry, state.next ?? state.entry].flatMap(differencesOf))];
-      return [key, differences.length > 0 ? { ...state, differences } : state];
+      const chosenAt = at?.toISOString() ?? (snapshot === "latest" ? undefined : state.entry.takenAt);
+      return [key, { ...state, ...(differences.length > 0 && { differences }), ...(chosenAt && { chosenAt }) }];
     }),
   );
 }

@@ -72,7 +72,12 @@ export class RepositorySource implements BackupSource {
   }
 
   get whole(): BackupSource["whole"] {
-    return this.#lost.length === 0 && this.state.seenUntil === undefined ? this.state.entry : undefined;
+    return !this.hasLostMessages && this.state.seenUntil === undefined ? this.state.entry : undefined;
+  }
+
+  /** Whether a reading has left out damaged messages. */
+  get hasLostMessages(): boolean {
+    return this.#lost.length > 0;
   }
 
   async describe(): Promise<BackupDescription> {

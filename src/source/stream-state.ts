@@ -1,6 +1,6 @@
 import type { StreamConfig } from "../jetstream/api-types.ts";
 import type { Difference } from "../repository/reports/differences.ts";
-import type { RestoredState } from "../repository/restores/restore-records.ts";
+import type { RestoredPart, RestoredState } from "../repository/restores/restore-records.ts";
 import type { StreamEntry } from "../repository/snapshots/snapshot.ts";
 
 /** A stream as it was at one moment. */
@@ -29,6 +29,12 @@ export interface StreamState {
   readonly deletedUpTo?: number | undefined;
   /** A reported loss has followed this state, and is open. Its merge ends that loss, also if nothing comes back. */
   readonly isBeforeLoss?: boolean | undefined;
+  /** A person has named this time, or the snapshot of it; RFC 3339. That gives up what came later. */
+  readonly chosenAt?: string | undefined;
+  /** Earlier restores have brought back these parts of it. The workers of a queue may have finished them since. */
+  readonly restoredParts?: readonly RestoredPart[] | undefined;
+  /** An earlier backup of this queue has jobs that were purged or finished, and nothing tells which. */
+  readonly unclear?: { readonly backup: string; readonly messages: number } | undefined;
   /** It was asked for as the newest one, and not as an earlier one. */
   readonly isLatest?: true | undefined;
   /** Use this configuration instead of the backup's. */

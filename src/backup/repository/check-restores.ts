@@ -22,8 +22,8 @@ import type { StoreContext } from "./store-context.ts";
 export type CheckedRestores =
   /** There was none, or it went to other servers. */
   | { readonly kind: "none" }
-  /** The stream is the one that `last` left. `undone`: the times of the losses that these restores have ended. */
-  | { readonly kind: "confirmed"; readonly last: RestoreRecord; readonly undone: ReadonlySet<string> }
+  /** The stream is the one that `last` left. `all`: the restores that count, oldest first. */
+  | { readonly kind: "confirmed"; readonly last: RestoreRecord; readonly all: readonly RestoreRecord[] }
   /** What came back is gone again. */
   | { readonly kind: "lost"; readonly loss: Loss };
 
@@ -41,11 +41,11 @@ export async function checkRestores(
   current: SeenAfterRestore,
 ): Promise<CheckedRestores> {
   const { info, live, isContinued } = current;
-  const all = context.restores.since(entry);
-  const here = all.filter(({ site }) => !isOtherSite(site, siteOf(context.session.api)));
+  const since = context.restores.since(entry);
+  const here = since.filter(({ site }) => !isOtherSite(site, siteOf(context.session.api)));
   // Servers may have got other names. But a stream that just goes on was not restored.
   const goesOn = isContinued && entry.vanishedAt === null && info.created === record.created;
-  const restores = inEffect(here.length > 0 || goesOn ? here : all);
+  const restores = inEffect(here.length > 0 || goesOn ? here : since);
   const last = restores.at(-1);
   if (last === undefined) return { kind: "none" };
   const undone = new Set(restores.flatMap(({ undoes }) => undoes));
@@ -53,7 +53,8 @@ export async function checkRestores(
   const isSame = !isAhead && (await judgeStream(asSeen(context, current), expectRestored(last.after))) === "back";
   if (isSame && !findLoss(asRecord(last.after, record, current), current, context)) {
     // Publishing explains nothing that another restore does not.
-    return { kind: "confirmed", last: restores.findLast((one) => !onlyPublishes(one)) ?? last, undone };
+    const all = restores.map((one) => ({ ...one, isElsewhere: false }));
+    return { kind: "confirmed", last: all.findLast((one) => !onlyPublishes(one)) ?? last, all };
   }
   if (here.length === 0 || isAhead || last.after.messages === 0) return { kind: "none" };
   if (!isSame && !endsLoss(undone, entry)) return { kind: "none" };

@@ -1,4 +1,5 @@
 import type { Difference } from "../../repository/reports/differences.ts";
+import { openLosses } from "../../repository/restores/open-losses.ts";
 import { onlyPublishes } from "../../repository/restores/restore-records.ts";
 import { hasOpenLoss } from "../../repository/snapshots/snapshot.ts";
 import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
@@ -55,16 +56,16 @@ export async function judgeHistory(
   const restores = await checkRestores(context, last, current);
   if (restores.kind === "none") return plain;
   if (restores.kind === "lost") return plain.pinned ? plain : { ...plain, notes: [restores.loss] };
-  const { last: restore, undone } = restores;
-  const isOpen = (time: string): boolean => !undone.has(time);
+  const { last: restore, all } = restores;
+  const isOpen = (time: string): boolean => !all.some(({ undoes }) => undoes.includes(time));
   const hasMissedIt = restore.isOfLatest && !entry.isSafety && restore.backups.some((time) => time < record.takenAt);
   if ((onlyPublishes(restore) || hasMissedIt) && isOpen(entry.takenAt)) {
     return { ...plain, beforeLosses: plain.beforeLosses.filter(isOpen) };
   }
-  // A stream that had vanished was reported already. That lasts if the restore brought back only a part of it.
-  const isStillLost = entry.vanishedAt !== null && !entry.isRestart && plain.pinned !== undefined;
-  const beforeLosses = [...(isStillLost ? [entry.takenAt] : []), ...(entry.beforeLosses ?? [])].filter(isOpen);
-  if (!isSurprise && restore.action !== "merge") return { notes: [], beforeLosses };
+  // A stream that had vanished is back if this run misses nothing of it, unless the restore has said otherwise.
+  const beforeLosses = openLosses(plain.pinned ? entry : { ...entry, vanishedAt: null }, all);
+  const isLastKept = isSurprise || restore.action === "merge" || beforeLosses.includes(entry.takenAt);
+  if (!isLastKept) return { notes: [], beforeLosses };
   const hasOthers = checked?.kind === "diverged" || (checked?.kind === "differed" && checked.hasOtherMessages);
   // Under other sequences, a merge has the same messages with the same times. A reader must not join such backups.
   const keptSequences = onlyPublishes(restore) || restore.after.lastSequence === record.through;

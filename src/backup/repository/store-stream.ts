@@ -8,6 +8,7 @@ import { ifWritable } from "../../repository/reports/reports.ts";
 import { storedBytesOf, storeRecord } from "../../repository/snapshots/record-index.ts";
 import { hasOpenLoss, type StreamEntry, type Unexpected } from "../../repository/snapshots/snapshot.ts";
 import { packsOfRecord, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { limitsLowered } from "../loss/limits-lowered.ts";
 import { type CheckedBackup, checkBackup, type LastBackup } from "./check-backup.ts";
 import { compactSegments } from "./compact-segments.ts";
 import { compareWithBackup } from "./compare-with-backup.ts";
@@ -82,7 +83,8 @@ export async function storeStream(
       ? await storeChanges(context, first, { last, checked: early, isInDoubt })
       : await storeFirst(context, first);
   const { info, takenAt, live, through, exactThrough, marks } = stored;
-  const keys = await judgeKeys(context, checked?.kind === "diverged" ? undefined : last, stored);
+  const continued = checked?.kind === "diverged" ? undefined : last;
+  const keys = await judgeKeys(context, continued, stored);
   const judged = { ...stored, checked, keys, isContinued: how === "continued", lostOfLog: loss?.lost };
   const history = last && (await judgeHistory(context, last, judged));
   if (last && history === undefined) return undefined;
@@ -121,6 +123,7 @@ export async function storeStream(
     pages: known?.pages,
     before: earlier,
     keyLevel: keys.level,
+    lowered: continued && limitsLowered(continued, info.config, takenAt),
     serverId: info.config.storage === "memory" ? session.api.connection.info?.server_id : undefined,
   };
   const addedBytes = storedBytesOf(stored.segments.filter(({ pack }) => !context.run.isUsable(pack)));

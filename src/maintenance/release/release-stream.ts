@@ -2,6 +2,8 @@ import { RelightError } from "../../errors.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { openLosses } from "../../repository/restores/open-losses.ts";
+import { readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
 import { lastBackups } from "../../repository/retention/forget.ts";
 import { Run } from "../../repository/runs/run.ts";
 import { withAccountKeys } from "../../repository/sites/site-records.ts";
@@ -81,11 +83,23 @@ async function planOf(repository: Repository, entry: StreamEntry, isNamed: boole
   const kept: KeptStream[] = [];
   const reason = "the account no longer has it";
   if (isGone) kept.push({ takenAt: entry.takenAt, messages: entry.messages, reason });
+  else if (await isPartlyRestored(repository, entry))
+    kept.push({
+      takenAt: entry.takenAt,
+      messages: entry.messages,
+      reason: "a restore has brought back only a part of it",
+    });
   for (const earlier of (await repository.readRecord(entry.record)).before) {
     const { takenAt, live } = await repository.readRecord(earlier.record);
     kept.push({ takenAt, messages: live.count, reason: earlier.reason });
   }
   return { entry, isGone, kept };
+}
+
+/** Until the next backup, only the record of that restore shows the loss. */
+async function isPartlyRestored(repository: Repository, entry: StreamEntry): Promise<boolean> {
+  const restores = await readRestores(repository, { after: [entry] });
+  return openLosses(entry, restoresSince(restores)(entry)).includes(entry.takenAt);
 }
 
 /**
@@ -114,7 +128,7 @@ export async function releaseStreams(
   await inParallel(plans, atOnce, async ({ entry, isGone, kept }) => {
     if (kept.length === 0) return;
     const { account, stream, takenAt } = entry;
-    const until = isGone ? takenAt : entry.beforeLosses?.[0];
+    const until = isGone || kept[0]?.takenAt === takenAt ? takenAt : entry.beforeLosses?.[0];
     if (until) await writeRelease(repository, { account, stream, until });
     const known = run.find(account, stream);
     if (known === undefined || known.takenAt > takenAt) return;

@@ -7,6 +7,7 @@ import { listReports, type ReportName, readReport, writeReport } from "../report
 import type { Repository } from "../repository.ts";
 import type { Catalogue } from "../snapshots/catalogue.ts";
 import { isUnreadable, keyOf, lastRuns, mergeEntries } from "../snapshots/latest-entries.ts";
+import { isReleased, readReleases } from "../snapshots/releases.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
 import { isInFuture } from "../snapshots/times.ts";
 import type { Appended } from "./appended.ts";
@@ -24,6 +25,24 @@ export interface RestoredState {
   readonly subjects?: number | undefined;
 }
 
+/** The last backup before a loss, compared with the server after a restore. */
+export interface ComparedBackup {
+  /** The `takenAt` of that backup, and of the followed states that belong to it. */
+  readonly backups: readonly string[];
+  /** How many of its messages or keys are missing, without those that a person has given up. Null: unknown. */
+  readonly missing: number | null;
+  /** What the restore took from it. A queue no longer shows that once its workers have finished those jobs. */
+  readonly part?: RestoredPart | undefined;
+}
+
+/** A selection of messages. `before`: nanoseconds since 1970. */
+export interface RestoredPart {
+  readonly subjects?: readonly string[] | undefined;
+  readonly firstSequence?: number | undefined;
+  readonly lastSequence?: number | undefined;
+  readonly before?: string | undefined;
+}
+
 /** What a restore or an undo did to one stream. */
 export interface RestoredStream {
   readonly account: string;
@@ -32,6 +51,8 @@ export interface RestoredStream {
   readonly action: "create" | "replace" | "merge" | "keys" | "append";
   /** The `takenAt` of each backup of this stream that it brought back whole: that of its entry, or of its record. */
   readonly backups: readonly string[];
+  /** The backups before losses that it did not bring back whole. Undefined in the records of release 1.1 and earlier. */
+  readonly compared?: readonly ComparedBackup[] | undefined;
   /** It was to bring the newest backup. A newer one that turns up, as in a copy that lagged, then shows a loss. */
   readonly isOfLatest?: true | undefined;
   /** Set if its backups were those of another account, as with `--map-account`. */
@@ -139,7 +160,27 @@ export async function readRestores(
       if (!isUnreadable(error)) throw error;
     }
   });
+  await withoutReleased(repository, read, wanted);
   return wanted.flatMap(({ name }) => read.get(name) ?? []);
+}
+
+/** Drops the comparisons whose backups a person has released. Other records stay the same objects. */
+async function withoutReleased(
+  repository: Reports,
+  read: Map<string, readonly RestoreRecord[]>,
+  reports: readonly ReportName[],
+): Promise<void> {
+  const hasMissing = ({ compared = [] }: RestoreRecord): boolean => compared.some(({ missing }) => missing !== 0);
+  const withMissing = reports.filter(({ name }) => read.get(name)?.some(hasMissing));
+  if (withMissing.length === 0) return;
+  const releases = await readReleases(repository);
+  const stillOpen = (record: RestoreRecord): RestoreRecord => {
+    const compared = record.compared?.filter(
+      ({ backups }) => !backups.some((takenAt) => isReleased(releases, { ...record, takenAt })),
+    );
+    return compared?.length === record.compared?.length ? record : { ...record, compared };
+  };
+  for (const { name } of withMissing) read.set(name, (read.get(name) ?? []).map(stillOpen));
 }
 
 /** A vanished stream keeps its times, but each run over its account looks for it. */

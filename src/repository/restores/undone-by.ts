@@ -9,6 +9,7 @@ import { backupsBeforeLosses, type StreamRecord } from "../snapshots/stream-reco
 interface Restored {
   readonly action: string;
   readonly backups: readonly string[];
+  readonly compared?: readonly { readonly backups: readonly string[]; readonly missing: number | null }[] | undefined;
   readonly after: {
     readonly messages: number;
     readonly firstSequence?: number | undefined;
@@ -35,13 +36,16 @@ export async function undoneBy(repository: Repository, entry: StreamEntry, resto
     const record = place === entry.record ? last : await read(place);
     if (record === undefined) continue;
     // Runs that find a stream unchanged give its record later times.
-    const isNamed = restored.backups.some((time) => record.takenAt <= time && time <= takenAt);
-    if (isNamed || hasAllOf(record, restored)) undone.push(takenAt, record.takenAt);
+    const isAmong = (times: readonly string[]): boolean =>
+      times.some((time) => record.takenAt <= time && time <= takenAt);
+    const compared = restored.compared?.find(({ backups }) => isAmong(backups));
+    const isBack = compared ? compared.missing === 0 : isAmong(restored.backups) || hasAllOf(record, restored);
+    if (isBack) undone.push(takenAt, record.takenAt);
   }
   return [...new Set(undone)];
 }
 
-/** Whether the restored stream spans a backup, and has enough messages there. It may be from a directory, or a time. */
+/** Whether the restored stream spans a backup that it was not compared with, and has enough messages there. */
 function hasAllOf({ live, state }: StreamRecord, { action, after }: Restored): boolean {
   const { firstSequence = Number.POSITIVE_INFINITY, firstTime = "", lastSequence, lastTime, messages } = after;
   const isInOrder = (one: string, other: string): boolean => {

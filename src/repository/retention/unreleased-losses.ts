@@ -1,4 +1,5 @@
-import { isUndone, type RestoreRecord, restoresSince, returnFinder } from "../restores/restore-records.ts";
+import { openLosses } from "../restores/open-losses.ts";
+import { type RestoreRecord, restoresSince, returnFinder } from "../restores/restore-records.ts";
 import type { StreamEntry } from "../snapshots/snapshot.ts";
 
 /** A stream vanished, began again or lost messages. That is neither undone nor released. */
@@ -12,7 +13,7 @@ export interface UnreleasedLoss {
 }
 
 /**
- * Every snapshot repeats these, so they do not depend on the run that found the loss. `restores` end a loss before the
+ * Every snapshot repeats these, so they do not depend on the run that found the loss. `restores` begin and end a loss before the
  * next backup does. Pure.
  */
 export function unreleasedLosses(
@@ -22,10 +23,8 @@ export function unreleasedLosses(
   const since = restoresSince(restores);
   const returnOf = returnFinder(restores);
   return entries.flatMap((entry) => {
-    const { account, stream, takenAt, vanishedAt, beforeLosses = [] } = entry;
-    const all = vanishedAt === null || entry.isRestart ? beforeLosses : [takenAt, ...beforeLosses];
-    const own = since(entry);
-    const [newest, ...older] = all.filter((time) => !isUndone(own, { account, stream, takenAt: time }));
+    const { account, stream, vanishedAt } = entry;
+    const [newest, ...older] = openLosses(entry, since(entry));
     const isGone = vanishedAt !== null && !entry.isRestart && returnOf(entry) === undefined;
     return newest === undefined ? [] : [{ account, stream, isGone, backups: [newest, ...older] }];
   });

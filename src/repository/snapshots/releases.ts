@@ -18,7 +18,9 @@ export interface Release {
 const prefix = "snapshots/release-";
 
 /** List the snapshots first: that finds the times which a wrong clock gave. */
-export async function readReleases(catalogue: Catalogue): Promise<readonly Release[]> {
+export async function readReleases(
+  catalogue: Pick<Catalogue, "store" | "readNote" | "timeline">,
+): Promise<readonly Release[]> {
   const read = async ({ name }: { readonly name: string }): Promise<Release | []> => {
     try {
       const release = (await catalogue.readNote(name)) as Release;
@@ -36,8 +38,10 @@ export async function writeRelease(catalogue: Catalogue, release: Release): Prom
   await catalogue.writeNote(`${prefix}${randomBytes(8).toString("hex")}`, release);
 }
 
-export const isReleased = (releases: readonly Release[], { account, stream, takenAt }: StreamEntry): boolean =>
-  releases.some((one) => one.account === account && one.stream === stream && takenAt <= one.until);
+export const isReleased = (
+  releases: readonly Release[],
+  { account, stream, takenAt }: Pick<StreamEntry, "account" | "stream" | "takenAt">,
+): boolean => releases.some((one) => one.account === account && one.stream === stream && takenAt <= one.until);
 
 /**
  * A backup that runs beside a release repeats the losses that it knew at its start. So a release counts whichever

@@ -1,5 +1,6 @@
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import type { ConsumerInfo, StreamConfig, StreamState } from "../../jetstream/api-types.ts";
+import type { Limits } from "../../jetstream/limit-of.ts";
 import type { PiecePlace } from "../packs/pack-writer.ts";
 import { type SegmentOutline, withNeededOutlines } from "./segment-outline.ts";
 import type { StreamEntry } from "./snapshot.ts";
@@ -64,12 +65,21 @@ export interface StreamRecord {
   readonly marks: readonly MessageMark[];
   /** Of a bucket. A mass deletion is measured against it. */
   readonly keyLevel?: KeyLevel | undefined;
+  /** The last time that limits were lowered, if that was lately. An undo goes back to before it. */
+  readonly lowered?: LoweredLimits | undefined;
   /** Of a stream in memory: the server process that the backup was connected to. */
   readonly serverId?: string | undefined;
   /** The last records before each loss or restore, newest first. They are kept until a person releases them. */
   readonly before: readonly EarlierStream[];
   /** Only in a followed state, never stored. */
   readonly followed?: FollowedPart | undefined;
+}
+
+export interface LoweredLimits {
+  /** The time of the last backup with the old limits; RFC 3339. */
+  readonly backup: string;
+  readonly from: Limits;
+  readonly to: Limits;
 }
 
 /** What a follower has added to a backup. */

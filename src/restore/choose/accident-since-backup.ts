@@ -13,6 +13,7 @@ import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { type StreamState, statesAt } from "../../source/choose-state.ts";
 import { currentDate } from "../../system/context.ts";
+import { lostCountOfDeliveries } from "../merge/were-consumed.ts";
 import { reportedConsumers } from "../swap/find-led.ts";
 import { accident, type FoundAccident, inTimeOrder, withDeletion } from "./accident.ts";
 import { backupsBetween, countLiveKeys, deletionSince, followedAround } from "./deleted-keys.ts";
@@ -67,7 +68,7 @@ export async function accidentSinceBackup(
     const found = accident("messages-lost", keys.start, states);
     return withDeletion(found, { keys: keys.deleted, upTo: count.through });
   }
-  if (kind) return accident(kind, last, await lastStates(search, last));
+  if (kind) return withDoubt(search, accident(kind, last, await lastStates(search, last)), known, later);
   if (!last.record.followed || !(isQueue || evenSmall) || (restored?.at ?? "") > last.record.followed.since)
     return undefined;
   // The follower has gone on after such a loss, so its last state does not show it.
@@ -135,14 +136,15 @@ export async function accidentWithin(search: Search, span: Span, isLast = false)
   const isQueue = removesAcknowledged(record.config);
   const entries = [...(kind && !(isQueue && followed.length > 0) ? [entry] : []), ...followed];
   const newest = entries.at(-1);
-  return (
-    newest &&
-    accident(
-      kind ?? "messages-lost",
-      newest,
-      entries.map((one) => ({ entry: one })),
-    )
-  );
+  const states = entries.map((one) => ({ entry: one }));
+  return newest && withDoubt(search, accident(kind ?? "messages-lost", newest, states), record, later);
+}
+
+/** Marks the loss of a queue's messages that its workers may explain. */
+function withDoubt({ restores }: Search, found: FoundAccident, known: StreamRecord, later: LaterStream): FoundAccident {
+  if (found.kind !== "purged" || !removesAcknowledged(later.info.config)) return found;
+  const restored = restores.findLast((one) => keyOf(one) === keyOf(found));
+  return lostCountOfDeliveries(known.consumers, later.consumers, restored?.at) ? { ...found, isUnclear: true } : found;
 }
 
 /** Until a backup follows a merge, the last backup has only what the stream had before it. */

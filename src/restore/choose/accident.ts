@@ -1,10 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
 import type { LossKind } from "../../backup/loss/compare-states.ts";
+import type { Limits } from "../../jetstream/limit-of.ts";
 import type { MergeNote } from "../../repository/restores/merge-notes.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { EarlierStream } from "../../repository/snapshots/stream-record.ts";
 import type { StreamState } from "../../source/choose-state.ts";
-import { countText, timeText } from "../../text/text.ts";
+import { countText, nameList, timeText } from "../../text/text.ts";
 
 /** `purged` also stands for deleted messages. `went-back`: the stream lost its last messages, as after a crash. */
 type AccidentKind = "purged" | "deleted" | "created-anew" | "went-back";
@@ -21,6 +22,12 @@ export interface Accident {
   readonly messages: number;
   /** Set for a mass deletion in a bucket: how many keys or objects it took. */
   readonly deleted?: number | undefined;
+  /** Set if limits have removed the messages: those that were lowered. */
+  readonly lowered?: readonly string[] | undefined;
+  /** A restore has brought back only a part of that backup. */
+  readonly isPartlyRestored?: true | undefined;
+  /** Workers may have finished the jobs. Nothing tells, because a consumer was deleted or created again. */
+  readonly isUnclear?: true | undefined;
 }
 
 /** The words that users and the JSON of an undo have for a loss. */
@@ -35,7 +42,12 @@ const accidentKinds: Readonly<Record<LossKind | "unfinished", Accident["kind"]>>
 /** An accident, and what to merge to undo it, oldest first. */
 export interface FoundAccident extends Accident {
   readonly states: readonly StreamState[];
+  /** The limits that its undo sets back. */
+  readonly limits?: Limits | undefined;
 }
+
+/** The accident without what only its undo needs. Pure. */
+export const toldAccident = ({ states: _states, limits: _limits, ...told }: FoundAccident): Accident => told;
 
 /** Whether the backup before a loss is one that a merge has read or saved. */
 export function isNoted({ backup, states }: FoundAccident, { backups, saved }: MergeNote): boolean {
@@ -86,5 +98,21 @@ const happened: Readonly<Record<Accident["kind"], string>> = {
 };
 
 /** "ORDERS was deleted after its backup of ...". */
-export const accidentText = ({ stream, kind, backup, deleted }: Accident): string =>
-  `${stream} ${deleted ? `had ${countText(deleted, stream.startsWith("OBJ_") ? "object" : "key")} deleted` : happened[kind]}${kind === "unfinished" ? "" : ` after its backup of ${timeText(backup)}`}`;
+export function accidentText({
+  stream,
+  kind,
+  backup,
+  deleted,
+  lowered,
+  isPartlyRestored,
+  isUnclear,
+}: Accident): string {
+  const ofBackup = `its backup of ${timeText(backup)}`;
+  if (kind === "unfinished") return `${stream} ${happened[kind]}`;
+  if (isPartlyRestored) return `${stream} was restored with only a part of ${ofBackup}`;
+  if (lowered) return `${stream} lost messages to a lower ${nameList(lowered)} after ${ofBackup}`;
+  if (isUnclear) return `${stream} lacks messages of ${ofBackup}, which workers may have finished`;
+  if (deleted)
+    return `${stream} had ${countText(deleted, stream.startsWith("OBJ_") ? "object" : "key")} deleted after ${ofBackup}`;
+  return `${stream} ${happened[kind]} after ${ofBackup}`;
+}

@@ -18,7 +18,7 @@ import type { Choices } from "../plan/choices.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { settleSubjects } from "../plan/settle-subjects.ts";
 import type { RestoreStreamsOptions } from "../restore-streams.ts";
-import { type Accident, inTimeOrder, isBetweenBackups } from "./accident.ts";
+import { type Accident, inTimeOrder, isBetweenBackups, toldAccident } from "./accident.ts";
 import { Accidents, withLosses } from "./find-accidents.ts";
 
 /** What somebody wants back from a repository, in one account. */
@@ -49,7 +49,7 @@ export interface ChosenBackups {
   readonly states: readonly StreamState[];
   /** What an undo has found, the last one first. It undoes only that one. */
   readonly accidents: readonly Accident[];
-  readonly choices: Pick<Choices, "bucket" | "endsLoss" | "evenIfConsumed">;
+  readonly choices: Pick<Choices, "bucket" | "endsLoss" | "evenIfConsumed" | "limits">;
 }
 
 /**
@@ -132,15 +132,20 @@ async function chooseForUndo(repository: Repository, session: Session, plain: Ch
   const found = await finder.of(newest.entry);
   const [last] = found;
   // States do not show every loss, so the messages have the last word.
-  const states = last?.states ?? (await finder.latestStates(newest));
+  const states = last?.states.map((one) => ({ ...one, isBeforeLoss: true })) ?? (await finder.latestStates(newest));
   // Of a key, the newest entry counts, also if it is a deletion after the loss.
   const isNewestWanted =
     isBucketName(newest.entry.stream) && states.every(({ entry }) => entry.takenAt < newest.entry.takenAt);
   return {
     ...plain,
     states: isNewestWanted ? [...states, newest] : states,
-    accidents: found.map(({ states: _states, ...accident }) => accident),
-    choices: { bucket, evenIfConsumed: isBetweenBackups(last, newest.entry), endsLoss: last !== undefined },
+    accidents: found.map(toldAccident),
+    choices: {
+      bucket,
+      evenIfConsumed: isBetweenBackups(last, newest.entry),
+      endsLoss: last !== undefined,
+      limits: last?.limits,
+    },
   };
 }
 

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { compareStates } from "../../backup/loss/compare-states.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { followedBeforeLosses } from "../../repository/log/latest-followed.ts";
-import { isUndone } from "../../repository/restores/restore-records.ts";
+import { openLosses } from "../../repository/restores/open-losses.ts";
 import { keyOf, readUndamaged } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -29,7 +29,8 @@ export async function reportedAccidents(
   const record = await search.repository.readRecord(last.record);
   const { before, created, segments } = record;
   const entries = (await earlierStreams(search.repository, last)).toReversed();
-  const open = backupsBeforeLosses(last, { before }).map(({ record }) => record);
+  const beforeLosses = openLosses(last, search.since(last)).filter((time) => last.beforeLosses?.includes(time));
+  const open = backupsBeforeLosses({ beforeLosses }, { before }).map(({ record }) => record);
   const found: FoundAccident[] = [];
   let laterCreated = created;
   for (const [at, entry] of entries.entries()) {
@@ -39,7 +40,7 @@ export async function reportedAccidents(
     // A backup has found this loss. If the stream went on, it was one of messages.
     const kind = compareStates({}, { isOther, hasDiverged }) ?? "messages-lost";
     const isOpen = open.some((place) => isDeepStrictEqual(place, entry.record));
-    if (isOpen && !isUndone(search.since(last), entry)) {
+    if (isOpen) {
       // Many small deletions end no chain, but add up to a loss between two backups.
       const span = { entry, record: known, later: laterIn(record), segments };
       const small = kind === "messages-lost" && at === 0 ? await search.log.statesBefore(span) : [];

@@ -12,6 +12,7 @@ import {
   repairedMerges,
   unfinishedMerges,
 } from "../../repository/restores/merge-notes.ts";
+import { openLosses } from "../../repository/restores/open-losses.ts";
 import {
   isUndone,
   type RestoreRecord,
@@ -27,7 +28,9 @@ import { findLed } from "../swap/find-led.ts";
 import { accident, type FoundAccident, inTimeOrder, isBetweenBackups, isNoted, isSameStart } from "./accident.ts";
 import { accidentSinceBackup, lastStates, type Search } from "./accident-since-backup.ts";
 import { type Followed, reportedAccidents, unreportedAccident } from "./earlier-accidents.ts";
+import { limitAccident } from "./limit-accident.ts";
 import { LossesInLog } from "./losses-in-log.ts";
+import { withRestoredParts } from "./restored-parts.ts";
 
 /** How many snapshots are searched for the unreported loss of each of many streams. */
 const searchedForMany = 50;
@@ -69,7 +72,11 @@ export class Accidents {
     const infos = new Map(streams.map((info) => [info.config.name, info]));
     const own = [...entries.values()].filter((one) => one.account === account && !missing.includes(one.stream));
     const followed = await followedBeforeLosses(this.#search.repository, own);
-    const found = readAhead(own, 8, (entry) => this.#of(entry, infos.get(entry.stream), followed));
+    const found = readAhead(own, 8, async (entry) => {
+      const info = infos.get(entry.stream);
+      const losses = await this.#of(entry, info, followed);
+      return losses.length > 0 ? losses : ((await limitAccident(this.#search, entry, info, { isListed: true })) ?? []);
+    });
     return (await Array.fromAsync(found)).flat();
   }
 
@@ -84,18 +91,42 @@ export class Accidents {
     const small =
       (await accidentSinceBackup(this.#search, last, info, true)) ??
       (await unreportedAccident(this.#search, last, info));
-    return small ? [small] : [];
+    const lowered = await limitAccident(this.#search, last, info);
+    return [small, lowered].filter((one) => one !== undefined).sort((a, b) => b.backup.localeCompare(a.backup));
+  }
+
+  /**
+   * The losses of a stream that are open, the last one first. It asks no server. `isRebuilt`: a creation or a replacement
+   * has just taken away what earlier restores brought back.
+   */
+  async stillOpen(last: StreamEntry, { isRebuilt = false } = {}): Promise<readonly FoundAccident[]> {
+    const { since } = this.#search;
+    const search: Search = isRebuilt
+      ? { ...this.#search, since: (entry) => since(entry).map((one) => ({ ...one, undoes: [] })) }
+      : this.#search;
+    const isLastOpen = openLosses(last, search.since(last)).includes(last.takenAt);
+    const own = isLastOpen ? [accident(last.vanishedAt ? "vanished" : "messages-lost", last, [{ entry: last }])] : [];
+    return [...own, ...(await reportedAccidents(search, last))].map((one) => withRestoredParts(one, search.restores));
+  }
+
+  /** Whether a restore has changed a stream after its last backup. */
+  wasRestoredAfter(last: StreamEntry): boolean {
+    return this.#search.since(last).length > 0;
   }
 
   /** All that `latest` means for a merge, oldest first: also the last backup before each loss that is not undone. */
   async latestStates(state: StreamState): Promise<readonly StreamState[]> {
     const last = state.entry;
-    const earlier = (await reportedAccidents(this.#search, last)).toReversed().flatMap(({ states }) => states);
+    const open = (await this.stillOpen(last)).toReversed().flatMap(({ states }) => states);
+    const own = open.find(({ entry }) => entry === last);
+    const isLost = own !== undefined || (last.vanishedAt !== null && !isUndone(this.#search.since(last), last));
+    const purge = await this.#queuePurge(last);
+    const unclear = purge?.isUnclear && { backup: purge.backup, messages: purge.messages };
     const states = [
-      ...earlier.map((one) => ({ ...one, isBeforeLoss: true })),
-      ...(await this.#beforeQueuePurge(last)),
+      ...open.flatMap((one) => (one === own ? [] : { ...one, isBeforeLoss: true })),
+      ...(purge && !unclear ? purge.states : []),
       ...(await lastStates(this.#search, last)).slice(0, -1),
-      last.vanishedAt === null || isUndone(this.#search.since(last), last) ? state : { ...state, isBeforeLoss: true },
+      { ...state, ...own, ...(isLost && { isBeforeLoss: true }), ...(unclear && { unclear }) },
     ];
     return states.sort((a, b) => Date.parse(a.entry.takenAt) - Date.parse(b.entry.takenAt));
   }
@@ -116,27 +147,32 @@ export class Accidents {
   }
 
   /** No backup reports the purge of a work queue or an interest stream. */
-  async #beforeQueuePurge(last: StreamEntry): Promise<readonly StreamState[]> {
+  async #queuePurge(last: StreamEntry): Promise<FoundAccident | undefined> {
     const { retention = "limits" } = (await this.#search.repository.readRecord(last.record)).config;
-    if (retention === "limits") return [];
+    if (retention === "limits") return undefined;
     const info = last.record.followed && (await findLed(this.#search.session, last.stream));
     const recent = info && (await accidentSinceBackup(this.#search, last, info, false));
     const found = isBetweenBackups(recent, last)
       ? recent
       : await unreportedAccident(this.#search, last, info, searchedForMany);
-    return found?.kind === "purged" ? found.states : [];
+    return found?.kind === "purged" ? found : undefined;
   }
 
   async #of(last: StreamEntry, info: StreamInfo | undefined, followed?: Followed): Promise<FoundAccident[]> {
     const note = this.#unfinished.get(keyOf(last));
     if (note && !(await isRepaired(this.#search.repository, note, info)))
       return [accident("unfinished", last, note.backups.map(stateOfNote))];
-    const latest = await accidentSinceBackup(this.#search, last, info, false);
+    // What a restore has left out may be too little for the states to show.
+    const isLeftOut = info && openLosses(last, this.#search.since(last)).includes(last.takenAt);
+    const latest =
+      (await accidentSinceBackup(this.#search, last, info, false)) ??
+      (isLeftOut ? accident("messages-lost", last, [{ entry: last }]) : undefined);
     // A deletion that has gone on since a backup reported it is one accident.
     const isPartOfLatest = (one: FoundAccident): boolean =>
       !!latest?.deleted && !!one.deleted && isSameStart(one, latest);
     const reported = (await reportedAccidents(this.#search, last, followed)).filter((one) => !isPartOfLatest(one));
-    const found = [...(latest ? [latest] : []), ...reported];
+    const all = [...(latest ? [latest] : []), ...reported];
+    const found = info ? all.map((one) => withRestoredParts(one, this.#search.restores)) : all;
     // Somebody has asked for the losses that a killed merge was undoing, so they come back with the last one.
     const ended = [note, this.#repaired.get(keyOf(last))];
     const count = found.findLastIndex((one) => ended.some((merge) => merge && isNoted(one, merge))) + 1;

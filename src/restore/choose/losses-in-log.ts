@@ -32,8 +32,20 @@ export class LossesInLog {
   }
 
   /** Oldest first. `isCertain`: the span has a loss, so it is searched at any age. Throws the store's errors. */
-  async statesBefore(span: Span, isCertain = false): Promise<readonly StreamEntry[]> {
-    const { entry, record, later } = span;
+  statesBefore(span: Span, isCertain = false): Promise<readonly StreamEntry[]> {
+    return this.#find(span, isCertain, (changes, states) => beforeLosses(span, changes, states));
+  }
+
+  /** The states just before the stream's configuration was changed, oldest first. Throws the store's errors. */
+  statesBeforeUpdates(span: Span): Promise<readonly StreamEntry[]> {
+    return this.#find(span, true, (_changes, states) => states.filter((_, at) => states[at + 1]?.seen.config));
+  }
+
+  async #find(
+    { entry, record, later }: Span,
+    isCertain: boolean,
+    choose: (changes: readonly Change[], states: readonly SeenChange[]) => readonly SeenChange[],
+  ): Promise<readonly StreamEntry[]> {
     this.#recent ??= this.#readRecent();
     const recent = await this.#recent;
     const [first, last] = [Date.parse(entry.takenAt) - marginMs, Date.parse(later.at) + marginMs];
@@ -45,7 +57,7 @@ export class LossesInLog {
     const found = (chains.get(keyOf(entry)) ?? []).flatMap((chain) => {
       const { changes, states } = continuation({ record, takenAt: entry.takenAt }, chain);
       const inSpan = states.filter(({ seen }) => seen.at < later.at && seen.exactThrough === undefined);
-      return beforeLosses(span, changes, inSpan);
+      return choose(changes, inSpan);
     });
     return found.map((change) => followedEntry(entry, change)).sort((a, b) => (a.takenAt < b.takenAt ? -1 : 1));
   }

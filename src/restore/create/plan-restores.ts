@@ -217,13 +217,16 @@ class Restores implements Work {
   }
 
   async #carryOut(prepared: PreparedRestore): Promise<StreamRestoreResult> {
-    const { context, log, journal, choices } = this.#job;
+    const { context, journal, choices } = this.#job;
     const { plan, source, content } = prepared;
     const { stream } = plan;
     const { origins } = this.#shared;
     context.onEvent?.({ kind: "planned", plan });
     if (plan.action === "skip") {
-      return { stream, status: "skipped", plan, isEarlier: journal?.finished.has(source.stream) ?? false };
+      const isEarlier = journal?.finished.has(source.stream) ?? false;
+      const outcome = isEarlier ? { returned: plan.expected.messages, done: {} } : { returned: 0 };
+      await this.#job.conclude({ plan, sources: [source], ...outcome });
+      return { stream, status: "skipped", plan, isEarlier };
     }
     if (plan.action === "refuse") return { stream, status: "refused", plan, error: refusal(prepared) };
     if (choices.dryRun) return { stream, status: "planned", plan, isVerified: content.basis === "verified" };
@@ -233,7 +236,8 @@ class Restores implements Work {
       const done = plan.action === "replace" ? await this.#replace(prepared) : await this.#create(prepared);
       origins.willRestore(done);
       await journal?.finishes(prepared, done.info);
-      log.add(restoredStream(prepared, done));
+      const restored = restoredStream(prepared, done);
+      await this.#job.conclude({ plan: done.plan, sources: [source], returned: restored.returned, done }, restored);
       return { stream, status: "restored", plan: done.plan, done };
     } catch (error) {
       if (error instanceof PlanChanged) return await this.#carryOut(error.verified);

@@ -10,6 +10,7 @@ import type { PendingRestores } from "../journal/pending/pending-restores.ts";
 import { SafetyPlace } from "../journal/safety/safety-place.ts";
 import type { Choices } from "../plan/choices.ts";
 import { joinFindings, withFaults } from "../plan/fault.ts";
+import type { LossReport } from "../plan/loss-report.ts";
 import type { PreparedRestore } from "../plan/prepare-restore.ts";
 import type { RestorePlan, RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { Connections } from "../send/connections.ts";
@@ -18,7 +19,8 @@ import type { CopyPatience } from "./around/check-copies.ts";
 import { checkSendersSince } from "./around/check-sender.ts";
 import { checkSurroundings, noteSurroundings, type Surroundings } from "./around/surroundings.ts";
 import { JobMeter } from "./job-meter.ts";
-import { RestoreLog } from "./restore-log.ts";
+import type { EndedStream, LossReview } from "./loss-review.ts";
+import { type LoggedStream, RestoreLog } from "./restore-log.ts";
 import { known, type StreamRestoreResult } from "./restore-result.ts";
 import type { RunOptions, SharedByCalls } from "./run-options.ts";
 import { inOrder, runTasks, type Task } from "./schedule.ts";
@@ -67,12 +69,15 @@ export class RestoreJob implements AsyncDisposable {
   /** Where safety backups go that are directories. */
   readonly place: SafetyPlace;
   readonly results: StreamRestoreResult[] = [];
+  /** Set before any work runs, unless this is a dry run. */
+  review: LossReview | undefined;
   /** By the monotonic clock. */
   readonly openedAt: number;
   readonly #opened = new ResourceStack();
   /** Counts streams. V8 would let the heap of thousands grow to several times what it holds. */
   readonly #garbage = new GarbageNudge({ everyBytes: 100 });
   readonly #copyPatience: CopyPatience = { leftMs: 3_000 };
+  readonly #reports = new Map<string, LossReport | undefined>();
   #meter: JobMeter | undefined;
   #listing: Promise<readonly StreamInfo[] | undefined> | undefined;
 
@@ -105,6 +110,24 @@ export class RestoreJob implements AsyncDisposable {
     this.results.push(result);
     this.options.onResult?.(result);
     this.#garbage.used(1);
+  }
+
+  /**
+   * Call it when a stream is complete, or is left as it is. It finds out what is still missing, and records that with
+   * `restored`, if that is given.
+   */
+  async conclude(ended: EndedStream, restored?: LoggedStream): Promise<void> {
+    const { report, compared } = (await this.review?.of(ended)) ?? {};
+    this.#reports.set(ended.plan.stream, report);
+    if (restored) this.log.add({ ...restored, compared: compared?.length ? compared : undefined });
+  }
+
+  /** The results, each with the report of its stream. */
+  get reportedResults(): StreamRestoreResult[] {
+    return this.results.map((result) => {
+      const lossReport = result.status === "failed" && !result.done ? undefined : this.#reports.get(result.stream);
+      return lossReport ? { ...result, lossReport } : result;
+    });
   }
 
   fail(stream: string, thrown: unknown, plan?: RestorePlan): void {

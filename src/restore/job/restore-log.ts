@@ -66,6 +66,17 @@ export class RestoreLog implements AsyncDisposable {
     });
   }
 
+  /** The repository that gets the records, unless the backups are from another site. */
+  get ownRepository(): Repository | undefined {
+    return this.#options.fromSite === undefined ? this.#options.repository : undefined;
+  }
+
+  /** The account that is restored into. Unlike the other methods, it throws the errors of the API. */
+  account(): Promise<string> {
+    this.#account ??= accountName(this.#session.api);
+    return this.#account;
+  }
+
   /** Call it when a stream is complete. */
   add(restored: LoggedStream): void {
     if (!this.#options.repository) return;
@@ -124,8 +135,7 @@ export class RestoreLog implements AsyncDisposable {
     if (!repository) return;
     const { api } = this.#session;
     try {
-      this.#account ??= accountName(api);
-      await write(repository, { account: await this.#account, site: repository.site ? [] : siteOf(api) });
+      await write(repository, { account: await this.account(), site: repository.site ? [] : siteOf(api) });
     } catch (error) {
       const { message } = asRelightError(error);
       if (!this.#hasWarned) onUnrecorded?.(`the restore is not recorded, so the next backup may report it: ${message}`);

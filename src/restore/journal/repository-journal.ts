@@ -11,7 +11,7 @@ import {
   unfinishedMerges,
   writeMergeNotes,
 } from "../../repository/restores/merge-notes.ts";
-import { type RestoredState, type RestoreRecord, readRestores } from "../../repository/restores/restore-records.ts";
+import { type RestoreRecord, readRestores } from "../../repository/restores/restore-records.ts";
 import { type StreamEntry, snapshotId } from "../../repository/snapshots/snapshot.ts";
 import type { BackupSource } from "../../source/backup-source.ts";
 import type { StreamState } from "../../source/choose-state.ts";
@@ -19,7 +19,7 @@ import { RepositorySource } from "../../source/repository-source.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { sharedRun } from "../../system/shared-run.ts";
 import type { SavedStream } from "./safety/saved-stream.ts";
-import type { BegunSwap, SwapJournal, UnfinishedMerge } from "./swap-journal.ts";
+import type { BegunSwap, LastRestore, SwapJournal, UnfinishedMerge } from "./swap-journal.ts";
 
 /** Reports are named by the store's clock, and one may be written a while after it got its name. */
 const lateMs = 60_000;
@@ -31,7 +31,7 @@ export class RepositoryJournal implements SwapJournal {
   #reports: MergeReport[] = [];
   readonly #restores = new Map<string, RestoreRecord>();
   /** Each stream as the last restore has made it. An append makes none. */
-  readonly #made = new Map<string, RestoredState>();
+  readonly #made = new Map<string, LastRestore>();
   /** By stream, those that have not ended. */
   readonly #notes = new Map<string, MergeNote>();
   /** The names of the reports that were read or written. */
@@ -78,7 +78,7 @@ export class RepositoryJournal implements SwapJournal {
     return this.#news.delete(stream);
   }
 
-  lastRestore(stream: string): RestoredState | undefined {
+  lastRestore(stream: string): LastRestore | undefined {
     return this.#made.get(stream);
   }
 
@@ -138,7 +138,7 @@ export class RepositoryJournal implements SwapJournal {
     this.#reports.push(...reports);
     for (const one of restores.filter(({ account }) => account === this.#account)) {
       this.#restores.set(one.stream, one);
-      if (one.action !== "append") this.#made.set(one.stream, one.after);
+      if (one.action !== "append") this.#made.set(one.stream, { ...one.after, at: one.at });
     }
     return { reports, restores };
   }

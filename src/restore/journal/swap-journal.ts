@@ -37,7 +37,7 @@ export interface SwapJournal {
   /** Reads again, and says whether another process has written about the stream since the last call. Never throws. */
   hasNews(stream: string): Promise<boolean>;
   /** The stream as its last restore has left it, if that is known. */
-  lastRestore(stream: string): RestoredState | undefined;
+  lastRestore(stream: string): LastRestore | undefined;
   begin(swaps: readonly BegunSwap[]): Promise<void>;
   noteSaved(swap: BegunSwap, saved: SavedStream): Promise<void>;
   /** Notes that this is the new stream. A queue whose consumers have emptied it no longer shows that. */
@@ -53,3 +53,6 @@ export interface SwapJournal {
   /** Removes the notes that are not needed any more. Never throws. */
   close(): Promise<void>;
 }
+
+/** `at`: when the restore was recorded; RFC 3339. */
+export type LastRestore = RestoredState & { readonly at?: string | undefined };

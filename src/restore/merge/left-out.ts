@@ -4,10 +4,12 @@ import { messagesOf } from "../../formats/message-batches.ts";
 import { parseRfc3339 } from "../../formats/rfc3339.ts";
 import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { findMessage } from "../../jetstream/capture/find-message.ts";
+import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import type { Session } from "../../jetstream/session.ts";
+import type { RestoredPart } from "../../repository/restores/restore-records.ts";
 import type { Alignment } from "../../source/merge/align.ts";
 import { type History, readOnly } from "../../source/merge/history.ts";
-import type { LeftOut } from "../../source/merge/merge-histories.ts";
+import { type LeftOut, selected } from "../../source/merge/merge-histories.ts";
 import { drain } from "../../source/read-edited.ts";
 import { type Context, currentDate } from "../../system/context.ts";
 import { fieldOf } from "../send/publish/acted-upon-headers.ts";
@@ -23,6 +25,8 @@ export interface LackingMessages {
   readonly alignment: Alignment;
   readonly live: LiveHistory | undefined;
   readonly appends: KnownAppends | undefined;
+  /** What earlier restores have brought back from these backups. */
+  readonly parts: readonly RestoredPart[];
 }
 
 /** Finds the messages that the stream lacks, and has not lost. Throws what reading throws. */
@@ -35,9 +39,31 @@ export async function findLeftOut(context: Context, session: Session, given: Lac
   const gone = appends?.originals.length ? (await find(appends)).difference(appended) : new SequenceRanges();
   return [
     { why: "appended", sequences: appended },
-    { why: "gone", sequences: gone },
+    { why: "gone", sequences: gone.union((await findFinished(context, given)).difference(appended)) },
     { why: "fired", sequences: await findFired(context, session, given) },
   ];
+}
+
+/** The jobs that a queue has got back from a restore of a part, and no longer has. */
+async function findFinished(context: Context, given: LackingMessages): Promise<SequenceRanges> {
+  const { older, lacking, alignment, live, parts } = given;
+  const isSameQueue = live && removesAcknowledged(live.info.config) && alignment.relation === "continued";
+  return isSameQueue ? await inParts(context, older, lacking, parts) : new SequenceRanges();
+}
+
+/** The messages among some of a history that are in one of the parts. Throws what reading throws. */
+export async function inParts(
+  { signal }: Context,
+  history: History,
+  among: SequenceRanges,
+  parts: readonly RestoredPart[],
+): Promise<SequenceRanges> {
+  let found = new SequenceRanges();
+  for (const { before, ...part } of parts) {
+    const select = { ...part, before: before === undefined ? undefined : BigInt(before) };
+    found = found.union(await selected(history, among, select, signal));
+  }
+  return found;
 }
 
 /** A server removes a one-time schedule when it fires. One that is due comes back only if it cannot have fired. */

@@ -184,6 +184,7 @@ export class StreamMerges implements Work {
     await this.#related.end(stream, async () => {
       const isRecorded = one.unfinished?.isFinishedElsewhere;
       if (one.live && !isRecorded && (one.unfinished || isWhole || one.hasReceipts)) await this.#record(one, one.live);
+      else await this.#job.conclude({ plan: one.prepared.plan, sources: one.backups, returned: 0 });
       // A killed merge may have opened its stream, and not have said so.
       if (one.unfinished) await journal.end(stream);
     });
@@ -325,7 +326,9 @@ export class StreamMerges implements Work {
     const { session, context, log, options } = this.#job;
     const { name, retention = "limits" } = planned.config;
     const receipts = planned.hasReceipts ? await readReceipts(uncancelled(context), session, name) : undefined;
-    log.add(mergedStream(planned, { ...done, appended: receipts?.appended }, this.#shared.journal));
+    const merged = mergedStream(planned, { ...done, appended: receipts?.appended }, this.#shared.journal);
+    const ended = { plan: planned.prepared.plan, sources: planned.backups, returned: merged.returned };
+    await this.#job.conclude(ended, merged);
     if (!receipts) return [];
     // Without a repository, the next merge looks for the appended messages themselves.
     const isNeedless = !options.repository && !options.recordIn && retention === "limits";

@@ -18,6 +18,7 @@ import { withWaitingPulls } from "../plan/workers-in-use.ts";
 import { losesPosition } from "../send/publish/recreate-consumers.ts";
 import { foreignOriginWarnings } from "../swap/keep-at-origins.ts";
 import type { LiveHistory } from "./live-history.ts";
+import { unseenAfter } from "./were-consumed.ts";
 
 interface Facts {
   readonly merge: Merge;
@@ -38,7 +39,8 @@ export function summaryOf(
     live,
     consumed,
     fromCopies,
-  }: Facts & Pick<MergePlan, "consumed" | "fromCopies"> & { readonly merged: Merged },
+    inNoBackup,
+  }: Facts & Pick<MergePlan, "consumed" | "fromCopies" | "inNoBackup"> & { readonly merged: Merged },
   { clustered, version }: Pick<RestoreTarget, "clustered" | "version">,
 ): MergePlan {
   const { older, alignment, returning, removed } = merge;
@@ -46,10 +48,6 @@ export function summaryOf(
   const rate = rates[clustered ? "cluster" : "standalone"];
   const { messages, decodedBytes } = merged.description.facts;
   const moved = live && shifts.last > 0 ? live.sequences.above(shifts.firstMoved - 1) : new SequenceRanges();
-  const end = alignment.older.place(older.lastSequence);
-  const firstNew = live?.sequences.above(end).first || (live?.lastSequence ?? 0) + 1;
-  const isPurged = relation === "continued" && shifts.last === 0 && returning.count > 0;
-  const hasGap = isPurged && (live?.info.config.retention ?? "limits") === "limits";
   // A stream that continues a backup from after the loss has moved all the same.
   const isMoved = relation === "continued" && shifts.last > 0;
   const reported = new Map(live?.reported.map((one) => [one.name, one]));
@@ -66,7 +64,7 @@ export function summaryOf(
     fromCopies,
     staying: live?.sequences.count ?? 0,
     renumbered: moved.count > 0 ? { ...spanOf(shifts.placeAll(moved)), by: shifts.last } : null,
-    inNoBackup: hasGap ? Math.max(0, firstNew - 1 - end) : null,
+    inNoBackup,
     consumed,
     removedAgain: removed,
     consumers: toldConsumers(merged, reported, version),
@@ -76,6 +74,26 @@ export function summaryOf(
     roomBytes: grows + stages,
     isClustered: clustered,
   };
+}
+
+/**
+ * How many messages came after the backup's last sequence, and went with the purge. Null where they may have gone in
+ * another way: overwritten, acknowledged, expired, or deleted one by one. Pure.
+ */
+export function purgedUnseen({ older, alignment, returning }: Merge, live: LiveHistory | undefined): number | null {
+  const isPurged = alignment.relation === "continued" && alignment.newer.last === 0 && returning.count > 0;
+  if (!live || !isPurged) return null;
+  const {
+    sequences,
+    lastSequence,
+    info: { config },
+  } = live;
+  const end = alignment.older.place(older.lastSequence);
+  const unseen = unseenAfter(end, sequences, lastSequence);
+  if (unseen === 0) return 0;
+  const beforeFirstNew = (sequences.above(end).first || lastSequence + 1) - 1 - end;
+  const removesSingly = removesAcknowledged(config) || overwritesMessages(config) || config.allow_msg_ttl === true;
+  return removesSingly || unseen !== beforeFirstNew ? null : unseen;
 }
 
 const settingsOf = (backup: StreamConfig, live: StreamConfig): string[] => [

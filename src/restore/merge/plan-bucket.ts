@@ -4,13 +4,15 @@ import type { Session } from "../../jetstream/session.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource, streamSource } from "../../source/repository-source.ts";
+import type { StreamState } from "../../source/stream-state.ts";
 import { shortNameList, timeText } from "../../text/text.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
-import { changesSettings } from "../plan/choices.ts";
+import { changesSettings, raisedLimits } from "../plan/choices.ts";
+import { limitChanges } from "../plan/limit-changes.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { hasStrictMirror } from "./keys/execute-keys.ts";
 import { nanosecondsOf } from "./keys/plan-keys.ts";
-import { type PreparedKeys, prepareKeys } from "./keys/prepare-keys.ts";
+import { type KeysOptions, type PreparedKeys, prepareKeys } from "./keys/prepare-keys.ts";
 import type { BucketBackup } from "./keys/read-contents.ts";
 
 /** A planned merge into a live bucket. Nothing has been changed yet. */
@@ -19,6 +21,8 @@ export interface PlannedBucket {
   readonly plan: RestorePlan;
   readonly keys: PreparedKeys;
   readonly backups: readonly BucketBackup[];
+  /** Those that the job was given, oldest first. */
+  readonly sources: readonly BackupSource[];
 }
 
 export interface LiveBucket {
@@ -38,10 +42,14 @@ export async function planBucket(
 ): Promise<PlannedBucket> {
   const { stream, sources, followsOrigin } = bucket;
   const { signal, onEvent } = options;
-  const { liftMaxAge, bucket: { to, keys: patterns } = {} } = choices;
+  const { liftMaxAge, limits, bucket: { to, keys: patterns } = {} } = choices;
   const { streams } = bucket;
   const live = streams.find(({ config }) => config.name === stream);
-  const given = (await Array.fromAsync(sources, (source) => (to ? aroundMoment(source, to) : [{ source }]))).flat();
+  const given = (
+    await Array.fromAsync(sources, (source) =>
+      to ? aroundMoment(source, to) : [{ source, isAfterLoss: isAfterLoss(source, sources) }],
+    )
+  ).flat();
   const described = await Array.fromAsync(given, ({ source }) => source.describe(signal));
   // A directory names no site, so only its time of creation shows that it is of this very bucket.
   const isOwn = ({ source }: BucketBackup, at: number): boolean =>
@@ -57,24 +65,24 @@ export async function planBucket(
   const backups = given.filter((_, at) => ages[at] !== "replaced");
   const totalBytes = described.reduce((most, { storedBytes }) => Math.max(most, storedBytes), 0);
   const onRead = (bytes: number): void => onEvent?.({ kind: "checking", stream, bytes, totalBytes });
-  const deletions = sources.flatMap((source) => {
-    const { entry, deletedUpTo } = source instanceof RepositorySource ? source.state : {};
-    return entry && deletedUpTo ? [{ after: entry.lastSequence, upTo: deletedUpTo }] : [];
-  });
+  const deletions = deletionsIn(states);
   const wanted = { backups: followsOrigin ? [] : backups, to, keys: patterns, select: choices.cut?.select, deletions };
   const keys = await prepareKeys(session.api, stream, {
     ...wanted,
     streams,
     isForeign,
     historySinceMs: states.findLast(({ nextRestore }) => nextRestore)?.nextRestore?.sinceMs,
-    liftMaxAge,
+    limits: raisedLimits(choices),
     signal,
     onRead,
     dedicate: session.dedicate,
   });
   const { config, state } = keys.info;
   const action = keys.refusals.length > 0 ? "refuse" : keys.writes.length > 0 ? "merge" : "skip";
-  const lifts = liftMaxAge && action === "merge" && Boolean(config.max_age);
+  const changes =
+    action === "merge"
+      ? [...limitChanges(config, limits), ...(liftMaxAge && config.max_age ? ["max_age is removed"] : [])]
+      : [];
   const durables = described.flatMap(({ facts }) => facts.consumers.filter((one) => one.config.durable_name));
   const warnings = [
     ...keys.warnings,
@@ -91,8 +99,8 @@ export async function planBucket(
     warnings,
     refusals: keys.refusals,
     keys: followsOrigin ? { ...keys.plan, newer: 0 } : keys.plan,
-    config: lifts ? { ...config, max_age: 0 } : config,
-    changes: lifts ? ["max_age is removed"] : [],
+    config: changes.length > 0 ? { ...config, ...raisedLimits(choices) } : config,
+    changes,
     format: "v2",
     route: "by-message",
     settleConfig: false,
@@ -106,7 +114,17 @@ export async function planBucket(
       streamLastSequence: state.last_seq,
     },
   };
-  return { plan, keys, backups };
+  return { plan, keys, backups, sources };
+}
+
+/** The mass deletions that have followed these backups. Pure. */
+export const deletionsIn = (states: readonly StreamState[]): NonNullable<KeysOptions["deletions"]> =>
+  states.flatMap(({ entry, deletedUpTo }) => (deletedUpTo ? { after: entry.lastSequence, upTo: deletedUpTo } : []));
+
+/** Whether a source is newer than all that are known to be from before a loss. */
+function isAfterLoss(source: BackupSource, all: readonly BackupSource[]): boolean {
+  const last = all.findLastIndex((one) => one instanceof RepositorySource && one.state.isBeforeLoss);
+  return last >= 0 && all.indexOf(source) > last;
 }
 
 /** "replaced": the bucket began afresh between the backup and the moment. "unclear": it may have. */

@@ -17,7 +17,7 @@ import { planAppend } from "./append/plan-append.ts";
 import { appendCaseOf, chooseWay } from "./choose-way.ts";
 import { decideMerge, type MergeDecision } from "./decide-merge.ts";
 import type { MergeSteps } from "./merge-steps.ts";
-import { mergeWarnings, summaryOf } from "./merge-summary.ts";
+import { mergeWarnings, purgedUnseen, summaryOf } from "./merge-summary.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 import { type MergeFacts, type MergeOrder, type PlanMergeOptions, readMerge } from "./read-merge.ts";
 import { blockRefusals, unreadRefusals, withSuccessorHint } from "./swap-checks.ts";
@@ -67,7 +67,8 @@ function planSwap(
   );
   const fromCopies = countTaken(steps.taken, merge.returning);
   const consumed = outcome === "consumed" ? found.returning.count : 0;
-  const summary = summaryOf({ merge, merged, live, fromCopies, consumed }, target);
+  const inNoBackup = facts.isOfLastBackup ? purgedUnseen(merge, live) : null;
+  const summary = summaryOf({ merge, merged, live, fromCopies, consumed, inNoBackup }, target);
   const plan: RestorePlan =
     work === "swap"
       ? { ...withFindings(prepared, facts, { merge, merged, target, copies: relatives.copies }), merge: summary }
@@ -77,7 +78,12 @@ function planSwap(
           warnings: [],
           refusals: [],
           // A killed merge has brought back what there was room for.
-          merge: { ...summary, consumers: [], ...(unfinished && { removedAgain: [] }) },
+          merge: {
+            ...summary,
+            consumers: [],
+            ...(facts.isUnclear && { isUnclear: true }),
+            ...(unfinished && { removedAgain: [] }),
+          },
         };
   return {
     hasReceipts: facts.hasReceipts,

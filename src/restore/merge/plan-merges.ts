@@ -86,10 +86,8 @@ async function liveBuckets(
 }
 
 /** The result of a bucket into which nothing is written. Undefined for the others. */
-async function withoutWrites(
-  { session: { api }, context, choices, log }: RestoreJob,
-  bucket: PlannedBucket,
-): Promise<StreamRestoreResult | undefined> {
+async function withoutWrites(job: RestoreJob, bucket: PlannedBucket): Promise<StreamRestoreResult | undefined> {
+  const { session, context, choices } = job;
   const { plan, keys } = bucket;
   const { stream, action } = plan;
   if (action === "refuse") return { stream, status: "refused", plan, error: keysRefusal(keys) };
@@ -99,9 +97,10 @@ async function withoutWrites(
   if (error) return { stream, status: "failed", plan, error };
   if (!choices.dryRun) {
     // A killed run may have left chunks, or have written everything and not have said so.
-    const outcome = await executeKeys(api, keys, { signal: context.signal });
-    const sources = bucket.backups.map(({ source }) => source);
-    if (endsLoss(choices, sources)) log.add(writtenBucket(bucket, keys.info, outcome, choices));
+    const outcome = await executeKeys(session.api, keys, { signal: context.signal });
+    const { sources } = bucket;
+    const restored = endsLoss(choices, sources) ? writtenBucket(bucket, keys.info, outcome, choices) : undefined;
+    await job.conclude({ plan, sources, returned: 0 }, restored);
   }
   return { stream, status: "skipped", plan };
 }

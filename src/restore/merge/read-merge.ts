@@ -15,6 +15,7 @@ import type { Merge } from "../../source/merge/merge-histories.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import type { SwapJournal, UnfinishedMerge } from "../journal/swap-journal.ts";
+import { raisedLimits } from "../plan/choices.ts";
 import { controllerWarnings } from "../plan/controller-warnings.ts";
 import type { Elsewhere } from "../plan/elsewhere.ts";
 import type { RestoreOptions, RestoreTarget } from "../plan/restore-plan.ts";
@@ -28,7 +29,7 @@ import { type LiveHistory, liveHistory, noHistory } from "./live-history.ts";
 import { MergeSteps } from "./merge-steps.ts";
 import { owedByFilter } from "./owed-by-filter.ts";
 import type { Relatives } from "./relatives.ts";
-import { unseenAfter, wereConsumed } from "./were-consumed.ts";
+import { lostCountOfDeliveries, unseenAfter, wereConsumed } from "./were-consumed.ts";
 import { withSaved } from "./with-saved.ts";
 
 export interface PlanMergeOptions extends RestoreOptions, Context {
@@ -64,6 +65,10 @@ export interface MergeFacts {
   readonly steps: Pick<MergeSteps, "renumbering" | "taken" | "warnings" | "isSettled" | "firstCreated">;
   /** The server restores the stream by publishing, which gives its messages new times. */
   readonly isPublished: boolean;
+  /** The stream is a queue, and nothing tells whether the jobs that it lacks were finished. */
+  readonly isUnclear: boolean;
+  /** Nobody has chosen an earlier backup, so no later one has what this one lacks. */
+  readonly isOfLastBackup: boolean;
   readonly hasReceipts: boolean;
   /** An append to the stream was killed. */
   readonly isAppendBegun: boolean;
@@ -102,7 +107,11 @@ export async function readMerge(
   const ownConfig = ownConfigOf(order, holder, live, older);
   const newer = live ? await steps.following(live) : noHistory(ownConfig);
   const chosenConfig = options.config ?? ownConfig;
-  const config = options.liftMaxAge ? { ...chosenConfig, max_age: 0 } : chosenConfig;
+  // An append keeps the limits of the live stream.
+  const config = { ...chosenConfig, ...raisedLimits(options.append ? { liftMaxAge: options.liftMaxAge } : options) };
+  const states = backups.flatMap((one) => (one instanceof RepositorySource ? one.state : []));
+  // A time asks for all that the stream had then.
+  const parts = options.bucket?.to ? [] : states.flatMap(({ restoredParts = [] }) => restoredParts);
   const lastRestore = options.journal.lastRestore(stream);
   // A cluster gives a restored stream a new creation time.
   const isRestored = live !== undefined && Date.parse(lastRestore?.created ?? "") === Date.parse(live.info.created);
@@ -111,7 +120,7 @@ export async function readMerge(
   const found = await steps.find(older, newer, "last", {
     select: hasSaved ? undefined : options.cut?.select,
     leaveOut: (older, lacking, alignment) =>
-      findLeftOut(options, session, { older, lacking, alignment, live, appends }),
+      findLeftOut(options, session, { older, lacking, alignment, live, appends, parts }),
     limits: { config, now: Date.parse(info?.ts ?? "") || clockOf(options).now() },
     isRestored,
     mayHaveNewTimes: isPublished,
@@ -123,7 +132,7 @@ export async function readMerge(
     note: unfinished && { hasSaved, hasProven: unfinished.isFinishedElsewhere === true || isProven },
     isRestored,
     backupsShowLoss: steps.spansLoss,
-    isLossTold: Boolean(options.evenIfConsumed) || isAppendBegun,
+    isLossTold: Boolean(options.evenIfConsumed) || isAppendBegun || parts.length > 0,
     lacking: { messages: found.returning.count, consumers: found.comingBack.size },
     reachesBackups: (live?.lastSequence ?? 0) >= older.lastSequence,
     // A stream with sources that has lived on is only a copy, and keeps its sequences.
@@ -136,7 +145,10 @@ export async function readMerge(
     restoredUpTo: (isRestored && lastRestore?.lastSequence) || 0,
   };
   const seemsConsumed = live !== undefined && mayBeConsumed(seen) && (await onlyConsumed(session, found, live, since));
-  const situation = { ...seen, seemsConsumed };
+  const isInDoubt =
+    !seemsConsumed && mayBeConsumed(seen) && !options.endsLoss && !states.some((one) => one.isBeforeLoss);
+  const isUnclear = isInDoubt && live !== undefined && (await cannotTell(found, live, backups.at(-1), lastRestore?.at));
+  const situation = { ...seen, seemsConsumed: seemsConsumed || isUnclear };
   // The test of a permission is refused on purpose, so only a swap is worth it.
   const isSwapped = live !== undefined && decideMerge(situation).work === "swap";
   const warnings = {
@@ -156,6 +168,8 @@ export async function readMerge(
     config,
     steps,
     isPublished,
+    isUnclear,
+    isOfLastBackup: states.at(-1)?.chosenAt === undefined,
     hasReceipts,
     isAppendBegun,
     killed,
@@ -239,6 +253,19 @@ function comparableConsumers(
 }
 
 const consumerNames = ({ consumers }: History): string[] => consumers.map(({ name }) => name);
+
+/** Only a repository has an undo, with which a person can say that the jobs were purged. */
+async function cannotTell(
+  { alignment, returning }: Merge,
+  live: LiveHistory,
+  lastBackup: BackupSource | undefined,
+  restoredAt: string | undefined,
+): Promise<boolean> {
+  const lacksJobs = alignment.relation === "continued" && removesAcknowledged(live.info.config) && returning.count > 0;
+  if (!lacksJobs || !(lastBackup instanceof RepositorySource)) return false;
+  const { consumers } = await lastBackup.repository.readRecord(lastBackup.state.entry.record);
+  return lostCountOfDeliveries(consumers, live.reported, restoredAt);
+}
 
 async function onlyConsumed(
   session: Session,

@@ -20,9 +20,15 @@ export function swapSummary(
   const first = live && deleted[0];
   const others = deleted.filter((one) => one !== first);
   const kept = live && first && { ...live, ...first.history, reported: [] };
-  const { fromCopies = [], mayAppend = false, waiting = [], roomBytes = 0 } = prepared.plan.merge ?? {};
+  const {
+    fromCopies = [],
+    mayAppend = false,
+    waiting = [],
+    roomBytes = 0,
+    inNoBackup = null,
+  } = prepared.plan.merge ?? {};
   const merged = first?.merged ?? planned.merged;
-  const summary = summaryOf({ merge, merged, live: kept, consumed: 0, fromCopies }, prepared.target);
+  const summary = summaryOf({ merge, merged, live: kept, consumed: 0, fromCopies, inNoBackup }, prepared.target);
   const repeats = deleted.map((one) => ({
     saved: one.history.consumers,
     last: one.consumers,

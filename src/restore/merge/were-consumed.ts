@@ -65,3 +65,19 @@ export function wereConsumed({
 /** How many messages came after a sequence, and are gone. Pure. */
 export const unseenAfter = (sequence: number, live: SequenceRanges, lastSequence: number): number =>
   Math.max(0, lastSequence - sequence - live.above(sequence).count);
+
+/**
+ * Whether a consumer of a queue was deleted or created again. Its deliveries can then no longer be counted, so nothing
+ * tells finished jobs from purged ones. `restoredAt`: the time of the queue's last restore, which creates them too. Pure.
+ */
+export function lostCountOfDeliveries(
+  before: readonly Pick<ConsumerInfo, "name" | "created">[],
+  after: readonly Pick<ConsumerInfo, "name" | "created">[],
+  restoredAt: string | undefined,
+): boolean {
+  const createdAt = new Map(after.map(({ name, created }) => [name, Date.parse(created)]));
+  return before.some(({ name, created }) => {
+    const now = createdAt.get(name);
+    return now === undefined || now > Math.max(Date.parse(created), Date.parse(restoredAt ?? created));
+  });
+}

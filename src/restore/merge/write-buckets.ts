@@ -11,7 +11,7 @@ import { sourceText } from "../job/restored-stream.ts";
 import { inDirectories } from "../journal/safety/in-directories.ts";
 import { backUpRestored, takeSafetySnapshot } from "../journal/safety/safety-snapshot.ts";
 import { placeFields, type SavedPlace } from "../journal/safety/saved-stream.ts";
-import type { Choices } from "../plan/choices.ts";
+import { type Choices, raisedLimits } from "../plan/choices.ts";
 import type { KeysOutcome } from "../plan/keys-plan.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import type { ExecutedRestore } from "../send/execute-restore.ts";
@@ -93,23 +93,30 @@ export class BucketWrites implements Work {
 }
 
 async function writeBucket(
-  { session: { api }, context, choices, log }: RestoreJob,
+  job: RestoreJob,
   bucket: PlannedBucket,
   safetySnapshot: string | undefined,
 ): Promise<ExecutedRestore & { readonly keys: KeysOutcome }> {
-  const { plan } = bucket;
+  const {
+    session: { api },
+    context,
+    choices,
+  } = job;
+  const { plan, sources } = bucket;
   const { stream } = plan;
   const { signal, onEvent } = context;
   const clock = clockOf(context);
   const started = clock.now();
-  if (plan.config.max_age !== bucket.keys.info.config.max_age) {
-    await api.updateStream({ ...(await api.streamInfo(stream)).config, max_age: 0 });
+  if (plan.changes.length > 0) {
+    await api.updateStream({ ...(await api.streamInfo(stream)).config, ...raisedLimits(choices) });
   }
   const onProgress = (bytes: number, totalBytes: number): void =>
     onEvent?.({ kind: "sending", stream, bytes, totalBytes });
   const { notes, ...keys } = await executeKeys(api, bucket.keys, { signal, onProgress });
   const info = await api.streamInfo(stream);
-  log.add({ ...writtenBucket(bucket, info, keys, choices), safety: safetySnapshot });
+  const written = { ...writtenBucket(bucket, info, keys, choices), safety: safetySnapshot };
+  const hasFailures = keys.left.some(({ outcome }) => outcome === "failed");
+  await job.conclude({ plan, sources, returned: written.returned, hasFailures }, written);
   const outcome = { mismatches: [], notes, consumers: [], arrived: 0 };
   return { plan, info, outcome, keys, safetySnapshot, doubts: [], seconds: (clock.now() - started) / 1000 };
 }

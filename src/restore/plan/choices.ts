@@ -1,5 +1,6 @@
 import type { FlagKey } from "../../hints/flag.ts";
 import type { StreamConfig } from "../../jetstream/api-types.ts";
+import type { Limits } from "../../jetstream/limit-of.ts";
 import type { Cut } from "../../source/read-edited.ts";
 
 export type IfExists = "fail" | "skip" | "replace" | "merge" | "side-by-side";
@@ -21,6 +22,8 @@ export interface Choices {
   readonly storage?: "file" | "memory" | undefined;
   /** Set `max_age` to "never" so that an old backup is not emptied at once. */
   readonly liftMaxAge?: boolean | undefined;
+  /** The undo of lowered limits sets them back to these values. */
+  readonly limits?: Limits | undefined;
   /** Remove the `inactive_threshold` of durable consumers, so that the server keeps them while they are idle. */
   readonly liftInactiveThreshold?: boolean | undefined;
   /** How many streams are restored at once. Default: eight small ones, or two large ones. Most replacements run alone. */
@@ -71,3 +74,9 @@ export const flagsOfRestores: ChoiceFlags = {
 /** Whether the stream is to get other settings than it has. Pure. */
 export const changesSettings = ({ config, replicas, cluster, tags, storage }: Choices): boolean =>
   (config ?? replicas ?? cluster ?? tags?.[0] ?? storage) !== undefined;
+
+/** The limits that the stream gets, so that old messages fit. Pure. */
+export const raisedLimits = ({ limits, liftMaxAge }: Pick<Choices, "limits" | "liftMaxAge">): Limits => ({
+  ...limits,
+  ...(liftMaxAge && { max_age: 0 }),
+});

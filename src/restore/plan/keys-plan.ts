@@ -28,6 +28,10 @@ export interface KeysPlan {
   readonly unchanged: number;
   /** How many selected keys stay as they are, because they were written or deleted after the backup. */
   readonly newer: number;
+  /** Those of them that had another value in the last backup before the loss. `names` has the first 100. */
+  readonly rewritten?: { readonly count: number; readonly names: readonly string[] } | undefined;
+  /** Set if the bucket may have had writes that no backup has: the time of the backup before them, if that is known. */
+  readonly unknownWrites?: { readonly since: string | null } | undefined;
 }
 
 /** A key that the plan would have written, and that was left alone. */
@@ -50,6 +54,6 @@ export interface KeysOutcome {
 export const isWrite = ({ action }: PlannedKey): boolean => action !== "expired" && action !== "impossible";
 
 /** "key" or "object". */
-export const entryWord = (kind: BucketKind): string => (kind === "objects" ? "object" : "key");
+export const entryWord = (kind: BucketKind): "key" | "object" => (kind === "objects" ? "object" : "key");
 
 export const byKey = (a: { readonly key: string }, b: { readonly key: string }): number => (a.key < b.key ? -1 : 1);

@@ -8,6 +8,7 @@ import { filterStreamConfig } from "../../jetstream/config-fields.ts";
 import { versionRules } from "../../jetstream/version-rules.ts";
 import { applyPlacement } from "./apply-placement.ts";
 import { adaptConfig } from "./config-faults.ts";
+import { limitChanges } from "./limit-changes.ts";
 import type { RestoreOptions, RestoreSource, RestoreTarget } from "./restore-plan.ts";
 
 /** A configuration, and facts about the messages of its stream. */
@@ -38,6 +39,8 @@ export function planConfig(
     config.storage = options.storage;
   }
   rename(config, target, options, { changes, warnings });
+  changes.push(...limitChanges(config as StreamConfig, options.limits));
+  Object.assign(config, options.limits);
   if (options.liftMaxAge && Number(config.max_age ?? 0) > 0) {
     changes.push("max_age is lifted");
     config.max_age = 0;

@@ -14,6 +14,7 @@ import { setAside, withCreationMark } from "../../jetstream/aside.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
 import { clockOf } from "../../system/context.ts";
 import { limitsFor } from "./account-limits.ts";
+import { raisedLimits } from "./choices.ts";
 import { unpackedBytes } from "./choose-route.ts";
 import { consumersAhead, withoutConsumersAhead } from "./consumers-ahead.ts";
 import { type LiveSurroundings, withSurroundings } from "./live-surroundings.ts";
@@ -95,7 +96,7 @@ export function expiredBefore({
   readonly backup: { readonly config: StreamConfig };
   readonly options: RestoreOptions;
 }): bigint | undefined {
-  const maxAge = options.liftMaxAge ? 0 : Number((options.config ?? backup.config).max_age ?? 0);
+  const maxAge = Number(raisedLimits(options).max_age ?? (options.config ?? backup.config).max_age ?? 0);
   return maxAge > 0 ? BigInt(clockOf(options).now()) * 1_000_000n + ageMarginNs - BigInt(maxAge) : undefined;
 }
 

@@ -148,6 +148,8 @@ export interface MergePlan {
   readonly inNoBackup: number | null;
   /** Messages of a work queue or an interest stream that do not come back, because its consumers have had them. */
   readonly consumed: number;
+  /** Nothing tells whether they have had them, because a consumer was deleted or created again. */
+  readonly isUnclear?: true | undefined;
   readonly removedAgain: readonly RemovedAgain[];
   /** Ephemeral ones that get nothing are left out. */
   readonly consumers: readonly MergedConsumer[];

@@ -23,6 +23,8 @@ export interface BucketOrigin {
   readonly since?: bigint | undefined;
   /** It was read after the moment, so no write from before the moment has a higher sequence. */
   readonly isAfterMoment?: boolean | undefined;
+  /** It was made after the loss that is undone. That the bucket agrees with it shows nothing. */
+  readonly isAfterLoss?: boolean | undefined;
   /** It lacks no write from before the moment. */
   readonly isOfMoment?: true | undefined;
 }

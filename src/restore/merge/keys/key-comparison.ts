@@ -6,6 +6,7 @@ import type { KeptKeys } from "./bucket-contents.ts";
 import { keyStart } from "./bucket-entry.ts";
 import { userHeaders } from "./entry-headers.ts";
 import type { KeysSituation } from "./plan-keys.ts";
+import { RewrittenKeys } from "./rewritten-keys.ts";
 
 /** The flags of a key. "Old" is its newest entry in the backups, and "live" its newest one in the bucket. */
 const Has = {
@@ -21,14 +22,17 @@ const Has = {
   doubt: 64,
   /** The result: the plan must look at it. */
   difference: 128,
+  /** The newest entry before the loss is a value, and the live entry has that value. */
+  valueBeforeLoss: 256,
+  sameAsBeforeLoss: 512,
 } as const;
 
-const ofLiveEntry = Has.liveValue | Has.sameValue | Has.laterBackup;
+const ofLiveEntry = Has.liveValue | Has.sameValue | Has.laterBackup | Has.sameAsBeforeLoss;
 
 /** What a first reading has shown. */
 export interface ComparedKeys {
   /** The selected keys that certainly need no write, as a plan counts them. */
-  readonly settled: { readonly unchanged: number; readonly newer: number };
+  readonly settled: NonNullable<KeysSituation["settled"]>;
   /** How many other keys were selected, and for how many of those the bucket has an entry. */
   readonly differing: { readonly all: number; readonly live: number };
 }
@@ -40,10 +44,11 @@ export interface ComparedKeys {
 export class KeyComparison implements Disposable {
   readonly #situation: Pick<KeysSituation, "to" | "deletions" | "isForeign" | "selection">;
   readonly #keys = new SubjectTable();
-  #flags = new Uint8Array(256);
+  #flags = new Uint16Array(256);
   #oldSequence = new Float64Array(256);
   #oldTime = new BigInt64Array(256);
   #oldChecksum = new Uint32Array(256);
+  #checksumBeforeLoss = new Uint32Array(256);
   /** The readings that have given the old entry, and that have last seen the key. They count from 1. */
   #oldReading = new Uint16Array(256);
   #lastReading = new Uint16Array(256);
@@ -54,7 +59,7 @@ export class KeyComparison implements Disposable {
   }
 
   /** For the first reading of a place. It keeps no entry. */
-  comparing(place: "backup" | "mirror" | "live"): KeptKeys {
+  comparing(place: "backup" | "later backup" | "mirror" | "live"): KeptKeys {
     const { to, deletions = [], isForeign } = this.#situation;
     return this.#reading((key, reading, { sequence, time, headers, payload }, isLater) => {
       const hasHeaders = headers.length > 0;
@@ -75,6 +80,10 @@ export class KeyComparison implements Disposable {
           this.#oldTime[key] = time;
           this.#oldChecksum[key] = checksum;
           this.#oldReading[key] = reading;
+          if (place === "backup") {
+            flags = (flags & ~Has.valueBeforeLoss) | (isMarker ? 0 : Has.valueBeforeLoss);
+            this.#checksumBeforeLoss[key] = checksum;
+          }
         } else if (this.#oldReading[key] === reading) flags |= Has.doubt;
       }
       if (place === "live") {
@@ -84,6 +93,7 @@ export class KeyComparison implements Disposable {
         const isOutdated = !isForeign && sequence < oldSequence && time < oldTime;
         flags = (flags & ~ofLiveEntry) | Has.live;
         flags |= (isMarker ? 0 : Has.liveValue) | (isSame ? Has.sameValue : 0) | (isOutdated ? Has.laterBackup : 0);
+        if (!isMarker && checksum === this.#checksumBeforeLoss[key]) flags |= Has.sameAsBeforeLoss;
       }
       this.#flags[key] = flags;
       return false;
@@ -95,6 +105,7 @@ export class KeyComparison implements Disposable {
     const { selection, to } = this.#situation;
     const settled = { unchanged: 0, newer: 0 };
     const differing = { all: 0, live: 0 };
+    const rewritten = new RewrittenKeys();
     for (let key = 0; key < this.#keys.size; key++) {
       const flags = this.#flags[key] as number;
       if (!(flags & (Has.old | Has.live | Has.doubt)) || !(selection.isAll || selection.has(this.#keys.text(key))))
@@ -104,9 +115,10 @@ export class KeyComparison implements Disposable {
         this.#flags[key] = flags | Has.difference;
         differing.all++;
         if (flags & Has.live) differing.live++;
-      } else if (outcome) settled[outcome]++;
+      } else if (outcome) settled[outcome === "rewritten" ? "newer" : outcome]++;
+      if (outcome === "rewritten") rewritten.add(this.#keys.text(key));
     }
-    return { settled, differing };
+    return { settled: { ...settled, ...rewritten.field }, differing };
   }
 
   /** For the second reading of a place. A key that has come since the first one is newer than the plan. */
@@ -118,6 +130,7 @@ export class KeyComparison implements Disposable {
   [Symbol.dispose](): void {
     this.#keys.free();
     freeColumns(this.#flags, this.#oldSequence, this.#oldTime, this.#oldChecksum, this.#oldReading, this.#lastReading);
+    freeColumns(this.#checksumBeforeLoss);
   }
 
   #reading(keeps: (key: number, reading: number, ...entry: Parameters<KeptKeys["keeps"]>) => boolean): KeptKeys {
@@ -141,19 +154,21 @@ export class KeyComparison implements Disposable {
 
   #grow(): void {
     const size = 2 * this.#flags.length;
-    this.#flags = grown(this.#flags, new Uint8Array(size));
+    this.#flags = grown(this.#flags, new Uint16Array(size));
     this.#oldSequence = grown(this.#oldSequence, new Float64Array(size));
     this.#oldTime = grown(this.#oldTime, new BigInt64Array(size));
     this.#oldChecksum = grown(this.#oldChecksum, new Uint32Array(size));
+    this.#checksumBeforeLoss = grown(this.#checksumBeforeLoss, new Uint32Array(size));
     this.#oldReading = grown(this.#oldReading, new Uint16Array(size));
     this.#lastReading = grown(this.#lastReading, new Uint16Array(size));
   }
 }
 
 /** Undefined: the key neither had a value nor has one. It must agree with `planKeys` unless it answers "differs". */
-function outcomeOf(flags: number, isMoment: boolean): "differs" | "unchanged" | "newer" | undefined {
+function outcomeOf(flags: number, isMoment: boolean): "differs" | "unchanged" | "newer" | "rewritten" | undefined {
   const has = (flag: number): boolean => (flags & flag) > 0;
   if (has(Has.doubt) || has(Has.laterBackup)) return "differs";
+  if (!isMoment && has(Has.valueBeforeLoss) && has(Has.live) && !has(Has.sameAsBeforeLoss)) return "rewritten";
   if (!has(Has.oldValue) && !has(Has.liveValue)) return undefined;
   if (has(Has.oldValue) && has(Has.liveValue) && has(Has.sameValue)) return "unchanged";
   return has(Has.live) && !isMoment ? "newer" : "differs";

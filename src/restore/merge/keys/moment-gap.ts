@@ -6,6 +6,8 @@ import type { BucketContents } from "./bucket-contents.ts";
 /** Writes that may be older than the moment, and that neither a backup nor the live history has. */
 export interface MomentGap {
   readonly warning: string;
+  /** The time of the backup before them; RFC 3339. */
+  readonly since: string | undefined;
   /** No backup is older than the moment. */
   readonly isBeforeBackups: boolean;
 }
@@ -33,6 +35,7 @@ export function momentGap(
   const isSeenLater = Number.isFinite(firstLater) || same.some(({ origin }) => origin.isAfterMoment);
   if (since && !isSame(live) && !isSeenLater) {
     return {
+      since: before?.origin.takenAt,
       isBeforeBackups: false,
       warning: `the bucket was ${isRestoredSince ? "restored later" : "created again"}; what was written ${since} may be missing`,
     };
@@ -43,6 +46,7 @@ export function momentGap(
   const { count } = same.reduce((unseen, { sequences }) => unseen.difference(sequences), written);
   if (count === 0) return undefined;
   return {
+    since: before?.origin.takenAt,
     isBeforeBackups: !since,
     warning:
       `${countText(count, "write")} ${since || "before the oldest backup"} ${count === 1 ? "is" : "are"} in no backup ` +

@@ -4,6 +4,7 @@ import type { HeaderField } from "../../../formats/header-block.ts";
 import { isText } from "../../../formats/subjects/subject-text.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { limitOf } from "../../../jetstream/limit-of.ts";
+import { isAmong } from "../../../jetstream/server-times.ts";
 import { groupDigits } from "../../../text/text.ts";
 import { byKey, entryWord, isWrite, type KeysPlan, type PlannedKey } from "../../plan/keys-plan.ts";
 import type { Refusal } from "../../plan/restore-plan.ts";
@@ -14,6 +15,7 @@ import { conditionalHeaders } from "./entry-headers.ts";
 import type { KeySelection } from "./key-selection.ts";
 import { keysRefusals, keysWarnings } from "./keys-checks.ts";
 import { type MomentGap, momentGap } from "./moment-gap.ts";
+import { RewrittenKeys } from "./rewritten-keys.ts";
 
 /** All that a plan is made from. */
 export interface KeysSituation {
@@ -33,7 +35,7 @@ export interface KeysSituation {
   readonly isRestoredSince?: boolean | undefined;
   readonly selection: KeySelection;
   /** The keys that the contents leave out, because they need no write. */
-  readonly settled?: Pick<KeysPlan, "unchanged" | "newer"> | undefined;
+  readonly settled?: Pick<KeysPlan, "unchanged" | "newer" | "rewritten"> | undefined;
   /** The server's clock, in nanoseconds since 1970. */
   readonly now: bigint;
   readonly maxPayload: number;
@@ -74,7 +76,10 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
     if (later && later.time > old.entry.time) olds.set(key, { entry: later, from: live });
   }
   const all: KeyWrite[] = [];
-  const kept = { unchanged: 0, newer: 0, ...situation.settled };
+  const kept = { unchanged: situation.settled?.unchanged ?? 0, newer: situation.settled?.newer ?? 0 };
+  const beforeLoss = to ? [] : backups.filter(({ origin }) => !origin.isAfterLoss);
+  const lostValues = oldEntries(beforeLoss, situation);
+  const rewritten = new RewrittenKeys(situation.settled?.rewritten);
   const mirrorOnly = to ? valuesOnlyIn(mirrors, live) : new Set<string>();
   const others = [...live.newest.keys(), ...mirrorOnly].filter((key) => !olds.has(key));
   for (const key of [...olds.keys(), ...others]) {
@@ -84,9 +89,12 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
       !old && mirrorOnly.has(key)
         ? "delete"
         : actionFor(old, now, situation, isOutdated(now, olds.get(key)?.entry, situation));
-    if (action === undefined) continue;
-    if (action === "unchanged" || action === "newer") {
-      kept[action]++;
+    if (action === undefined || action === "unchanged" || action === "newer") {
+      const lostValue = lostValues.get(key)?.entry.fingerprint;
+      if (now && lostValue !== undefined && now.fingerprint !== lostValue) {
+        rewritten.add(key);
+        kept.newer++;
+      } else if (action) kept[action]++;
       continue;
     }
     const value = old && { writtenAt: isoTime(old.entry.time), bytes: old.entry.bytes };
@@ -102,6 +110,8 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
     to: to?.toISOString() ?? null,
     keys: all.map(({ planned }) => planned).sort(byKey),
     ...kept,
+    ...rewritten.field,
+    ...((to ? gap : hasUnknownWrites(beforeLoss.at(-1), live)) && { unknownWrites: { since: gap?.since ?? null } }),
   };
   const refusals = keysRefusals(checked);
   const revivals = writes.flatMap(({ live: marker, old }) => {
@@ -113,6 +123,14 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
     : deletionDoubts(revivals, [...backups, live], entryWord(kind));
   const warnings = refusals.length > 0 ? [] : [...(gap ? [gap.warning] : []), ...doubts, ...keysWarnings(checked)];
   return { plan, warnings, refusals, writes };
+}
+
+/** Whether the bucket may have got writes after its backup that it no longer has. */
+function hasUnknownWrites(backup: BucketContents | undefined, live: BucketContents): boolean {
+  if (!backup) return false;
+  const { created, lastSequence } = backup.origin;
+  const isSameBucket = isAmong(live.origin.created ?? "", [created ?? ""]) && live.origin.lastSequence >= lastSequence;
+  return !isSameBucket || live.sequences.above(lastSequence).count < live.origin.lastSequence - lastSequence;
 }
 
 /** The keys that a purge has taken from the bucket, and whose values its mirrors still have. */

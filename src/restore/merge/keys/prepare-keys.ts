@@ -7,6 +7,7 @@ import { Flag } from "../../../hints/flag.ts";
 import type { StreamConfig, StreamInfo } from "../../../jetstream/api-types.ts";
 import { checkSameStream } from "../../../jetstream/capture/capture-stream.ts";
 import { JetStreamApi } from "../../../jetstream/jetstream-api.ts";
+import type { Limits } from "../../../jetstream/limit-of.ts";
 import { maxPayloadOf } from "../../../jetstream/link-limit.ts";
 import type { BackupSource } from "../../../source/backup-source.ts";
 import { currentDate } from "../../../system/context.ts";
@@ -40,8 +41,8 @@ export interface KeysOptions extends Pick<ReadOptions, "select" | "signal" | "on
   readonly historySinceMs?: number | undefined;
   /** The streams of the account. The bucket's mirrors among them give the values that came after the backups. */
   readonly streams?: readonly StreamInfo[] | undefined;
-  /** Plan as if the bucket had no `max_age`. The caller removes it before the writes. */
-  readonly liftMaxAge?: boolean | undefined;
+  /** Plan as if the bucket had these limits. The caller sets them before the writes. */
+  readonly limits?: Limits | undefined;
 }
 
 /** A plan, with what its execution reads from. */
@@ -64,14 +65,16 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
   // The chunks and descriptions of objects depend on each other, so all of them are kept.
   using comparison = kind === "key-value" ? new KeyComparison({ ...options, to, selection }) : undefined;
   const memory = new PlanMemory(stream);
-  const readBackups = async (kept: () => KeptKeys | undefined): Promise<Map<BucketContents, BackupSource>> => {
+  const readBackups = async (
+    kept: (backup: BucketBackup) => KeptKeys | undefined,
+  ): Promise<Map<BucketContents, BackupSource>> => {
     const read = async (backup: BucketBackup): Promise<[BucketContents, BackupSource]> => [
-      await readBackupContents(backup, { ...reading, select, onRead, kept: memory.watching(kept()) }),
+      await readBackupContents(backup, { ...reading, select, onRead, kept: memory.watching(kept(backup)) }),
       backup.source,
     ];
     return new Map(await Array.fromAsync(options.backups, read));
   };
-  let sources = await readBackups(() => comparison?.comparing("backup"));
+  let sources = await readBackups(({ isAfterLoss }) => comparison?.comparing(isAfterLoss ? "later backup" : "backup"));
   const { moment } = reading;
   const lastWrite = lastWriteOf([...sources.keys()]);
   const copiesAfter = (time: bigint): StreamInfo[] =>
@@ -125,7 +128,7 @@ export async function prepareKeys(api: JetStreamApi, stream: string, options: Ke
     settled,
     now: serverNow(info),
     maxPayload: maxPayloadOf(api),
-    info: options.liftMaxAge ? { ...info, config: { ...info.config, max_age: 0 } } : info,
+    info: { ...info, config: { ...info.config, ...options.limits } },
   });
   const misdirected = kind === "objects" && planned.writes.length > 0 ? await namesakeRefusals(api, info) : [];
   const unread = copies.filter((copy) => !wantsLatest || !isExactMirror(copy));

@@ -161,6 +161,7 @@ export interface BucketBackup {
   readonly subjects?: BucketOrigin["subjects"];
   readonly restoredThrough?: BucketOrigin["restoredThrough"];
   readonly isAfterMoment?: BucketOrigin["isAfterMoment"];
+  readonly isAfterLoss?: BucketOrigin["isAfterLoss"];
   /** It is the bucket exactly as it was at the wanted moment. */
   readonly isOfMoment?: true | undefined;
 }

@@ -108,10 +108,6 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
     ...takenLines(merge),
     ...(isAppend ? ["They are at its end. Nothing was deleted, and nobody was blocked."] : staying),
     ...(isPlanShown ? [] : [...leftOutLines(merge), ...consumerLines(merge)]),
-    ...withoutRoom(merge).map(
-      (one) =>
-        `Only the backup has the ${countText(one.messages, "message")} that did not fit (${sequencesText(one)}). Restore it with ${Flag.as} to get them.`,
-    ),
     ...(refusedSeconds === undefined || isAppend
       ? []
       : [`Publishers got errors for ${formatSeconds(refusedSeconds)}.`]),
@@ -147,7 +143,7 @@ const leftOutTexts: Readonly<Record<MergePlan["leftOut"][number]["why"], (span: 
   appended: (span) =>
     `Back already: ${countText(span.messages, "message")} (old ${sequencesText(span)}), at the end of the stream.`,
   gone: (span) =>
-    `Left out: ${countText(span.messages, "message")} (old ${sequencesText(span)}) that an earlier undo appended, and that the stream no longer has. If no worker took them, an undo with ${Flag.at} brings them back.`,
+    `Left out: ${countText(span.messages, "message")} (old ${sequencesText(span)}) that an earlier undo or restore brought back, and that the stream no longer has. If no worker took them, an undo with ${Flag.at} brings them back.`,
   fired: (span) =>
     `Left out: ${countText(span.messages, "one-time schedule")} (${sequencesText(span)}) that may have fired.`,
 };
@@ -157,7 +153,7 @@ const limitTexts: Readonly<Record<string, string>> = {
   max_msgs_per_subject: "max_msgs_per_subject or a newer rollup",
 };
 
-function leftOutLines({ removedAgain, inNoBackup, consumed, leftOut }: MergePlan): string[] {
+function leftOutLines({ removedAgain, inNoBackup, consumed, isUnclear, leftOut }: MergePlan): string[] {
   return [
     ...leftOut.map((one) => leftOutTexts[one.why](one)),
     ...removedAgain.map((one) => {
@@ -166,7 +162,7 @@ function leftOutLines({ removedAgain, inNoBackup, consumed, leftOut }: MergePlan
     }),
     ...(consumed > 0
       ? [
-          `Left out: ${countText(consumed, "message")} that its consumers seem to have acknowledged. If they were purged, an undo with ${Flag.at} brings them back.`,
+          `Left out: ${countText(consumed, "message")} that its consumers ${isUnclear ? "may" : "seem to"} have acknowledged. If they were purged, an undo with ${Flag.at} brings them back.`,
         ]
       : []),
     ...(inNoBackup

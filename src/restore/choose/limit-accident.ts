@@ -1,0 +1,79 @@
+import { isBucketName } from "../../archive/read/bucket-content.ts";
+import { hasRemovedMessages, limitsLowered, limitsToSetBack } from "../../backup/loss/limits-lowered.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { limitNames } from "../../jetstream/limit-of.ts";
+import { placeOf } from "../../repository/packs/pack-writer.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { keyOf, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
+import { isInShard } from "../../repository/snapshots/shard.ts";
+import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import { type StreamState, statesAt } from "../../source/choose-state.ts";
+import { currentDate } from "../../system/context.ts";
+import { accident, type FoundAccident, inTimeOrder } from "./accident.ts";
+import { lookAtLive, type Search, snapshotOf } from "./accident-since-backup.ts";
+import { backupsBetween } from "./deleted-keys.ts";
+
+/**
+ * A limit that was lowered and has removed messages. No backup reports that, because it is often meant. A later restore
+ * ends it, so that a repeated undo of something else raises no limit. `isListed`: nobody needs its states.
+ */
+export async function limitAccident(
+  search: Search,
+  last: StreamEntry,
+  info: StreamInfo | undefined,
+  { isListed = false } = {},
+): Promise<FoundAccident | undefined> {
+  if (!info) return undefined;
+  const { repository } = search;
+  const base = await snapshotOf(search, last);
+  const lowered = limitsLowered(base, info.config, currentDate().toISOString());
+  if (!lowered || search.restores.some((one) => keyOf(one) === keyOf(last) && one.at > lowered.backup))
+    return undefined;
+  // Retention may have deleted that backup, and kept an older one.
+  const start =
+    lowered.backup === base.entry.takenAt
+      ? base.entry
+      : (await statesAt(repository, new Date(lowered.backup), { withSafety: true })).get(keyOf(last))?.entry;
+  if (!start || start.takenAt > lowered.backup) return undefined;
+  const record = await repository.readRecord(start.record);
+  const later = await lookAtLive(search, last, base.record, info);
+  const { live } = later;
+  if (!live || !hasRemovedMessages(lowered, record, { info: later.info, live }, { now: () => later.at }))
+    return undefined;
+  const followed = isListed ? [] : await search.log.statesBeforeUpdates({ entry: start, record, later });
+  const between = isListed ? [] : await backupsAfter(repository, start, last);
+  const states = inTimeOrder(
+    [start, ...followed].map((entry): StreamState => ({ entry })).concat(between, { entry: last }),
+  );
+  const limits = limitsToSetBack(lowered, info.config);
+  return {
+    ...accident("messages-lost", start, states),
+    lowered: limitNames.filter((name) => name in lowered.to),
+    limits,
+  };
+}
+
+/** The backups between two others that alone have some messages, oldest first. Under a low limit that may be each. */
+async function backupsAfter(repository: Repository, start: StreamEntry, last: StreamEntry): Promise<StreamState[]> {
+  // Each backup of a bucket is read whole.
+  if (isBucketName(start.stream)) return await backupsBetween(repository, start, last.takenAt);
+  const names = (await repository.snapshots()).filter(
+    ({ time, shard }) => time.toISOString() > start.takenAt && isInShard(start, shard),
+  );
+  const entries = new Map<string, StreamEntry>();
+  for await (const { streams } of readableSnapshots(repository, names)) {
+    const entry = streams.find((one) => keyOf(one) === keyOf(start) && one.takenAt > start.takenAt);
+    if (entry && entry.takenAt < last.takenAt) entries.set(placeOf(entry.record), entry);
+  }
+  const sequencesOf = async ({ record }: StreamEntry) => (await repository.readRecord(record)).live;
+  const between = [...entries.values()];
+  const needed: StreamState[] = [];
+  let covered = await sequencesOf(start);
+  for (const [at, entry] of between.entries()) {
+    const own = await sequencesOf(entry);
+    if (own.difference(covered).difference(await sequencesOf(between[at + 1] ?? last)).count === 0) continue;
+    covered = covered.union(own);
+    needed.push({ entry });
+  }
+  return needed;
+}

@@ -1,0 +1,29 @@
+import type { ComparedBackup } from "../../repository/restores/restore-records.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import type { LossReport } from "../plan/loss-report.ts";
+import type { RestorePlan } from "../plan/restore-plan.ts";
+import type { ExecutedRestore } from "../send/execute-restore.ts";
+
+/** A stream that a job has restored, or has left as it is. */
+export interface EndedStream {
+  readonly plan: RestorePlan;
+  /** Oldest first. */
+  readonly sources: readonly BackupSource[];
+  /** How many messages, keys or objects came back. */
+  readonly returned: number;
+  /** Some keys or objects could not be written. */
+  readonly hasFailures?: boolean | undefined;
+  /** Of a creation or a replacement, also of one that the killed run before this one has finished. */
+  readonly done?: Pick<ExecutedRestore, "safety" | "safetySnapshot"> | undefined;
+}
+
+export interface ReviewedStream {
+  /** Undefined for a restore under another name. */
+  readonly report: LossReport | undefined;
+  readonly compared: readonly ComparedBackup[];
+}
+
+/** Compares the server with the last backups before a stream's losses. No method throws. */
+export interface LossReview {
+  of(ended: EndedStream): Promise<ReviewedStream>;
+}

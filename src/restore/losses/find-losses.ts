@@ -1,0 +1,107 @@
+import { ignoring } from "../../errors.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import { overwritesMessages, removesAcknowledged } from "../../jetstream/limit-of.ts";
+import { newestEntries } from "../../repository/log/latest-followed.ts";
+import type { Repository } from "../../repository/repository.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import { hasOpenLoss, type StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
+import { RepositorySource } from "../../source/repository-source.ts";
+import type { StreamState } from "../../source/stream-state.ts";
+import { currentDate } from "../../system/context.ts";
+import { Accidents } from "../choose/find-accidents.ts";
+import { lossBetween } from "../choose/loss-between.ts";
+import type { RestoreJob } from "../job/restore-job.ts";
+import type { RestoreLog } from "../job/restore-log.ts";
+
+/** What the repository had when a job began. */
+export type KnownBackups =
+  /** The sources say all: they are the last backups and have no open loss, or no repository has this site's backups. */
+  { readonly kind: "sources" } | { readonly kind: "unreadable" } | ({ readonly kind: "read" } & ReadBackups);
+
+interface ReadBackups {
+  readonly repository: Repository;
+  readonly account: string;
+  readonly entries: ReadonlyMap<string, StreamEntry>;
+  readonly accidents: Accidents;
+}
+
+/** The calls of one recovery share a log, and so read the repository once. */
+const alreadyRead = new WeakMap<RestoreLog, ReadBackups>();
+
+/** Never throws a RelightError: a repository that cannot be read must not stop a restore from a directory. */
+export async function readKnownBackups(
+  { log, session, choices }: RestoreJob,
+  sources: readonly BackupSource[],
+): Promise<KnownBackups> {
+  const repository = log.ownRepository;
+  const isLastBackup = (one: BackupSource): boolean =>
+    one instanceof RepositorySource && one.state.isLatest === true && !hasOpenLoss(one.state.entry);
+  const takesAll = !choices.cut && !choices.bucket?.keys && choices.ifExists !== "skip";
+  if (!repository || choices.as !== undefined || (takesAll && sources.every(isLastBackup))) return { kind: "sources" };
+  const read = async (): Promise<ReadBackups> => {
+    const [account, entries, accidents] = await Promise.all([
+      log.account(),
+      newestEntries(repository),
+      Accidents.open(repository, session),
+    ]);
+    return { repository, account, entries, accidents };
+  };
+  const known = alreadyRead.get(log) ?? (await read().catch(ignoring()));
+  if (known) alreadyRead.set(log, known);
+  return known ? { kind: "read", ...known } : { kind: "unreadable" };
+}
+
+/** The last backup before a loss. */
+export interface Loss {
+  readonly repository: Repository;
+  /** Its time; RFC 3339. */
+  readonly backup: string;
+  /** It, and the followed states that belong to it, oldest first. */
+  readonly states: readonly StreamState[];
+  /** When a backup had seen the loss at the latest. Undefined: none has. */
+  readonly seenAt: string | undefined;
+}
+
+export interface LossSearch {
+  readonly stream: string;
+  /** The newest source, if it is a backup of this very stream in the repository that gets the record. */
+  readonly own: RepositorySource | undefined;
+  /** The stream as the job found it. */
+  readonly before: StreamInfo | undefined;
+  /** The job has created or replaced the stream. */
+  readonly isRebuilt: boolean;
+}
+
+/** The losses that a stream had when a job began, newest first, also one that no backup has seen. Throws the store's errors. */
+export async function findLosses(known: KnownBackups, search: LossSearch): Promise<readonly Loss[]> {
+  const { stream, own, before, isRebuilt } = search;
+  const read = known.kind === "read" ? known : undefined;
+  const repository = read?.repository ?? own?.repository;
+  const last = read ? read.entries.get(keyOf({ account: read.account, stream })) : own?.state.entry;
+  if (!repository || !last) return [];
+  const open = (await read?.accidents.stillOpen(last, { isRebuilt })) ?? [];
+  const losses = open.map(({ backup, states }, at): Loss => {
+    const seenAt = backup === last.takenAt ? (last.vanishedAt ?? undefined) : (open[at - 1]?.backup ?? last.takenAt);
+    return { repository, backup, states, seenAt };
+  });
+  // A merge keeps all that a killed one has saved.
+  if (losses[0]?.backup === last.takenAt || (last.isSafety && !isRebuilt)) return losses;
+  const isExplained = read?.accidents.wasRestoredAfter(last);
+  const isLost = !before || (!isExplained && showsLoss(await repository.readRecord(last.record), before));
+  return isLost
+    ? [{ repository, backup: last.takenAt, states: [{ entry: last }], seenAt: undefined }, ...losses]
+    : losses;
+}
+
+/** What the state of a stream alone shows. Its gaps are not listed, so only a purge up to a sequence counts. */
+function showsLoss(record: StreamRecord, info: StreamInfo): boolean {
+  const { messages, first_seq: first, last_seq: last } = info.state;
+  const isPurgeVisible = !removesAcknowledged(info.config) && (messages === 0 || !overwritesMessages(info.config));
+  const live = isPurgeVisible ? SequenceRanges.from(messages > 0 ? [[first, last]] : []) : undefined;
+  return (
+    lossBetween(record, { info, live, consumers: [], at: currentDate().toISOString(), isRestored: false }) !== undefined
+  );
+}

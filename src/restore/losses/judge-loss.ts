@@ -1,0 +1,42 @@
+/** What a restore has asked for, as far as it concerns the last backup before one loss. */
+export interface LossCase {
+  /** The restore has read all of that backup. */
+  readonly isRead: boolean;
+  /** The restore ends at a time or a sequence that a person has chosen, and that backup goes on after it. */
+  readonly isAfterChosenEnd: boolean;
+  /** The restore has taken only some subjects, keys or sequences, or could not write all keys. */
+  readonly isPart: boolean;
+}
+
+/**
+ * `back`: the restore has verified on the server that all of the backup is there. `given-up`: what it lacks is newer
+ * than the chosen end. `compare`: only a comparison with the server can tell.
+ */
+export type LossVerdict = "back" | "given-up" | "compare";
+
+/** Pure. */
+export function judgeLoss({ isRead, isAfterChosenEnd, isPart }: LossCase): LossVerdict {
+  if (isPart) return "compare";
+  if (isAfterChosenEnd) return "given-up";
+  return isRead ? "back" : "compare";
+}
+
+/** The losses of a stream, and the point in time that a restore has chosen. */
+export interface ChosenTime {
+  /** The time of the last backup before each loss, and whether the restore has read that backup. */
+  readonly losses: readonly { readonly backup: string; readonly isRead: boolean }[];
+  readonly chosenAt: string | undefined;
+  /** The whole stream goes back to that time. A merge does not: it adds what the stream had then. */
+  readonly goesBack: boolean;
+}
+
+/**
+ * The backups whose newer messages a person has given up by choosing an earlier time. A merge is about one loss, the
+ * first after that time, and says nothing of later ones. Pure.
+ */
+export function givenUpByTime({ losses, chosenAt, goesBack }: ChosenTime): readonly string[] {
+  if (chosenAt === undefined) return [];
+  const later = losses.flatMap(({ backup, isRead }) => (!isRead && backup > chosenAt ? backup : [])).sort();
+  if (goesBack) return later;
+  return losses.some(({ isRead }) => isRead) ? [] : later.slice(0, 1);
+}

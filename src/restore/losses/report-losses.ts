@@ -1,0 +1,167 @@
+import { type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
+import type { StreamInfo } from "../../jetstream/api-types.ts";
+import type { StreamState } from "../../source/stream-state.ts";
+import type { EndedStream } from "../job/loss-review.ts";
+import { entryWord } from "../plan/keys-plan.ts";
+import type { DataGap, DataInBackup, LossReport } from "../plan/loss-report.ts";
+import type { LossVerdict } from "./judge-loss.ts";
+
+export type Missing = Pick<DataInBackup, "count" | "unit">;
+
+export interface JudgedLoss {
+  /** The time of the last backup before it; RFC 3339. */
+  readonly backup: string;
+  /** When a backup had seen it at the latest. */
+  readonly seenAt: string | undefined;
+  /** The restore has read that backup. */
+  readonly isRead: boolean;
+  readonly verdict: LossVerdict;
+  /** What the comparison with the server has found. */
+  readonly missing?: Missing | undefined;
+}
+
+/** All that the report of one stream is made from. */
+export interface StreamFacts extends Pick<EndedStream, "plan" | "returned" | "done"> {
+  /** The stream as the job found it. */
+  readonly before: StreamInfo | undefined;
+  /** Newest first. */
+  readonly losses: readonly JudgedLoss[];
+  /** What a cut has left in a backup that precedes no loss. */
+  readonly leftInSource: Missing | undefined;
+  /** False: the repository could not be read. */
+  readonly isChecked: boolean;
+  readonly startedAt: string;
+  /** The newest backup that was read. */
+  readonly source: {
+    readonly location: string;
+    /** Undefined for a directory. */
+    readonly state: StreamState | undefined;
+    /** Of a directory: the time of its last message. */
+    readonly lastTime: string | null;
+    /** It is a backup of these very servers and this account. */
+    readonly canUndo: boolean;
+  };
+  /** What a command has to call the stream. */
+  readonly typedName: string;
+}
+
+/** Pure. */
+export function reportLosses(facts: StreamFacts): LossReport {
+  const { plan, returned: count } = facts;
+  const { stream, keys } = plan;
+  const unit = keys ? entryWord(keys.kind) : "message";
+  const parts = [lacking, withoutRoom, rewritten, replaced, unclear, unchecked].flatMap((find) => find(facts));
+  return {
+    back: [{ stream, count, unit }],
+    onlyInBackup: parts.map((one) => ({ stream, count: null, unit, backup: null, isOpen: false, ...one })),
+    inNoBackup: gaps(facts).map((one) => ({ stream, ...one })),
+  };
+}
+
+type Part = Pick<DataInBackup, "reason" | "command"> & Partial<DataInBackup>;
+
+/** Whether the stream had lost something. Otherwise what it lacks is the work of its limits and its applications. */
+const hadLoss = ({ losses, plan, returned, before }: StreamFacts): boolean =>
+  losses.length > 0 || !before || (plan.action === "merge" && returned > 0 && !plan.keys?.to);
+
+/** The time of the last backup before the loss that the restore is about. Null for a directory. */
+const backupTime = ({ losses, source }: StreamFacts): string | null =>
+  losses.find(({ isRead }) => isRead)?.backup ?? source.state?.entry.takenAt ?? null;
+
+function lacking(facts: StreamFacts): Part[] {
+  const { losses, leftInSource, source, typedName } = facts;
+  const parts = losses.flatMap(({ backup, verdict, missing }): Part | [] => {
+    const command = suggested`relight undo ${typedName} --at ${verdict === "given-up" ? backup : undefined}`;
+    if (verdict === "given-up") return { reason: "later", backup, command };
+    return missing && missing.count !== 0 ? { reason: "missing", ...missing, backup, isOpen: true, command } : [];
+  });
+  if (!leftInSource || leftInSource.count === 0) return parts;
+  const backup = source.state?.entry.takenAt ?? null;
+  return [...parts, { reason: "missing", ...leftInSource, backup, command: restoreCommand(facts, backup, "merge") }];
+}
+
+/** `how`: the value of `--if-exists`. */
+function restoreCommand({ source, typedName }: StreamFacts, time: string | null, how: string): SuggestedCommand {
+  return time === null
+    ? suggested`relight stream restore ${source.location} --if-exists ${how}`
+    : suggested`relight restore ${source.state?.chosenAt ?? time} ${typedName} --if-exists ${how}`;
+}
+
+/** What an unchanged `max_age` removes would be gone without the loss too, and so would overwritten values. */
+function withoutRoom(facts: StreamFacts): Part[] {
+  const { removedAgain = [], otherSettings = [] } = facts.plan.merge ?? {};
+  const count = removedAgain
+    .filter(({ limit }) => limit === "max_msgs" || limit === "max_bytes" || otherSettings.includes(limit))
+    .reduce((sum, { messages }) => sum + messages, 0);
+  if (count === 0 || !hadLoss(facts)) return [];
+  const backup = backupTime(facts);
+  return [{ reason: "limits", count, backup, command: restoreCommand(facts, backup, "side-by-side") }];
+}
+
+/** A command with more keys than this is not worth reading. */
+const typedKeys = 10;
+
+function rewritten(facts: StreamFacts): Part[] {
+  const { plan, source, typedName } = facts;
+  if (!plan.keys?.rewritten || !hadLoss(facts)) return [];
+  const { count, names } = plan.keys.rewritten;
+  const backup = backupTime(facts);
+  // A star in the name of an object would select others too.
+  const isNamed = count <= typedKeys && !names.some((name) => name.includes("*"));
+  const keys = { typed: isNamed ? names.flatMap((name) => ["--key", name]) : [] };
+  const command = source.canUndo
+    ? suggested`relight undo ${typedName} --at ${backup} ${keys}`
+    : restoreCommand(facts, backup, "replace");
+  return [{ reason: "rewritten", count, names, backup, command }];
+}
+
+function replaced({ plan: { leaving }, done, typedName }: StreamFacts): Part[] {
+  const { safety, safetySnapshot } = done ?? {};
+  if (leaving?.messages === 0 || (safety ?? safetySnapshot) === undefined) return [];
+  const command = safety
+    ? suggested`relight stream restore ${safety} --if-exists side-by-side`
+    : suggested`relight restore ${safetySnapshot} ${typedName} --if-exists side-by-side`;
+  return [{ reason: "replaced", count: leaving?.messages ?? null, command }];
+}
+
+function unclear({ plan: { merge }, source: { state }, typedName }: StreamFacts): Part[] {
+  const sinceLast = state &&
+    merge?.isUnclear && { backup: state.chosenAt ?? state.entry.takenAt, count: merge.consumed };
+  const earlier = state?.unclear && { backup: state.unclear.backup, count: null };
+  return [sinceLast, earlier].flatMap((one) =>
+    one ? { reason: "unclear", ...one, command: suggested`relight undo ${typedName} --at ${one.backup}` } : [],
+  );
+}
+
+const unchecked = ({ isChecked }: StreamFacts): Part[] =>
+  isChecked ? [] : [{ reason: "unchecked", command: suggested`relight status` }];
+
+function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
+  const { plan, losses, source } = facts;
+  const { merge, keys, config } = plan;
+  // A mirror copies again what it lacks, and a sealed stream got nothing.
+  if (config.mirror || config.sealed) return [];
+  const unknownWrites = keys?.to &&
+    keys.unknownWrites && { from: keys.unknownWrites.since, until: keys.to, messages: null };
+  if (!hadLoss(facts)) return unknownWrites ? [unknownWrites] : [];
+  const starts =
+    losses.length > 0
+      ? losses
+      : [{ backup: source.state?.entry.takenAt ?? source.lastTime, seenAt: undefined, isRead: true }];
+  return starts.flatMap(({ backup: from, seenAt, isRead }) => {
+    // A plan counts what came after its backup. With several losses, a later backup has some of that.
+    const isCounted = isRead && starts.length === 1;
+    const messages = isCounted ? (merge?.inNoBackup ?? null) : null;
+    const isNone = isCounted && (keys ? !keys.to && !keys.unknownWrites : messages === 0);
+    return isNone ? [] : { from, until: lostBy(facts, from, seenAt), messages };
+  });
+}
+
+/** The earliest time at which the loss is known to have happened. */
+function lostBy({ before, startedAt }: StreamFacts, from: string | null, seenAt: string | undefined): string {
+  const firstLive = before && before.state.messages > 0 ? before.state.first_ts : undefined;
+  const wasPurged = firstLive !== undefined && Date.parse(firstLive) > Date.parse(from ?? "");
+  const signs = [seenAt, before?.created, wasPurged ? firstLive : undefined].map((time) => Date.parse(time ?? ""));
+  const later = signs.filter((ms) => ms > Date.parse(from ?? ""));
+  return new Date(Math.max(Math.min(Date.parse(startedAt), ...later), Date.parse(from ?? "") || 0)).toISOString();
+}

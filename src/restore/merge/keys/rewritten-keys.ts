@@ -1,0 +1,24 @@
+import type { KeysPlan } from "../../plan/keys-plan.ts";
+
+const namedKeys = 100;
+
+/** Counts keys, and keeps the first names in their order, so that memory does not grow with the bucket. */
+export class RewrittenKeys {
+  #count: number;
+  #names: string[];
+
+  constructor({ count, names }: NonNullable<KeysPlan["rewritten"]> = { count: 0, names: [] }) {
+    this.#count = count;
+    this.#names = [...names];
+  }
+
+  add(name: string): void {
+    this.#count++;
+    if (this.#names.push(name) > 2 * namedKeys) this.#names = this.#names.sort().slice(0, namedKeys);
+  }
+
+  /** The field of a plan. It is absent if there is no such key. */
+  get field(): Pick<KeysPlan, "rewritten"> {
+    return this.#count > 0 ? { rewritten: { count: this.#count, names: this.#names.sort().slice(0, namedKeys) } } : {};
+  }
+}
