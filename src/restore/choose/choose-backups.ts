@@ -9,15 +9,16 @@ import { readPriorities } from "../../repository/reports/targets.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
+import type { BackupSource } from "../../source/backup-source.ts";
 import type { Moment, StreamState } from "../../source/choose-state.ts";
 import type { RemovedAgain } from "../../source/merge/within-limits.ts";
 import { repositorySources } from "../../source/repository-source.ts";
 import { selectStreams } from "../../source/select-streams.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
+import type { RunOptions } from "../job/run-options.ts";
 import type { Choices } from "../plan/choices.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { settleSubjects } from "../plan/settle-subjects.ts";
-import type { RestoreStreamsOptions } from "../restore-streams.ts";
 import { type Accident, inTimeOrder, isBetweenBackups, toldAccident } from "./accident.ts";
 import { Accidents, withLosses } from "./find-accidents.ts";
 
@@ -168,7 +169,7 @@ async function withLeftByRepair(
   return all.flat();
 }
 
-export type ChosenOptions = Pick<RestoreStreamsOptions, "repository" | "sources" | "priority">;
+export type ChosenOptions = Pick<RunOptions, "repository" | "priority"> & { readonly sources: readonly BackupSource[] };
 
 /**
  * What `restoreStreams` needs to plan or to restore the chosen backups. Each call has new sources. With `onLost`,

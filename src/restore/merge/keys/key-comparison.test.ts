@@ -27,6 +27,7 @@ const place = fc.record({
 const scene = fc.record({
   histories: fc.tuple(fc.array(write, { maxLength: 12, size: "max" }), fc.array(write, { maxLength: 12 })),
   backups: fc.array(place, { maxLength: 3 }),
+  beforeLoss: fc.integer({ min: 1, max: 3 }),
   live: place,
   moment: fc.option(fc.nat(12), { nil: undefined, freq: 2 }),
   deletedAfter: fc.option(fc.nat(8), { nil: undefined, freq: 2 }),
@@ -56,14 +57,21 @@ function planOf(given: Scene, isCompared: boolean): { readonly planned: object; 
   const to = moment === undefined ? undefined : new Date((100 + moment) * 1_000);
   const deletions = deletedAfter === undefined ? [] : [{ after: deletedAfter, upTo: deletedAfter + 4 }];
   const situation = { to, deletions, isForeign, selection: new KeySelection("key-value", given.patterns) };
+  const isAfterLoss = (from: Scene["live"]): boolean => given.backups.indexOf(from) >= given.beforeLoss;
   const read = (from: Scene["live"], kept: KeptKeys | undefined): BucketContents => {
     const origin = { config, created: undefined, lastSequence: 12, takenAt: new Date(0).toISOString(), subjects: 3 };
-    const contents = new BucketContents("key-value", origin, to && BigInt(+to / 1_000) * second, kept);
+    const contents = new BucketContents(
+      "key-value",
+      { ...origin, isAfterLoss: isAfterLoss(from) },
+      to && BigInt(+to / 1_000) * second,
+      kept,
+    );
     for (const message of messagesIn(given, from)) contents.add(message);
     return contents;
   };
   using comparison = isCompared ? new KeyComparison(situation) : undefined;
-  for (const backup of given.backups) read(backup, comparison?.comparing("backup"));
+  for (const backup of given.backups)
+    read(backup, comparison?.comparing(isAfterLoss(backup) ? "later backup" : "backup"));
   let live = read(given.live, comparison?.comparing("live"));
   const { settled, differing } = comparison?.conclude() ?? {};
   const backups = given.backups.map((backup) => read(backup, comparison?.differing()));
