@@ -4,7 +4,6 @@ import type { HeaderField } from "../../../formats/header-block.ts";
 import { isText } from "../../../formats/subjects/subject-text.ts";
 import type { StreamInfo } from "../../../jetstream/api-types.ts";
 import { limitOf } from "../../../jetstream/limit-of.ts";
-import { isAmong } from "../../../jetstream/server-times.ts";
 import { groupDigits } from "../../../text/text.ts";
 import { byKey, entryWord, isWrite, type KeysPlan, type PlannedKey } from "../../plan/keys-plan.ts";
 import type { Refusal } from "../../plan/restore-plan.ts";
@@ -129,7 +128,7 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
 function hasUnknownWrites(backup: BucketContents | undefined, live: BucketContents): boolean {
   if (!backup) return false;
   const { created, lastSequence } = backup.origin;
-  const isSameBucket = isAmong(live.origin.created ?? "", [created ?? ""]) && live.origin.lastSequence >= lastSequence;
+  const isSameBucket = live.origin.created === created && live.origin.lastSequence >= lastSequence;
   return !isSameBucket || live.sequences.above(lastSequence).count < live.origin.lastSequence - lastSequence;
 }
 
