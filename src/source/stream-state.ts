@@ -31,7 +31,7 @@ export interface StreamState {
   readonly isBeforeLoss?: boolean | undefined;
   /** A person has named this time, or the snapshot of it; RFC 3339. That gives up what came later. */
   readonly chosenAt?: string | undefined;
-  /** Earlier restores have brought back these parts of it. The workers of a queue may have finished them since. */
+  /** Set if earlier restores have brought back only a part of it: the cuts that they had. */
   readonly restoredParts?: readonly RestoredPart[] | undefined;
   /** An earlier backup of this queue has jobs that were purged or finished, and nothing tells which. */
   readonly unclear?: { readonly backup: string; readonly messages: number } | undefined;

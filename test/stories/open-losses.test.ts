@@ -87,7 +87,8 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
       await thinOut();
       assert.deepEqual(await alarms(), ["S"]);
       assert.deepEqual(left(await reportOf("restore", "latest", "S", "--if-exists", "skip")), [["missing", 3]]);
-      assert.deepEqual(left(await follow(report)), []);
+      const rest = await follow(report);
+      assert.deepEqual([left(rest), rest.in_no_backup.length], [[], 1]);
       assert.deepEqual([await stage.texts("S"), await alarms()], [[...texts, ...newer], []]);
       await stage.expect(0, "backup", "--fail-until-released");
     });

@@ -31,7 +31,9 @@ export interface ComparedBackup {
   readonly backups: readonly string[];
   /** How many of its messages or keys are missing, without those that a person has given up. Null: unknown. */
   readonly missing: number | null;
-  /** What the restore took from it. A queue no longer shows that once its workers have finished those jobs. */
+  /** The restore has brought back a part of it. */
+  readonly isPart?: true | undefined;
+  /** That part, if a cut selected it. A queue no longer shows the part once its workers have finished those jobs. */
   readonly part?: RestoredPart | undefined;
 }
 

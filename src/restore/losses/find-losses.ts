@@ -63,6 +63,7 @@ export interface Loss {
   readonly states: readonly StreamState[];
   /** When a backup had seen the loss at the latest. Undefined: none has. */
   readonly seenAt: string | undefined;
+  readonly isPartlyRestored?: boolean | undefined;
 }
 
 export interface LossSearch {
@@ -83,9 +84,9 @@ export async function findLosses(known: KnownBackups, search: LossSearch): Promi
   const last = read ? read.entries.get(keyOf({ account: read.account, stream })) : own?.state.entry;
   if (!repository || !last) return [];
   const open = (await read?.accidents.stillOpen(last, { isRebuilt })) ?? [];
-  const losses = open.map(({ backup, states }, at): Loss => {
+  const losses = open.map(({ backup, states, isPartlyRestored }, at): Loss => {
     const seenAt = backup === last.takenAt ? (last.vanishedAt ?? undefined) : (open[at - 1]?.backup ?? last.takenAt);
-    return { repository, backup, states, seenAt };
+    return { repository, backup, states, seenAt, isPartlyRestored };
   });
   // A merge keeps all that a killed one has saved.
   if (losses[0]?.backup === last.takenAt || (last.isSafety && !isRebuilt)) return losses;

@@ -132,7 +132,7 @@ export class LossCheck implements LossReview {
     return {
       backups: [...new Set(times.filter((time) => time <= backup))],
       missing: count,
-      part: count !== 0 && isRead && select ? partOf(select) : undefined,
+      ...(count !== 0 && isRead && { isPart: true, part: select && partOf(select) }),
     };
   }
 }

@@ -13,6 +13,8 @@ export interface JudgedLoss {
   readonly backup: string;
   /** When a backup had seen it at the latest. */
   readonly seenAt: string | undefined;
+  /** An earlier restore has brought back a part, and so has covered the traces of the loss. */
+  readonly isPartlyRestored?: boolean | undefined;
   /** The restore has read that backup. */
   readonly isRead: boolean;
   readonly verdict: LossVerdict;
@@ -144,13 +146,13 @@ function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
   const unknownWrites = keys?.to &&
     keys.unknownWrites && { from: keys.unknownWrites.since, until: keys.to, messages: null };
   if (!hadLoss(facts)) return unknownWrites ? [unknownWrites] : [];
-  const starts =
+  const starts: readonly (Omit<JudgedLoss, "backup" | "verdict"> & { readonly backup: string | null })[] =
     losses.length > 0
       ? losses
       : [{ backup: source.state?.entry.takenAt ?? source.lastTime, seenAt: undefined, isRead: true }];
-  return starts.flatMap(({ backup: from, seenAt, isRead }) => {
+  return starts.flatMap(({ backup: from, seenAt, isRead, isPartlyRestored }) => {
     // A plan counts what came after its backup. With several losses, a later backup has some of that.
-    const isCounted = isRead && starts.length === 1;
+    const isCounted = isRead && starts.length === 1 && !isPartlyRestored;
     const messages = isCounted ? (merge?.inNoBackup ?? null) : null;
     const isNone = isCounted && (keys ? !keys.to && !keys.unknownWrites : messages === 0);
     return isNone ? [] : { from, until: lostBy(facts, from, seenAt), messages };

@@ -72,7 +72,8 @@ export function chooseWay(swap: PlannedMerge, append: PlannedAppend | undefined,
   const refusals = append?.refusals ?? (impossible ? [impossible] : []);
   if (append && refusals.length === 0) return withPlan(swap, appendPlan(plan, append, swap, choices), append);
   if (choices.append) return withPlan(swap, { ...plan, action: "refuse", warnings: [], refusals });
-  const mayAppend = refusals.length === 0;
+  // Only a swap sets limits back.
+  const mayAppend = refusals.length === 0 && Object.keys(choices.limits ?? {}).length === 0;
   const cancel = shellCommand`relight undo ${plan.stream} --cancel`;
   // The restore of a site repeats the warnings when it has ended.
   const mayCancel =

@@ -17,7 +17,7 @@ import { planAppend } from "./append/plan-append.ts";
 import { appendCaseOf, chooseWay } from "./choose-way.ts";
 import { decideMerge, type MergeDecision } from "./decide-merge.ts";
 import type { MergeSteps } from "./merge-steps.ts";
-import { mergeWarnings, purgedUnseen, summaryOf } from "./merge-summary.ts";
+import { mergeWarnings, purgedUnseen, spanOf, summaryOf } from "./merge-summary.ts";
 import type { PlannedMerge } from "./planned-merge.ts";
 import { type MergeFacts, type MergeOrder, type PlanMergeOptions, readMerge } from "./read-merge.ts";
 import { blockRefusals, unreadRefusals, withSuccessorHint } from "./swap-checks.ts";
@@ -67,8 +67,9 @@ function planSwap(
   );
   const fromCopies = countTaken(steps.taken, merge.returning);
   const consumed = outcome === "consumed" ? found.returning.count : 0;
-  const inNoBackup = facts.isOfLastBackup ? purgedUnseen(merge, live) : null;
-  const summary = summaryOf({ merge, merged, live, fromCopies, consumed, inNoBackup }, target);
+  const inNoBackup = facts.showsUnseen ? purgedUnseen(merge, live) : null;
+  const told = summaryOf({ merge, merged, live, fromCopies, consumed, inNoBackup }, target);
+  const summary = facts.isPartlyRestored ? { ...told, deletedSingly: spanOf(new SequenceRanges()) } : told;
   const plan: RestorePlan =
     work === "swap"
       ? { ...withFindings(prepared, facts, { merge, merged, target, copies: relatives.copies }), merge: summary }

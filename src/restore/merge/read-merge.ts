@@ -67,8 +67,10 @@ export interface MergeFacts {
   readonly isPublished: boolean;
   /** The stream is a queue, and nothing tells whether the jobs that it lacks were finished. */
   readonly isUnclear: boolean;
-  /** Nobody has chosen an earlier backup, so no later one has what this one lacks. */
-  readonly isOfLastBackup: boolean;
+  /** The live sequences show what no backup has. They do not after a restore of a part, nor against an earlier backup. */
+  readonly showsUnseen: boolean;
+  /** A restore has left out what the stream lacks, so nobody has deleted that. */
+  readonly isPartlyRestored: boolean;
   readonly hasReceipts: boolean;
   /** An append to the stream was killed. */
   readonly isAppendBegun: boolean;
@@ -110,6 +112,7 @@ export async function readMerge(
   // An append keeps the limits of the live stream.
   const config = { ...chosenConfig, ...raisedLimits(options.append ? { liftMaxAge: options.liftMaxAge } : options) };
   const states = backups.flatMap((one) => (one instanceof RepositorySource ? one.state : []));
+  const isPartlyRestored = states.some(({ restoredParts }) => restoredParts !== undefined);
   // A time asks for all that the stream had then.
   const parts = options.bucket?.to ? [] : states.flatMap(({ restoredParts = [] }) => restoredParts);
   const lastRestore = options.journal.lastRestore(stream);
@@ -132,7 +135,7 @@ export async function readMerge(
     note: unfinished && { hasSaved, hasProven: unfinished.isFinishedElsewhere === true || isProven },
     isRestored,
     backupsShowLoss: steps.spansLoss,
-    isLossTold: Boolean(options.evenIfConsumed) || isAppendBegun || parts.length > 0,
+    isLossTold: Boolean(options.evenIfConsumed) || isAppendBegun || isPartlyRestored,
     lacking: { messages: found.returning.count, consumers: found.comingBack.size },
     reachesBackups: (live?.lastSequence ?? 0) >= older.lastSequence,
     // A stream with sources that has lived on is only a copy, and keeps its sequences.
@@ -169,7 +172,8 @@ export async function readMerge(
     steps,
     isPublished,
     isUnclear,
-    isOfLastBackup: states.at(-1)?.chosenAt === undefined,
+    showsUnseen: !isPartlyRestored && states.at(-1)?.chosenAt === undefined,
+    isPartlyRestored,
     hasReceipts,
     isAppendBegun,
     killed,
