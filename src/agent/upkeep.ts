@@ -7,7 +7,7 @@ import { shardLeaseStore } from "../repository/leases/shard-lease.ts";
 import { listReports } from "../repository/reports/reports.ts";
 import type { Repository } from "../repository/repository.ts";
 import { type ForgetPolicy, forgetSnapshots } from "../repository/retention/forget.ts";
-import { defaultGraceMs, pruneRepository } from "../repository/retention/prune.ts";
+import { pruneRepository } from "../repository/retention/prune.ts";
 import { readSites } from "../repository/sites/site-list.ts";
 import { deleteSpare } from "../repository/store/deletions.ts";
 import { findingsText } from "../repository/verify/findings.ts";
@@ -69,7 +69,7 @@ export async function thinOut(
   if (site?.question) return { forgotten: 0, kept: (await repository.snapshots()).length, freedBytes: 0 };
   const decisions = await forgetSnapshots(repository, policy);
   signal.throwIfAborted();
-  const { deleted, lockFailure, lockWarning } = await pruneRepository(repository, { graceMs: defaultGraceMs });
+  const { deleted, lockFailure, lockWarning } = await pruneRepository(repository);
   signal.throwIfAborted();
   const forgotten = decisions.filter(({ reasons }) => reasons.length === 0).length;
   return {

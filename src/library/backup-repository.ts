@@ -16,7 +16,7 @@ import { notEncrypted } from "../repository/not-encrypted.ts";
 import type { Unlock } from "../repository/packs/keys.ts";
 import { Repository } from "../repository/repository.ts";
 import { type ForgetPolicy, forgetSnapshots } from "../repository/retention/forget.ts";
-import { defaultGraceMs, pruneSites } from "../repository/retention/prune.ts";
+import { pruneSites } from "../repository/retention/prune.ts";
 import { pickSite, pickSites } from "../repository/sites/pick-sites.ts";
 import { doubtAbout, questionHint, questionText } from "../repository/sites/site-questions.ts";
 import { untilMoved } from "../repository/sites/until-moved.ts";
@@ -237,7 +237,7 @@ export class BackupRepository {
 
   /** Deletes data that no snapshot has needed for a day. Returns the number of bytes freed. Throws LOCKS_NOT_RENEWED. */
   async prune(): Promise<number> {
-    const { deleted, lockFailure } = await pruneSites(await this.#sites(), { graceMs: defaultGraceMs });
+    const { deleted, lockFailure } = await pruneSites(await this.#sites(), {});
     if (lockFailure) throw lockFailure;
     return deleted.bytes;
   }

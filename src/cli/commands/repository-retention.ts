@@ -169,7 +169,7 @@ export function registerPrune(parent: Command): void {
     .addOption(progressOption())
     .addOption(jsonOption());
   command.addHelpText("after", examples("prune -r /backups/nats", "prune -r /backups/nats --dry-run"));
-  command.action(({ grace: graceMs, dryRun = false, ...flags }: PruneFlags) =>
+  command.action(({ grace, dryRun = false, ...flags }: PruneFlags) =>
     performCommand(command, {
       call: async ({ showProgress }) => {
         const { pruneSites } = await import("../../repository/retention/prune.ts");
@@ -177,7 +177,8 @@ export function registerPrune(parent: Command): void {
         const progress = showProgress();
         const phases = { snapshots: "reading", packs: "deleting" };
         return await pruneSites(sites, {
-          graceMs,
+          // The default must not end a longer grace that somebody has asked for.
+          graceMs: command.getOptionValueSource("grace") === "default" ? undefined : grace,
           dryRun,
           onProgress: (label, done, total) =>
             progress.update({ label, phase: phases[label], done, total, counted: true }),

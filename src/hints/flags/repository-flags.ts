@@ -87,7 +87,13 @@ export const repositoryFlags = {
     type: "duration",
     help: "keep every moment of followed streams up to this age (default: 2d)",
   },
-  grace: { name: "--grace", value: "<time>", type: "duration", default: "24h", help: "time between the two steps" },
+  grace: {
+    name: "--grace",
+    value: "<time>",
+    type: "duration",
+    default: "24h",
+    help: "time between the two steps, also for data that is marked already",
+  },
   thorough: { name: "--thorough", help: "also test the store in depth, and print a report that is fit for a bug" },
   snapshot: { name: "--snapshot", value: "<id>", type: "snapshot", help: "search only this snapshot" },
   toOtherSite: {

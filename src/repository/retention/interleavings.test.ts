@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { describe, it } from "node:test";
+import { describe, it, mock } from "node:test";
 import { ModelCatalogue, ModelWorld } from "../../../test/support/model-catalogue.ts";
 import { isLong } from "../../../test/support/tested-versions.ts";
-import { isRelightError } from "../../errors.ts";
+import { isRelightError, RelightError } from "../../errors.ts";
 import { Run } from "../runs/run.ts";
 import { packsOf, type Snapshot, type StreamEntry } from "../snapshots/snapshot.ts";
 import { forgetSnapshots } from "./forget.ts";
-import { pruneRepository } from "./prune.ts";
+import { type PruneOptions, pruneRepository } from "./prune.ts";
 
 const interleavings = isLong ? 10_000 : 150;
 const graceMs = 24 * 3_600_000;
@@ -73,7 +73,8 @@ describe("a repository with concurrent writers", () => {
             );
             if (snapshot) committed.push(snapshot);
           } else if (what === 3) {
-            deleted += (await pruneRepository(catalogue, { graceMs })).deleted.packs;
+            // A grace of 0 ends that of an earlier prune.
+            deleted += (await pruneRepository(catalogue, { graceMs: roll(2) * graceMs })).deleted.packs;
           } else await forgetSnapshots(catalogue, { last: 1 });
         }
       };
@@ -112,5 +113,43 @@ describe("a repository with concurrent writers", () => {
     for (let step = 0; step < 2; step++) await play(pruneRepository(other, { graceMs }));
     const content = { tool: "", server: "", unexpected: [], streams: [...slept.known.values()] };
     await assert.rejects(play(slept.commit(content)), (error) => isRelightError(error, "PACKS_PRUNED"));
+  });
+
+  it("RP-51, RP-52: a shorter grace ends that of an earlier prune, and runs learn of it before a pack goes", async () => {
+    const world = new ModelWorld(() => 0);
+    const catalogue = new ModelCatalogue(world, "a");
+    const play = async <Result>(work: Promise<Result>): Promise<Result> => {
+      await world.play([work.then(() => {}).catch(() => {})]);
+      return await work;
+    };
+    const prune = async (options?: PruneOptions): Promise<number> =>
+      (await play(pruneRepository(catalogue, options))).deleted.packs;
+    const old = packsOf((await play(backUp(catalogue, ["X"], () => true))) ?? assert.fail());
+    await play(backUp(catalogue, ["X"], () => true));
+    await play(forgetSnapshots(catalogue, { last: 1 }));
+    assert.equal(await prune({ graceMs: 1_000 * graceMs }), 0);
+    world.time += 2 * graceMs;
+    assert.equal(await prune(), 0, "the default shortens no grace");
+    assert.equal(await prune({ graceMs: 500 * graceMs }), 0, "the shorter grace has not passed either");
+    assert.equal(await prune({ graceMs: 0, dryRun: true }), old.size);
+    assert.equal(await prune(), 0, "a dry run shortens no grace");
+
+    // The disk is full, and this prune stops at its first pack, as if it were slow.
+    const [room, { writeNote }, remove] = [world.objects.size, catalogue, catalogue.store.delete];
+    const full = mock.method(catalogue, "writeNote", (name: string, content: object) =>
+      world.objects.size < room ? writeNote(name, content) : Promise.reject(new RelightError("FILE_SYSTEM", "full")),
+    );
+    const stopped = mock.method(catalogue.store, "delete", (name: string) =>
+      name.startsWith("packs/") ? Promise.reject(new Error("stopped")) : remove(name),
+    );
+    await assert.rejects(prune({ graceMs: 0 }), /stopped/);
+    for (const method of [full, stopped]) method.mock.restore();
+    const run = await play(Run.begin(catalogue));
+    const usable = await play(run.findUsable(old));
+    assert.deepEqual(
+      [...old].filter((pack) => usable.has(pack)),
+      [],
+    );
+    assert.equal(await prune({ graceMs: 0 }), old.size);
   });
 });

@@ -1,7 +1,7 @@
 import { ignoring, isRelightError, type RelightError } from "../../errors.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { endNote } from "../runs/end-note.ts";
-import { pendingPacks, readPruneNotes, writePruneNote } from "../runs/prune-notes.ts";
+import { duePacks, type PruneNote, pendingPacks, readPruneNotes, writePruneNote } from "../runs/prune-notes.ts";
 import { removeTruncatedObjects } from "../runs/truncated-objects.ts";
 import { spareSiteRecords } from "../sites/site-upkeep.ts";
 import type { Catalogue, PackObject } from "../snapshots/catalogue.ts";
@@ -14,8 +14,11 @@ import { deleteLeftovers } from "./leftovers.ts";
 import { readUnwanted } from "./unwanted.ts";
 
 export interface PruneOptions {
-  /** How long a pack that no snapshot needs is kept from now on. */
-  readonly graceMs: number;
+  /**
+   * How long a pack that no snapshot needs is kept after a prune has noted it. If given, it also ends a longer grace of
+   * an earlier prune. Default: a day.
+   */
+  readonly graceMs?: number | undefined;
   readonly dryRun?: boolean | undefined;
   readonly onProgress?: PruneListener | undefined;
 }
@@ -42,7 +45,7 @@ export interface PruneResult {
 /** How many requests go to the store in parallel. */
 const atOnce = 8;
 
-export const defaultGraceMs = 24 * 3_600_000;
+const defaultGraceMs = 24 * 3_600_000;
 
 /**
  * Deletes unreferenced packs in two steps, because a running backup may still need them. The first prune records them
@@ -52,12 +55,16 @@ export const defaultGraceMs = 24 * 3_600_000;
  */
 export async function pruneRepository(
   { withSetAside: repository }: Catalogue,
-  { graceMs, dryRun = false, onProgress }: PruneOptions,
+  { graceMs: givenMs, dryRun = false, onProgress }: PruneOptions = {},
 ): Promise<PruneResult> {
+  const graceMs = givenMs ?? defaultGraceMs;
   if (!dryRun) await removeTruncatedObjects(repository);
+  const early = givenMs === undefined ? [] : await notesDueEarly(repository, givenMs);
+  // Runs go by the notes. So the new one is stored before the runs are read, like that of an earlier prune.
+  if (early.length > 0 && !dryRun) await makeDue(repository, early);
   const notes = await readPruneNotes(repository);
   const now = await repository.store.now();
-  const isDue = new Set(notes.filter((note) => note.due <= now).flatMap((note) => note.packs));
+  const isDue = new Set([...duePacks(notes, now), ...(dryRun ? packsIn(early) : [])]);
   const unwanted = dryRun ? new Set<string>() : await unwantedNames(repository);
   const { needed, spare, ending, siteRecords } = await splitPacks(repository, now, onProgress, unwanted);
   const due = spare.filter(({ id }) => isDue.has(id));
@@ -65,11 +72,7 @@ export async function pruneRepository(
   const result = { kept: total(needed), noted: total(noted) };
   if (dryRun) return { ...result, deleted: total(due), locked: total([]), renewedLocks: 0 };
 
-  // A note from a clock that was ahead is written again, or its packs would stay until that time.
-  const misdated = new Set(notes.filter(({ written }) => isInFuture(written, now)));
-  const known = new Set(notes.flatMap((note) => (misdated.has(note) ? [] : note.packs)));
-  const fresh = noted.filter(({ id }) => !known.has(id)).map(({ id }) => id);
-  if (fresh.length > 0) await writePruneNote(repository, fresh, graceMs);
+  // Deleting comes first, because a full disk has no room for a note.
   let done = 0;
   const deleted: PackObject[] = [];
   const locked: PackObject[] = [];
@@ -77,6 +80,11 @@ export async function pruneRepository(
     ((await tryDelete(repository.deleting, pack.name)) ? deleted : locked).push(pack);
     onProgress?.("packs", ++done, due.length);
   });
+  // A note from a clock that was ahead is written again, or its packs would stay until that time.
+  const misdated = new Set(notes.filter(({ written }) => isInFuture(written, now)));
+  const known = new Set(notes.flatMap((note) => (misdated.has(note) ? [] : note.packs)));
+  const fresh = noted.filter(({ id }) => !known.has(id)).map(({ id }) => id);
+  if (fresh.length > 0) await writePruneNote(repository, fresh, graceMs);
   // A note is obsolete when each of its packs is deleted or needed again.
   const left = new Set([...noted, ...locked].map(({ id }) => id));
   for (const note of notes) {
@@ -97,6 +105,29 @@ export async function pruneRepository(
   } catch (error) {
     if (!isRelightError(error, "LOCKS_NOT_RENEWED")) throw error;
     return { ...pruned, renewedLocks: Number(error.context.renewed ?? 0), lockFailure: error };
+  }
+}
+
+/** The notes that are `graceMs` old, and have a longer grace that has not ended for all their packs. */
+async function notesDueEarly(repository: Catalogue, graceMs: number): Promise<readonly PruneNote[]> {
+  const notes = await readPruneNotes(repository);
+  const longer = notes.filter(({ written, due }) => +written + graceMs < +due);
+  if (longer.length === 0) return [];
+  const now = await repository.store.now();
+  const due = duePacks(notes, now);
+  return longer.filter(({ written, packs }) => +written + graceMs <= +now && !packs.every((pack) => due.has(pack)));
+}
+
+const packsIn = (notes: readonly PruneNote[]): readonly string[] => [...new Set(notes.flatMap(({ packs }) => packs))];
+
+/** On a full disk, the old notes make room for the new one. They are not due, so no prune deletes by them. */
+async function makeDue(repository: Catalogue, notes: readonly PruneNote[]): Promise<void> {
+  try {
+    await writePruneNote(repository, packsIn(notes), 0);
+  } catch (error) {
+    if (!isRelightError(error, "FILE_SYSTEM")) throw error;
+    for (const { name } of notes) await endNote(repository, name);
+    await writePruneNote(repository, packsIn(notes), 0);
   }
 }
 

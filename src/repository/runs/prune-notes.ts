@@ -44,6 +44,10 @@ export async function readPruneNotes(
   );
 }
 
+/** The packs that a prune may delete by now. Pure. */
+export const duePacks = (notes: readonly PruneNote[], now: Date): ReadonlySet<string> =>
+  new Set(notes.filter(({ due }) => due <= now).flatMap(({ packs }) => packs));
+
 /** Finds the packs that unfinished runs need: those they list, and all stored since the earliest run began. */
 export async function pendingPacks(
   catalogue: Catalogue,

@@ -5,7 +5,7 @@ import { latestEntries } from "../snapshots/latest-entries.ts";
 import type { Shard } from "../snapshots/shard.ts";
 import { packsOf } from "../snapshots/snapshot.ts";
 import type { StoredObject } from "../store/store.ts";
-import { readPruneNotes } from "./prune-notes.ts";
+import { duePacks, readPruneNotes } from "./prune-notes.ts";
 
 /** Packs that exist and that no prune may delete yet, with their objects as far as the store was asked. */
 export type UsablePacks = ReadonlyMap<string, StoredObject | undefined>;
@@ -39,7 +39,7 @@ export async function usablePacks(
   // The order matters: a prune deletes its note after the packs.
   const unread: Date[] = [];
   const notes = await readPruneNotes(catalogue, ({ modified }) => unread.push(modified));
-  const doomed = new Set(notes.filter(({ due }) => due <= search.now).flatMap((note) => note.packs));
+  const doomed = duePacks(notes, search.now);
   const wanted = [...packs].filter((pack) => !doomed.has(pack));
   const found = unread.length === 0 ? await lookUp(catalogue, wanted, search) : undefined;
   if (found) return found;
