@@ -31,6 +31,8 @@ import { restoreStreams } from "../restore/restore-streams.ts";
 import { statesOf } from "../source/choose-state.ts";
 import { streamSource } from "../source/repository-source.ts";
 import { selectStreams } from "../source/select-streams.ts";
+import { checkOptions } from "../system/check-options.ts";
+import { optionsOf, serverSettings } from "./option-types.ts";
 
 /** The credentials for a repository: a password or secret age keys. An unencrypted repository needs neither. */
 export interface OpenOptions extends Unlock, StoreSettings {
@@ -92,7 +94,12 @@ export interface RestoreOptions extends ReadOptions {
   readonly as?: string | undefined;
 }
 
-/** An open repository. */
+export interface DeletionOptions {
+  /** Return what would be deleted, and change nothing. */
+  readonly dryRun?: boolean | undefined;
+}
+
+/** An open repository. A call throws USAGE for an unknown option or a wrong value, before it changes anything. */
 export class BackupRepository {
   readonly #repository: Repository;
   readonly #site: string | undefined;
@@ -120,6 +127,7 @@ export class BackupRepository {
    * NOT_ENCRYPTED if the repository was opened with a key that it does not need.
    */
   async backup(server: ConnectionFlags, options: BackupOptions = {}): Promise<BackupRun> {
+    checkOptions("the options of backup", options, optionsOf.backup);
     if (this.#hasKey && this.#repository.config.encryption === "none") throw notEncrypted(this.#repository.store);
     await using session = await connectTo(server, options.signal);
     const { site, sites } = await identifySite(options, this.#repository, session, { name: this.#site });
@@ -160,10 +168,9 @@ export class BackupRepository {
    * Yields the messages of a stream in ascending order.
    * Throws STREAM_NOT_FOUND, SNAPSHOT_NOT_FOUND, WRONG_KEY, REPOSITORY_DAMAGED, CANCELLED.
    */
-  async *readMessages(
-    stream: string,
-    { at = "latest", signal, onWarning }: ReadOptions = {},
-  ): AsyncGenerator<ArchivedMessage> {
+  async *readMessages(stream: string, options: ReadOptions = {}): AsyncGenerator<ArchivedMessage> {
+    checkOptions("the options of readMessages", options, optionsOf.read);
+    const { at = "latest", signal, onWarning } = options;
     const repository = await this.#oneSite(at);
     for (const state of await selectStreams(repository, { ...momentOf(at), streams: [stream] })) {
       const { read, config, warnings } = await streamSource(repository, state);
@@ -185,6 +192,7 @@ export class BackupRepository {
    * CANCELLED and the errors of `readMessages`.
    */
   async restore(server: ConnectionFlags, options: RestoreOptions = {}): Promise<void> {
+    checkOptions("the options of restore", options, optionsOf.restore);
     const { at = "latest", streams = [], as, signal, onWarning } = options;
     await using session = await connectTo(server, signal);
     const request = { site: this.#site, snapshot: momentOf(at).snapshot };
@@ -211,15 +219,13 @@ export class BackupRepository {
 
   /**
    * Checks the catalogue for damage. With `readData`, it also checks every message. If it finds none, but could not read
-   * everything, it throws OBJECT_ARCHIVED or the store's error.
+   * everything, it throws OBJECT_ARCHIVED or the store's error. Damage that a person has accepted is left out.
    */
-  async verify({
-    readData = false,
-    signal,
-  }: {
-    readonly readData?: boolean;
-    readonly signal?: AbortSignal;
-  } = {}): Promise<readonly Damage[]> {
+  async verify(
+    options: { readonly readData?: boolean; readonly signal?: AbortSignal } = {},
+  ): Promise<readonly Damage[]> {
+    checkOptions("the options of verify", options, optionsOf.verify);
+    const { readData = false, signal } = options;
     const { damages, unavailable: [first] = [] } = await verifySites(await this.#sites(), {
       share: readData ? 1 : 0,
       signal,
@@ -230,14 +236,18 @@ export class BackupRepository {
   }
 
   /** Deletes the snapshots that the policy does not keep; returns their ids. The last backup of every stream stays. */
-  async forget(policy: ForgetPolicy): Promise<readonly string[]> {
-    const decisions = (await Array.fromAsync(await this.#sites(), (site) => forgetSnapshots(site, policy))).flat();
+  async forget(policy: ForgetPolicy, options: DeletionOptions = {}): Promise<readonly string[]> {
+    checkOptions("the options of forget", options, optionsOf.deletion);
+    const decisions = (
+      await Array.fromAsync(await this.#sites(), (site) => forgetSnapshots(site, policy, options))
+    ).flat();
     return decisions.filter(({ reasons }) => reasons.length === 0).map(({ snapshot }) => snapshot.id);
   }
 
   /** Deletes data that no snapshot has needed for a day. Returns the number of bytes freed. Throws LOCKS_NOT_RENEWED. */
-  async prune(): Promise<number> {
-    const { deleted, lockFailure } = await pruneSites(await this.#sites(), {});
+  async prune(options: DeletionOptions = {}): Promise<number> {
+    checkOptions("the options of prune", options, optionsOf.deletion);
+    const { deleted, lockFailure } = await pruneSites(await this.#sites(), options);
     if (lockFailure) throw lockFailure;
     return deleted.bytes;
   }
@@ -246,9 +256,10 @@ export class BackupRepository {
 /**
  * Opens a repository that `relight init` has made. `place` is what `--repository` takes.
  *
- * Throws REPOSITORY_NOT_FOUND, WRONG_KEY, REPOSITORY_DAMAGED, STORE_FAILED, STORE_DENIED and BUCKET_NOT_FOUND.
+ * Throws USAGE, REPOSITORY_NOT_FOUND, WRONG_KEY, REPOSITORY_DAMAGED, STORE_FAILED, STORE_DENIED and BUCKET_NOT_FOUND.
  */
 export async function openRepository(place: string, options: OpenOptions = {}): Promise<BackupRepository> {
+  checkOptions("the options of openRepository", options, optionsOf.open);
   const store = await openStore(place, options);
   if (options.site !== undefined && !isSiteName(options.site)) {
     throw new RelightError("USAGE", `"${options.site}" is no name for a site`, {
@@ -262,8 +273,10 @@ export async function openRepository(place: string, options: OpenOptions = {}): 
 /** The tool name that is recorded in snapshots. */
 const tool = "relight/repository";
 
-const connectTo = (server: ConnectionFlags, signal: AbortSignal | undefined): Promise<Session> =>
-  openSettingsSession(resolveConnectionSettings(server), { signal });
+function connectTo(server: ConnectionFlags, signal: AbortSignal | undefined): Promise<Session> {
+  checkOptions("the server's settings", server, serverSettings);
+  return openSettingsSession(resolveConnectionSettings(server), { signal });
+}
 
 const momentOf = (at: Moment): { readonly snapshot: string; readonly at?: Date } =>
   typeof at === "string" ? { snapshot: at } : { snapshot: "latest", at };

@@ -20,6 +20,7 @@ export {
   type BackupOptions,
   type BackupRepository,
   type BackupRun,
+  type DeletionOptions,
   type Moment,
   type OpenOptions,
   openRepository,

@@ -4,6 +4,7 @@ import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { ForgetPolicy } from "../../repository/retention/forget.ts";
 import type { PruneResult } from "../../repository/retention/prune.ts";
 import { findSnapshot } from "../../repository/snapshots/find-snapshot.ts";
 import { timeIn } from "../../repository/snapshots/times.ts";
@@ -64,8 +65,8 @@ export function registerForget(parent: Command): void {
     );
   command.action((named: readonly string[], flags: ForgetFlags) =>
     performCommand<readonly Forgotten[], { readonly keepsMs: number }>(command, {
-      validate: () => validatePolicy(named, flags),
       call: async (context) => {
+        await validatePolicy(named, flags);
         if (flags.keepWithin !== undefined) await explainKeepWithin(context, flags.keepWithin, flags);
         const { sites, showsNames } = await openSites(flags);
         // A time or "latest" could mean a snapshot of each site.
@@ -102,16 +103,7 @@ async function forget(
   const ids = await Promise.all(
     named.map(async (name) => (await findSnapshot(repository, name, { exactTime: true })).id),
   );
-  const policy = {
-    only: ids.length > 0 ? ids : undefined,
-    last: flags.keepLast,
-    hourly: flags.keepHourly,
-    daily: flags.keepDaily,
-    weekly: flags.keepWeekly,
-    monthly: flags.keepMonthly,
-    withinMs: flags.keepWithin,
-    momentsMs: flags.keepMoments,
-  };
+  const policy = policyOf(ids, flags);
   const decisions = await forgetSnapshots(repository, policy, { dryRun: flags.dryRun });
   return decisions
     .filter(({ snapshot }) => policy.only?.includes(snapshot.id) ?? true)
@@ -136,15 +128,23 @@ async function explainKeepWithin(
   if (!(await confirm([warning], signal))) throw new RelightError("CANCELLED", "nothing was deleted");
 }
 
-function validatePolicy(
-  named: readonly string[],
-  { keepLast, keepHourly, keepDaily, keepWeekly, keepMonthly, keepWithin }: ForgetFlags,
-): void {
-  const rules = [keepLast, keepHourly, keepDaily, keepWeekly, keepMonthly, keepWithin];
-  const hasRule = rules.some((rule) => rule !== undefined);
-  if (hasRule && named.length > 0)
-    throw new RelightError("USAGE", `name snapshots or give ${Flag.keep} options, not both`);
-  if (hasRule || named.length > 0) return;
+const policyOf = (named: readonly string[], flags: ForgetFlags): ForgetPolicy => ({
+  only: named.length > 0 ? named : undefined,
+  last: flags.keepLast,
+  hourly: flags.keepHourly,
+  daily: flags.keepDaily,
+  weekly: flags.keepWeekly,
+  monthly: flags.keepMonthly,
+  withinMs: flags.keepWithin,
+  momentsMs: flags.keepMoments,
+});
+
+/** `forgetSnapshots` refuses the same. This names the flags, and comes before the question for a password. */
+async function validatePolicy(named: readonly string[], flags: ForgetFlags): Promise<void> {
+  const { policyFault } = await import("../../repository/retention/forget.ts");
+  const fault = policyFault(policyOf(named, flags));
+  if (fault === undefined) return;
+  if (fault === "both") throw new RelightError("USAGE", `name snapshots or give ${Flag.keep} options, not both`);
   throw new RelightError("USAGE", `no ${Flag.keep} option is given`, {
     hint: hintWith`For example: ${suggested`relight forget --keep-within 48h --keep-daily 14 --keep-monthly 12`}`,
   });

@@ -1,3 +1,5 @@
+import { RelightError } from "../../errors.ts";
+import { checkOptions, optionType } from "../../system/check-options.ts";
 import { systemClock } from "../../system/clock.ts";
 import { currentDate } from "../../system/context.ts";
 import { readAhead } from "../../system/in-parallel.ts";
@@ -19,7 +21,7 @@ import { heldSnapshots } from "./holds.ts";
 import { unreleasedLosses } from "./unreleased-losses.ts";
 import { noteUnwanted } from "./unwanted.ts";
 
-/** A retention policy. A snapshot is forgotten unless at least one rule keeps it. */
+/** A retention policy. A snapshot is forgotten unless at least one rule keeps it. It needs either a rule or `only`. */
 export interface ForgetPolicy {
   readonly last?: number | undefined;
   /** Keep the last snapshot of this many hours, days, weeks and months. Times are UTC, and weeks start on Monday. */
@@ -39,6 +41,35 @@ export interface ForgetDecision {
   readonly snapshot: SnapshotName;
   /** Why the snapshot is kept. Empty if it is forgotten. */
   readonly reasons: readonly string[];
+}
+
+/** Why a policy cannot be meant: it would keep nothing, or it both names snapshots and has rules. Pure. */
+export function policyFault({
+  last,
+  hourly,
+  daily,
+  weekly,
+  monthly,
+  withinMs,
+  only,
+}: ForgetPolicy): "no rule" | "both" | undefined {
+  const hasRule = [last, hourly, daily, weekly, monthly].some(Boolean) || typeof withinMs === "number";
+  if (only) return hasRule ? "both" : undefined;
+  return hasRule ? undefined : "no rule";
+}
+
+/** Throws USAGE. */
+function checkPolicy(policy: ForgetPolicy): void {
+  const { count, milliseconds, strings } = optionType;
+  const counts = { last: count, hourly: count, daily: count, weekly: count, monthly: count };
+  checkOptions("the policy", policy, { ...counts, withinMs: milliseconds, momentsMs: milliseconds, only: strings });
+  const fault = policyFault(policy);
+  if (fault === undefined) return;
+  const message =
+    fault === "both" ? 'the policy has both "only" and rules' : "the policy has no rule that keeps snapshots";
+  throw new RelightError("USAGE", message, {
+    hint: "Pass rules such as { last: 10, daily: 14 }, or name snapshots: { only: [id] }.",
+  });
 }
 
 const day = 86_400_000;
@@ -108,13 +139,14 @@ function newestPerPeriod(
  * of a shard lists its streams, including vanished ones. Overlapping runs may each hold some of the last backups.
  *
  * A snapshot that the store refuses to delete is returned as kept. If reading the snapshots fails, it throws before it
- * deletes anything.
+ * deletes anything. Throws USAGE for a policy with an unknown key, a wrong value or no rule.
  */
 export async function forgetSnapshots(
   catalogue: Catalogue | Repository,
   policy: ForgetPolicy,
   { dryRun = false }: { readonly dryRun?: boolean | undefined } = {},
 ): Promise<readonly ForgetDecision[]> {
+  checkPolicy(policy);
   if (!dryRun) await removeTruncatedObjects(catalogue);
   const wanted = await retryIfForgotten(() => decide(catalogue, policy));
   if (dryRun) return wanted.decisions;
