@@ -65,4 +65,41 @@ describe("commands on a damaged repository", () => {
     ]);
     assert.equal((await api.streamInfo("BAD")).state.messages, 512 - messages);
   });
+
+  it("RP-37: the advice of verify ends the alarm and keeps every snapshot, and new damage alarms again", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { directory } = story.server;
+    const relight = checkedJson(directory, schemaOf);
+    const place = ["-r", story.store.address];
+    const status = async (): Promise<string> => (await runRelight(directory, ["status", ...place])).stdout;
+    await story.server.fill("BAD", 8);
+    await story.server.fill("GOOD", 1);
+    const {
+      id,
+      streams: [entry = assert.fail()],
+    } = (await story.backUp()).snapshot;
+    const [one = assert.fail(), other = assert.fail()] = (await story.repository.readRecord(entry.record)).segments;
+    assert.equal(one.pack, other.pack);
+    await story.publish("GOOD", 1);
+    await story.backUp();
+    const before = await story.repository.snapshots();
+    await flip(story, `packs/${one.pack}`, one.offset);
+
+    const { stdout } = await runRelight(directory, ["verify", "--read-data", ...place]);
+    const commands = [...stdout.matchAll(/^ +relight (.*)$/gm)].map(([, words = ""]) => words.split(" "));
+    assert.equal(commands.length, 1);
+    assert.deepEqual((await relight(0, ...(commands[0] ?? []))).damages, []);
+    assert.deepEqual(await story.repository.snapshots(), before);
+    assert.match(await status(), /BAD may not restore/, "the last backup still needs the pack");
+    await story.backUp(await story.open());
+    assert.doesNotMatch(await status(), /damaged/);
+    await relight(0, "verify", "--read-data", ...place);
+    await relight(0, "export-dir", id, join(directory, "good"), "GOOD", ...place);
+    await relight(0, "init", "-r", join(directory, "copy"), "--no-encryption");
+    assert.equal((await relight(0, "copy", "--to", join(directory, "copy"), ...place)).left_out, 2);
+
+    await flip(story, `packs/${other.pack}`, other.offset);
+    await relight(13, "verify", "--accept-damage", ...place);
+    assert.match(await status(), /older backups of \S*BAD are damaged/);
+  });
 });

@@ -168,7 +168,7 @@ export class Repository implements Catalogue {
       throw new RelightError("REPOSITORY_DAMAGED", error.message, {
         context: error.context,
         cause: error,
-        hint: hintWith`The other snapshots still restore. Delete this one with: ${suggested`relight forget ${id}`}`,
+        hint: hintWith`The other snapshots still restore. This one restores nothing, so delete it with: ${suggested`relight forget ${id}`}`,
       });
     }
   }

@@ -204,6 +204,8 @@ interface Summaries {
     readonly snapshots: readonly CopiedSnapshotJson[];
     /** How many snapshots the other repository had already. */
     readonly there: number;
+    /** How many older snapshots were not copied, because they have damage that a person has accepted. */
+    readonly left_out?: number | undefined;
   };
   hold: DryRun & {
     readonly snapshot: string;

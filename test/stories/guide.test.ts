@@ -208,8 +208,7 @@ describe("the guide", { concurrency: true }, () => {
     await damagePacks(join(home, "backups/nats/packs"));
     await follow("damaged-backup", "Find the damage", 13);
     assert.match(await follow("damaged-backup", "If the server still has the messages"), /Everything came back/);
-    const advice = (await follow("damaged-backup", "Find the damage", 13)).match(/^ +relight (?:release|forget) .*$/gm);
-    await run(advice?.join(" &&") ?? "false");
+    await follow("damaged-backup", "End the alarm");
     await isWhole();
   });
 });

@@ -199,7 +199,7 @@ it("verify names no snapshot that needs only whole segments of a damaged pack", 
   }
   await stage.expect(13, "verify", "--read-data");
   await stage.expect(0, "backup", "--exclude", "TMP");
-  assert.equal(/relight forget (.*?)(?: -r .*)?$/m.exec(await stage.expect(13, "verify"))?.[1], damaged);
+  assert.equal(/in snapshot (\S+)$/m.exec(await stage.expect(13, "verify"))?.[1], damaged);
   await stage.expect(0, "forget", damaged ?? "");
   assert.doesNotMatch((await stage.run("status")).said, /damaged/);
 });

@@ -67,7 +67,8 @@ export function registerCopy(parent: Command): void {
           if (text) warnOnce(text);
         }
         const there = copies.reduce((sum, copy) => sum + copy.there, 0);
-        return { results: copies.flatMap(({ results }) => results), there, address: target.store.address };
+        const leftOut = copies.reduce((sum, copy) => sum + copy.leftOut, 0);
+        return { results: copies.flatMap(({ results }) => results), there, leftOut, address: target.store.address };
       },
       exitCode: ({ results }) => exitCodeOf(errorsOf(results), results.length),
       renderer: copyRenderer(dryRun),
@@ -86,12 +87,18 @@ function copyRenderer(dryRun: boolean): Renderer<CopyResult & { readonly address
       printText(`${dryRun ? "would copy" : "copied"}  ${result.id}: ${what}\n`);
     },
     eventJson: (result) => printJson({ type: "result", ...copiedSnapshotJson(result) }),
-    text: ({ results, there, address }) => {
+    text: ({ results, there, leftOut, address }) => {
       const copied = countText(results.length - errorsOf(results).length, "snapshot");
       printText(`${copied} ${dryRun ? "to copy" : "copied"} to ${address}, ${there} there already\n`);
+      if (leftOut > 0) printText(`Left out: ${countText(leftOut, "snapshot")} with accepted damage\n`);
     },
-    json: ({ results, there }, exitCode) =>
-      printSummary("copy", exitCode, { dry_run: dryRun, snapshots: results.map(copiedSnapshotJson), there }),
+    json: ({ results, there, leftOut }, exitCode) =>
+      printSummary("copy", exitCode, {
+        dry_run: dryRun,
+        snapshots: results.map(copiedSnapshotJson),
+        there,
+        left_out: leftOut || undefined,
+      }),
   };
 }
 

@@ -24,6 +24,7 @@ import { type ProgressFlags, showProgress } from "../run-command.ts";
 interface Flags extends RepositoryFlags, ProgressFlags, ShardFlags {
   readonly readData?: boolean;
   readonly subset?: number;
+  readonly acceptDamage?: boolean;
   readonly againstLive?: boolean;
   readonly exclude?: readonly string[];
 }
@@ -40,6 +41,7 @@ export function registerRepositoryVerify(parent: Command): void {
   )
     .addOption(flagOption("readData"))
     .addOption(flagOption("subset"))
+    .addOption(flagOption("acceptDamage").conflicts("shard"))
     .addOption(flagOption("againstLive"))
     .addOption(flagOption("exclude", "with --against-live: leave out this stream; may be repeated"))
     .addOption(shardOption("verify"))
@@ -76,6 +78,7 @@ async function verify(context: CommandContext<VerifyEvent>, flags: Flags): Promi
   const progress = context.showProgress();
   const verified = await verifySites(sites, {
     share,
+    accepts: flags.acceptDamage,
     signal: context.signal,
     shard,
     onRead: (what, done, total) =>
@@ -84,12 +87,9 @@ async function verify(context: CommandContext<VerifyEvent>, flags: Flags): Promi
   const late = (await Array.fromAsync(sites, (site) => lateShards(site)))
     .flat()
     .filter((one) => overlaps(one.shard, shard));
-  const { heldSnapshots } = await import("../../repository/retention/holds.ts");
-  const holds = await Array.fromAsync(verified.damages.length > 0 ? sites : [], (site) => heldSnapshots(site));
-  const held = new Set(holds.flatMap((ids) => [...ids]));
-  context.onEvent({ kind: "verified", verified, late, held });
+  context.onEvent({ kind: "verified", verified, late });
   printLateShards(late);
-  return { verified, late, held, live: flags.againstLive ? await compare(context, whole, flags, share) : undefined };
+  return { verified, late, live: flags.againstLive ? await compare(context, whole, flags, share) : undefined };
 }
 
 async function compare(

@@ -1,5 +1,6 @@
 import { catalogue } from "../../errors.ts";
-import { hintWith } from "../../hints/hint.ts";
+import { Flag } from "../../hints/flag.ts";
+import { type Hint, hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import type { LiveStream } from "../../maintenance/verify/compare-live.ts";
 import type { LateShard } from "../../repository/runs/late-shards.ts";
@@ -18,8 +19,6 @@ import { suggest } from "./suggest.ts";
 export interface Verification {
   readonly verified: VerifiedRepository;
   readonly late: readonly LateShard[];
-  /** The ids of the held snapshots, if something is damaged. */
-  readonly held: ReadonlySet<string>;
   /** With `--against-live`. `isReported`: the repository has taken the findings, so that the next backup sees them. */
   readonly live: { readonly streams: readonly LiveStream[]; readonly isReported: boolean } | undefined;
 }
@@ -33,14 +32,15 @@ export const verifyRenderer = (shard: Shard | undefined): Renderer<Verification,
     if (event.kind === "compared") printText(liveLines(event.stream));
     else
       printVerified(
-        event,
+        event.verified,
         shard,
         event.late.some(({ isOverdue }) => isOverdue),
       );
   },
   text: ({ live }) => live && printCompared(live.streams, live.isReported),
-  json: ({ verified: { snapshots, packs, read, messages, damages, unavailable = [] }, late, live }, exitCode) => {
-    const content = { snapshots, packs, packs_read: read, messages, damages, unavailable };
+  json: ({ verified, late, live }, exitCode) => {
+    const { snapshots, packs, read, messages, damages, accepted = [], unavailable = [] } = verified;
+    const content = { snapshots, packs, packs_read: read, messages, damages, accepted, unavailable };
     printSummary("verify", exitCode, { ...content, live: live?.streams.map(liveStreamJson), ...lateShardsJson(late) });
   },
 });
@@ -60,13 +60,11 @@ function printCompared(streams: readonly LiveStream[], isReported: boolean): voi
 }
 
 function printVerified(
-  {
-    verified: { damages, unavailable = [], snapshots, packs, messages },
-    held,
-  }: Pick<Verification, "verified" | "held">,
+  { damages, accepted = [], unavailable = [], snapshots, packs, messages }: VerifiedRepository,
   shard: Shard | undefined,
   lacksShard: boolean,
 ): void {
+  for (const damage of accepted) printText(`ACCEPTED ${damage.object}: ${damage.text}\n${userLines(damage)}`);
   for (const damage of damages) printText(`DAMAGED  ${damage.object}: ${damage.text}\n${userLines(damage)}`);
   for (const one of unavailable) {
     const label = one.code === "OBJECT_ARCHIVED" ? "ARCHIVED" : "NOT READ";
@@ -75,17 +73,11 @@ function printVerified(
     printText(`${label} ${one.text}\n${more}${userLines(one)}         ${suggest(one.hint)}\n`);
   }
   const counts = `${ofShard(shard)}${countText(snapshots, "snapshot")}, ${countText(packs, "pack")}, ${countText(messages, "message")} read`;
-  printText(
-    `${findingsText({ damages, unavailable }) || (lacksShard ? "Nothing is damaged, but a shard did not run" : "Nothing is wrong")} (${counts})\n`,
-  );
+  const nothing = accepted.length > 0 ? "No new damage" : lacksShard ? "Nothing is damaged" : "Nothing is wrong";
+  const verdict = findingsText({ damages, unavailable }) || nothing + (lacksShard ? ", but a shard did not run" : "");
+  printText(`${verdict} (${counts})\n`);
   if (damages.some(({ code }) => code === "OBJECT_OVERWRITTEN")) printText(`${catalogue.OBJECT_OVERWRITTEN.hint}\n`);
-  if (damages.some(({ object }) => withinSite(object).startsWith("sites/"))) {
-    printText("That is a record of the site. The next backup of all accounts stores what the servers still have.\n");
-  }
-  if (damages.some(({ object }) => withinSite(object).startsWith("packs/"))) {
-    printText("The next backup stores the damaged messages again, if the streams still have them.\n");
-    printForgetting(damages, held);
-  }
+  printText(suggest(damageAdvice(damages.filter(({ code }) => code !== "OBJECT_OVERWRITTEN"))));
   if (unavailable.some(({ code }) => code === "OBJECT_ARCHIVED")) {
     printText(
       "The next backup stores again what the streams still have. Keep the repository out of rules that archive objects.\n",
@@ -93,28 +85,39 @@ function printVerified(
   }
 }
 
-/** A command line has room for this many. */
-const mostForgotten = 200;
-
-function printForgetting(damages: readonly Damage[], held: ReadonlySet<string>): void {
-  const ids = [...new Set(damages.flatMap(({ snapshots }) => snapshots))].sort();
-  if (ids.length === 0) return;
-  for (const id of ids.filter((one) => held.has(one)))
-    printText(
-      suggest(
-        hintWith`A damaged snapshot is held. If you can do without it, end the hold:\n  ${suggested`relight release ${id}`}\n`,
-      ),
+/** The only snapshot that this advises to delete is one that cannot be read at all. Pure. */
+export function damageAdvice(damages: readonly Damage[]): Hint {
+  const objects = damages.map(({ object }) => withinSite(object));
+  const has = (folder: string): boolean => objects.some((object) => object.startsWith(folder));
+  const unreadable = objects.flatMap((object) => /^snapshots\/(\d.*)/.exec(object)?.[1] ?? []);
+  const advice: Hint[] = [];
+  if (has("sites/")) {
+    advice.push(
+      hintWith`That is a record of the site. The next backup of all accounts stores what the\nservers still have.\n`,
     );
-  const forget = suggested`relight forget ${ids.slice(0, mostForgotten)}`;
-  const which = ids.length > mostForgotten ? `the first ${mostForgotten} of the` : "just the";
-  printText(
-    suggest(
-      hintWith`After that backup, this deletes ${which} ${countText(ids.length, "damaged snapshot")}, with the state of all streams in them:\n  ${forget}\n`,
-    ),
-  );
-  printText(
-    "If a stream's new backups still need the pack, it is of a backup from before a loss or a restore: release that stream.\n",
-  );
+  }
+  if (has("keys/")) advice.push(hintWith`Remove the damaged key with relight key remove, and add a new one.\n`);
+  if (unreadable.length > 0) {
+    advice.push(
+      hintWith`A snapshot that cannot be read restores nothing, and stops prunes. Put back its\n`,
+      hintWith`file if you have an exact copy. Otherwise delete it:\n`,
+      ...unreadable.map((id) => hintWith`  ${suggested`relight forget ${id}`}\n`),
+    );
+  }
+  if (has("packs/")) {
+    advice.push(
+      hintWith`The next backup stores the damaged messages again, if the streams still have\n`,
+      hintWith`them. Keep the snapshots: their other streams restore as before, and a restore\n`,
+      hintWith`with ${Flag.salvage} gets what is left of a damaged stream.\n`,
+    );
+  }
+  if (objects.some((object) => !/^(?:keys\/|snapshots\/\d)/.test(object))) {
+    advice.push(
+      hintWith`To end the alarm, accept the damage. That deletes nothing:\n`,
+      hintWith`  ${suggested`relight verify --accept-damage`}\n`,
+    );
+  }
+  return advice.flat();
 }
 
 function userLines({ streams, snapshots }: Pick<Damage, "streams" | "snapshots">): string {

@@ -55,6 +55,10 @@ export const repositoryFlags = {
     help: "write a configuration for each server of the site",
   },
   readData: { name: "--read-data", help: "read all messages, and compare them with what was stored" },
+  acceptDamage: {
+    name: "--accept-damage",
+    help: "end the alarm for the damage that the last verification found; delete nothing",
+  },
   subset: {
     name: "--subset",
     value: "<percent>",

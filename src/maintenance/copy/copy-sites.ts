@@ -37,7 +37,7 @@ export async function copySite(
   if (setAside.length === 0) return { ...current, target };
   const request = { ...options, snapshots: setAside, policy: undefined, areSetAside: true };
   const aside = await copySnapshots(source.withSetAside, target.withSetAside, request);
-  return { results: [...current.results, ...aside.results], there: current.there + aside.there, target };
+  return { ...current, results: [...current.results, ...aside.results], there: current.there + aside.there, target };
 }
 
 async function setAsideIds(source: Repository, wanted: readonly string[] | undefined): Promise<readonly string[]> {

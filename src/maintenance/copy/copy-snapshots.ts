@@ -15,6 +15,7 @@ import { isDamage, lastRuns, mergeEntries, readableSnapshots } from "../../repos
 import { SegmentSieve } from "../../repository/snapshots/segment-sieve.ts";
 import { newestCover, overlaps } from "../../repository/snapshots/shard-cover.ts";
 import type { Snapshot } from "../../repository/snapshots/snapshot.ts";
+import { lastVerification } from "../../repository/verify/verification-reports.ts";
 import { type Context, clockOf } from "../../system/context.ts";
 import { CopiedPieces } from "./copied-pieces.ts";
 import { copyLog } from "./copy-log.ts";
@@ -47,6 +48,8 @@ export interface CopyResult {
   readonly results: readonly CopiedSnapshot[];
   /** Snapshots that the target had already. */
   readonly there: number;
+  /** Older snapshots that cannot be copied, because they have damage that a person has accepted. */
+  readonly leftOut: number;
 }
 
 const defaultNoteAfterBytes = 128 * 1024 * 1024;
@@ -65,7 +68,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
   }
   if (!options.dryRun) await copyCorrections(source, target);
   await using run = options.dryRun ? undefined : await Run.begin(target);
-  const { missing, there, near } = await chooseSnapshots(source, target, options);
+  const { missing, there, near, leftOut } = await chooseSnapshots(source, target, options);
   const results: CopiedSnapshot[] = [];
   const settle = (result: CopiedSnapshot): void => {
     results.push(result);
@@ -84,7 +87,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
         markAsCopied(copied, plan);
         return { id: name.id, status: "planned", streams: plan.snapshot.streams.length, bytes: plan.bytes };
       });
-    return { results, there: there.length };
+    return { results, there: there.length, leftOut };
   }
   const { signal, noteAfterBytes = defaultNoteAfterBytes } = options;
   const damagedSites = new Set<string>();
@@ -122,7 +125,7 @@ export async function copySnapshots(source: Repository, target: Repository, opti
     const since = options.policy ? clockOf(options).now() - (options.policy.momentsMs ?? defaultMomentsMs) : 0;
     await copyLog(source, target, { since, signal, onDamaged: (id, error) => settle({ id, status: "failed", error }) });
   }
-  return { results, there: there.length };
+  return { results, there: there.length, leftOut };
 }
 
 /** Gives the target's snapshots the times that were corrected in the source, so that both have the same order. */
@@ -158,6 +161,7 @@ interface ChosenSnapshots {
   readonly there: readonly SnapshotName[];
   /** Snapshots in both repositories that are next to a missing one, oldest first. They share the most data with it. */
   readonly near: readonly SnapshotName[];
+  readonly leftOut: number;
 }
 
 async function chooseSnapshots(
@@ -171,7 +175,8 @@ async function chooseSnapshots(
     wanted && new Set((await Promise.all(wanted.map((one) => findSnapshots(source, one)))).flat().map(({ id }) => id));
   const kept = policy && (await keptBy({ clock }, policy, source));
   const chosen = all.filter(({ id }) => (named?.has(id) ?? true) && (kept?.has(id) ?? true));
-  const missing = chosen.filter(({ id }) => !copies.has(id));
+  const lacking = chosen.filter(({ id }) => !copies.has(id));
+  const missing = named ? lacking : await withoutAcceptedDamage(source, lacking, newestCover(all).items);
   const there = chosen.filter(({ id }) => copies.has(id));
   const both = all.filter(({ id }) => copies.has(id));
   const near = new Set(
@@ -183,7 +188,18 @@ async function chooseSnapshots(
       ...newestCover(both.filter((one) => one.time > time).reverse(), shard).items,
     ]),
   );
-  return { missing, there, near: both.filter((one) => near.has(one)) };
+  return { missing, there, near: both.filter((one) => near.has(one)), leftOut: lacking.length - missing.length };
+}
+
+/** Accepted damage must not fail every copy. The `newest` snapshots are still tried: a copy without them is no success. */
+async function withoutAcceptedDamage(
+  source: Repository,
+  names: readonly SnapshotName[],
+  newest: readonly SnapshotName[],
+): Promise<readonly SnapshotName[]> {
+  if (names.every((name) => newest.includes(name))) return names;
+  const damaged = new Set((await lastVerification(source))?.accepted?.flatMap(({ snapshots }) => snapshots));
+  return names.filter((name) => !damaged.has(name.id) || newest.includes(name));
 }
 
 /**

@@ -17,7 +17,7 @@ import type { Failure } from "./alarm.ts";
 import { earlierLosses, type Finding, lossesOf } from "./earlier-losses.ts";
 import { type FollowedFacts, followedFacts } from "./followed-facts.ts";
 import { type FoundDrills, findDrills } from "./last-drills.ts";
-import { withoutForgotten } from "./present-damage.ts";
+import { withPresentDamage } from "./present-damage.ts";
 import { type RestoreDrillReport, restoreDrill } from "./restore-drill-report.ts";
 import { isShardKind, ShardReader, type ShardReport, type ShardState } from "./shard-facts.ts";
 import { faultsOfRuns, readSiteFacts, type SiteFacts, type SiteFault } from "./site-facts.ts";
@@ -252,8 +252,12 @@ export class FactReader {
       read[report.kind] = { at: report.time.toISOString(), content };
     }
     const newest = read as RepositoryFacts["newest"];
-    if (newest.verification?.content.damages.length) {
-      const content = withoutForgotten(newest.verification.content, await repository.withSetAside.snapshots(), streams);
+    if (newest.verification?.content.damages.length || newest.verification?.content.accepted?.length) {
+      const content = withPresentDamage(
+        newest.verification.content,
+        await repository.withSetAside.snapshots(),
+        streams,
+      );
       read.verification = { ...newest.verification, content };
     }
     const targets = newest.targets?.content;

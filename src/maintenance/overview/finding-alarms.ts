@@ -1,4 +1,5 @@
 import { catalogue } from "../../errors.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Damage, Unavailable } from "../../repository/verify/findings.ts";
 import type { VerifiedRepository } from "../../repository/verify/verify-repository.ts";
@@ -34,8 +35,7 @@ function damageAlarms(damages: readonly Damage[], last: readonly StreamEntry[]):
   const streams = [...new Set(damages.flatMap((one) => one.streams))];
   const objects = damages.map(({ object }) => object);
   if (isRepaired(damages, last)) {
-    const hint =
-      "Put back a copy of the objects, or forget the snapshots that need them. The command for that is printed by: relight verify";
+    const hint = `Keep those snapshots: all else in them restores. To end this alarm, run: ${shellCommand`relight verify --accept-damage`}`;
     const wrong = `older backups of ${shortNameList(streams)} are damaged, and the last ones are whole`;
     return [{ id: "damaged", kind: "damaged", ...causedBy(wrong, { text: `${first.object}: ${first.text}`, hint }) }];
   }
@@ -43,11 +43,11 @@ function damageAlarms(damages: readonly Damage[], last: readonly StreamEntry[]):
     streams.length > 0
       ? [
           `the repository is damaged, so backups of ${shortNameList(streams)} may not restore`,
-          "New backups store again what the streams still have. See which snapshots lack something: relight verify",
+          "The next backup stores again what the streams still have. See what else to do with: relight verify",
         ]
       : [
           `${countText(damages.length, "object")} in the repository cannot be read${harmless(objects)}`,
-          "Put back a copy. List the objects with: relight verify",
+          "See what to do with: relight verify",
         ];
   return [{ id: "damaged", kind: "damaged", ...causedBy(wrong, { text: `${first.object}: ${first.text}`, hint }) }];
 }

@@ -1,3 +1,4 @@
+import type { SnapshotName } from "../../repository/snapshots/catalogue.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import type { Damage } from "../../repository/verify/findings.ts";
@@ -7,19 +8,25 @@ import type { VerifiedRepository } from "../../repository/verify/verification-re
 const needs = (entry: StreamEntry, { object, streams }: Damage): boolean =>
   streams.includes(keyOf(entry)) && [entry.record.pack, ...entry.packs].some((pack) => object === `packs/${pack}`);
 
-/** A verification without the damage that only forgotten snapshots had. `last`: each stream's last backup. Pure. */
-export function withoutForgotten(
+/**
+ * A verification with the damage that needs somebody to act. Damage that only forgotten snapshots had does not. Accepted
+ * damage does while a last backup needs it, and no backup has tried to store it again. `last`: each stream's last
+ * backup. Pure.
+ */
+export function withPresentDamage(
   verified: VerifiedRepository,
-  snapshots: readonly { readonly id: string; readonly name: string }[],
+  snapshots: readonly SnapshotName[],
   last: readonly StreamEntry[],
 ): VerifiedRepository {
   const present = new Set(snapshots.flatMap(({ id, name }) => [id, name]));
+  const isInLast = (damage: Damage): boolean => last.some((entry) => needs(entry, damage));
   const isPresent = (damage: Damage): boolean => {
     if (/^snapshots\/\d/.test(damage.object)) return present.has(damage.object);
-    const isNeeded = damage.snapshots.some((id) => present.has(id)) || last.some((entry) => needs(entry, damage));
-    return damage.snapshots.length === 0 || isNeeded;
+    return damage.snapshots.length === 0 || damage.snapshots.some((id) => present.has(id)) || isInLast(damage);
   };
-  return { ...verified, damages: verified.damages.filter(isPresent) };
+  const newest = snapshots.at(-1)?.time.toISOString() ?? "";
+  const awaitingBackup = (verified.accepted ?? []).filter((damage) => newest < damage.since && isInLast(damage));
+  return { ...verified, damages: [...verified.damages.filter(isPresent), ...awaitingBackup] };
 }
 
 /** The streams whose last backups need a damaged pack, as "ACCOUNT/STREAM". Pure. */

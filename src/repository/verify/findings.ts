@@ -17,6 +17,8 @@ export interface Damage extends Users {
   /** The object: "packs/5f1c...". */
   readonly object: string;
   readonly text: string;
+  /** Set if only some segments of a pack are damaged: where they begin. */
+  readonly offsets?: readonly number[] | undefined;
 }
 
 /** The objects that the store does not give out, for one reason. They may well be whole. */
@@ -46,8 +48,6 @@ export function findingsText(found: {
 export interface Finding extends Omit<Damage, keyof Users> {
   /** Set if the object is unavailable, and not damaged. */
   readonly hint?: string;
-  /** Set if only some segments of a pack are damaged: where they begin. */
-  readonly offsets?: ReadonlySet<number>;
 }
 
 /** Says what an error means for the object that was read. Throws WRONG_KEY. */
@@ -71,11 +71,11 @@ export async function sortFindings(
   const groupOf = new Map(groups.flatMap((group) => group.members.map(({ object }) => [object, group] as const)));
   const known = new Map<string, boolean>();
   /** A pack has the segments of many streams. A record that cannot be read may need any of them. */
-  const needs = async (place: PiecePlace, pack: string, offsets: ReadonlySet<number>): Promise<boolean> => {
+  const needs = async (place: PiecePlace, pack: string, offsets: readonly number[]): Promise<boolean> => {
     const key = `${place.pack} ${place.offset} ${pack}`;
     if (known.has(key)) return known.get(key) === true;
     const record = await catalogue.readRecord(place).catch(() => undefined);
-    let isNeeded = record?.segments.some((one) => one.pack === pack && offsets.has(one.offset)) ?? true;
+    let isNeeded = record?.segments.some((one) => one.pack === pack && offsets.includes(one.offset)) ?? true;
     for (const earlier of record?.before ?? []) isNeeded ||= await needs(earlier.record, pack, offsets);
     known.set(key, isNeeded);
     return isNeeded;
@@ -96,9 +96,9 @@ export async function sortFindings(
   const damages: Damage[] = [];
   const unavailable: Unavailable[] = [];
   for (const { members, streams, snapshots } of groups) {
-    const { code, object, text, hint } = members[0] as Finding;
+    const { code, object, text, hint, offsets } = members[0] as Finding;
     const users = { streams: [...streams].sort(), snapshots: [...snapshots] };
-    if (hint === undefined) damages.push({ code, object, text, ...users });
+    if (hint === undefined) damages.push({ code, object, text, ...users, ...(offsets && { offsets }) });
     else unavailable.push({ code, objects: members.map((one) => one.object), text, hint, ...users });
   }
   return { damages, unavailable };

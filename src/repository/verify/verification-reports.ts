@@ -2,6 +2,7 @@ import { listReports, type ReportName, readIntactReport } from "../reports/repor
 import type { Repository } from "../repository.ts";
 import { parseShard, realShard, type Shard } from "../snapshots/shard.ts";
 import { newestCover } from "../snapshots/shard-cover.ts";
+import type { AcceptedDamage } from "./accept-damage.ts";
 import type { Damage, Unavailable } from "./findings.ts";
 
 export interface VerifiedRepository {
@@ -11,6 +12,8 @@ export interface VerifiedRepository {
   readonly read: number;
   readonly messages: number;
   readonly damages: readonly Damage[];
+  /** Damage that a person has accepted. It is not among `damages`. Older reports lack this. */
+  readonly accepted?: readonly AcceptedDamage[];
   /** Objects that are archived, or that the store refuses to give out. Older reports lack this. */
   readonly unavailable?: readonly Unavailable[];
 }
@@ -30,9 +33,9 @@ export async function damagedPacks(
   listed?: readonly ReportName[],
   shard?: Shard,
 ): Promise<ReadonlySet<string>> {
-  const { damages = [], unavailable = [] } = (await lastVerification(repository, listed, shard)) ?? {};
+  const { damages = [], accepted = [], unavailable = [] } = (await lastVerification(repository, listed, shard)) ?? {};
   const objects = [
-    ...damages.map(({ object }) => object),
+    ...[...damages, ...accepted].map(({ object }) => object),
     ...unavailable.flatMap(({ code, objects }) => (code === "STORE_DENIED" ? [] : objects)),
   ];
   return new Set(objects.map((object) => object.replace(/^packs\//, "")));
@@ -69,6 +72,7 @@ export function sumOfVerifications(parts: readonly VerifiedRepository[]): Verifi
     read: sum("read"),
     messages: sum("messages"),
     damages: [...new Map(parts.flatMap(({ damages }) => damages).map((one) => [one.object, one])).values()],
+    accepted: parts.flatMap(({ accepted = [] }) => accepted),
     unavailable: parts.flatMap(({ unavailable = [] }) => unavailable),
   };
 }

@@ -20,8 +20,9 @@ import { listOwn } from "../store/object-names.ts";
 import { isOfAllSites, siteFolder, siteListPrefix } from "../store/site-folder.ts";
 import { objectArchived } from "../store/store.ts";
 import type { OriginalObject } from "../store/versions.ts";
+import { acceptDamage } from "./accept-damage.ts";
 import { archiveStates, listOriginals } from "./archived-objects.ts";
-import { type Finding, sortFindings, toFinding } from "./findings.ts";
+import { type Damage, type Finding, sortFindings, toFinding } from "./findings.ts";
 import { lastVerification, type VerifiedRepository, verificationKind } from "./verification-reports.ts";
 
 export { damagedPacks } from "./verification-reports.ts";
@@ -32,8 +33,8 @@ export interface VerifyOptions extends Context {
   readonly shard?: Shard | undefined;
   /** The share of packs whose messages are verified too. They are chosen at random, at least one. Default: 0. */
   readonly share?: number | undefined;
-  /** Previously damaged objects, such as "packs/5f1c...". Their messages are always read. */
-  readonly suspects?: ReadonlySet<string> | undefined;
+  /** Known damage, by its object. Those packs are always read. For a key that cannot read them, they stay damaged. */
+  readonly suspects?: ReadonlyMap<string, Damage> | undefined;
   /** Reports progress: first snapshots read, then bytes of packs. */
   readonly onRead?: ((what: "snapshots" | "packs", done: number, total: number) => void) | undefined;
 }
@@ -43,7 +44,7 @@ export interface VerifyOptions extends Context {
  * share of packs. Throws CANCELLED.
  */
 export async function verifyRepository(
-  { withSetAside: repository }: Repository,
+  { withSetAside: repository, readsMessages }: Repository,
   { share = 0, suspects, shard, signal, onRead }: VerifyOptions = {},
 ): Promise<VerifiedRepository> {
   const found = new Map<string, Finding>();
@@ -81,7 +82,7 @@ export async function verifyRepository(
   }
   const reader = new SegmentReader();
   const chosen = new Set(
-    [...segments.keys()].filter((pack) => Math.random() < share || suspects?.has(`packs/${pack}`)),
+    [...segments.keys()].filter((pack) => Math.random() < share || (readsMessages && suspects?.has(`packs/${pack}`))),
   );
   // A small repository must not pass a check of its messages with none of them read.
   if (share > 0 && chosen.size === 0 && segments.size > 0) chosen.add([...segments.keys()][randomInt(segments.size)]!);
@@ -94,12 +95,15 @@ export async function verifyRepository(
     const object = `packs/${pack}`;
     const end = [...inPack.values()].reduce((most, { offset, length }) => Math.max(most, offset + length), 0);
     const bytes = there.get(pack)?.bytes;
+    const unchecked = readsMessages ? undefined : suspects?.get(object);
     if (bytes === undefined || bytes < end) {
       const text =
         bytes === undefined
           ? "it is missing"
           : `it has ${groupDigits(bytes)} bytes, and should have ${groupDigits(end)}`;
       found.set(object, { code: "OBJECT_MISSING", object, text });
+    } else if (unchecked?.offsets) {
+      report(unchecked);
     } else if (chosen.has(pack) && !archived.has(object)) {
       read++;
       try {
@@ -114,7 +118,7 @@ export async function verifyRepository(
         signal?.throwIfAborted();
         const finding = toFinding(error, object);
         const offsets = finding.hint === undefined ? await damagedOffsets(repository, inPack.values(), reader) : [];
-        report(offsets.length > 0 ? { ...finding, offsets: new Set(offsets) } : finding);
+        report(offsets.length > 0 ? { ...finding, offsets } : finding);
       }
     }
   }
@@ -217,28 +221,43 @@ async function damagedOffsets(repository: Repository, segments: Iterable<Segment
 /** A report lists at most this many damaged objects. */
 const reportedDamages = 100;
 
+export interface ReportOptions extends Omit<VerifyOptions, "suspects"> {
+  /** Without this, it also works with read-only access. */
+  readonly mustReport?: boolean | undefined;
+  /** A person accepts the damage that the last verification has found. */
+  readonly accepts?: boolean | undefined;
+}
+
 /**
  * Verifies a repository and writes a report. Later backups use the report to store the data of damaged packs again.
- * Without `mustReport` it also works with read-only access. Throws CANCELLED and the repository's errors.
+ * Throws CANCELLED and the repository's errors.
  */
 export async function verifyAndReport(
   repository: Repository,
-  { mustReport, ...options }: Omit<VerifyOptions, "suspects"> & { readonly mustReport?: boolean } = {},
+  { accepts, mustReport = accepts, ...options }: ReportOptions = {},
 ): Promise<VerifiedRepository> {
-  const last = repository.readsMessages ? await lastVerification(repository, undefined, options.shard) : undefined;
-  const suspects = new Set(last?.damages.map(({ object }) => object));
-  const verified = await verifyRepository(repository, { ...options, suspects });
-  const report = { ...verified, damages: verified.damages.slice(0, reportedDamages) };
+  const { damages: known = [], accepted: earlier = [] } =
+    (await lastVerification(repository, undefined, options.shard)) ?? {};
+  const suspects = new Map([...earlier, ...known].map((one) => [one.object, one]));
+  const found = await verifyRepository(repository, { ...options, suspects });
+  // A full report does not list all that its verification has shown.
+  const seen = known.length < reportedDamages ? known : found.damages;
+  const now = accepts ? { at: (await repository.store.now()).toISOString(), seen } : undefined;
+  const { damages, accepted } = acceptDamage(found.damages, { earlier, now });
+  const report = { ...found, damages: damages.slice(0, reportedDamages), accepted: withEachSnapshotOnce(accepted) };
   const writing = writeReport(repository, verificationKind(options.shard), report);
   await (mustReport ? writing : ifWritable(writing));
-  return verified;
+  return { ...found, damages, accepted };
+}
+
+/** A report lists all accepted damage, and thousands of packs can be needed by the same thousands of snapshots. */
+function withEachSnapshotOnce<One extends Damage>(damages: readonly One[]): readonly One[] {
+  const listed = new Set<string>();
+  return damages.map((one) => ({ ...one, snapshots: one.snapshots.filter((id) => !listed.has(id) && listed.add(id)) }));
 }
 
 /** Verifies each site by itself, and adds the results up. Objects have their names in the whole store. */
-export async function verifySites(
-  sites: readonly Repository[],
-  options: Parameters<typeof verifyAndReport>[1],
-): Promise<VerifiedRepository> {
+export async function verifySites(sites: readonly Repository[], options: ReportOptions): Promise<VerifiedRepository> {
   const results = await Array.fromAsync(sites, async (repository) => {
     const found = await verifyAndReport(repository, options);
     const stored = (name: string): string =>
@@ -246,6 +265,7 @@ export async function verifySites(
     return {
       ...found,
       damages: found.damages.map((one) => ({ ...one, object: stored(one.object) })),
+      accepted: (found.accepted ?? []).map((one) => ({ ...one, object: stored(one.object) })),
       unavailable: (found.unavailable ?? []).map((one) => ({ ...one, objects: one.objects.map(stored) })),
     };
   });
@@ -257,6 +277,7 @@ export async function verifySites(
     read: sum("read"),
     messages: sum("messages"),
     damages: [...new Map(results.flatMap(({ damages }) => damages.map((one) => [one.object, one]))).values()],
+    accepted: [...new Map(results.flatMap(({ accepted }) => accepted.map((one) => [one.object, one]))).values()],
     unavailable: results.flatMap(({ unavailable }) => unavailable),
   };
 }

@@ -170,8 +170,8 @@ export const accidents: readonly Accident[] = [
       await alarm();
       await world.backedUp();
       assert.doesNotMatch(await world.expect(1, "relight status"), /might not come back/);
-      const forget = /^ *(relight forget .*)$/m.exec(await world.expect(13, "relight verify"))?.[1];
-      await world.expect(0, forget ?? assert.fail("verify names no command"));
+      const accept = /^ *(relight verify --accept-damage.*)$/m.exec(await world.expect(13, "relight verify"))?.[1];
+      await world.expect(0, accept ?? assert.fail("verify names no command"));
       await world.expect(0, "relight verify --read-data");
     },
   },
