@@ -34,7 +34,7 @@ export async function safetyRepository(
 /** A dry run must not pass where the first write of the real run would fail. Throws STORE_DENIED, FILE_SYSTEM. */
 export async function requireSafetyInDryRun({ choices, results }: RestoreJob, repository: Repository): Promise<void> {
   const needsSafety = results.some(({ status, plan }) => status === "planned" && plan.merge?.way !== "append");
-  if (!needsSafety || choices.safetyDirectory !== undefined) return;
+  if (!needsSafety || choices.isReadOnly || choices.safetyDirectory !== undefined) return;
   await tryWriting(repository).catch((error: unknown) => {
     throw withReadOnlyHint(asRelightError(error));
   });

@@ -10,6 +10,8 @@ export interface Choices {
   readonly ifExists: IfExists;
   /** Only make the plans. An archive on disk is verified too. */
   readonly dryRun?: boolean | undefined;
+  /** A dry run that writes nothing at all, and so does not test whether the repository takes a safety backup. */
+  readonly isReadOnly?: boolean | undefined;
   /** Use this configuration instead of the backup's. */
   readonly config?: StreamConfig | undefined;
   /** Restore under this name. */

@@ -1,13 +1,16 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { describe, it } from "node:test";
+import { RawBucket } from "../../../../test/support/bucket-clients.ts";
 import { eventually } from "../../../../test/support/eventually.ts";
+import { openTestSession } from "../../../../test/support/open-test-session.ts";
 import { PageClient } from "../../../../test/support/page-client.ts";
 import { publishAll } from "../../../../test/support/publish.ts";
 import { readStream } from "../../../../test/support/read-stream.ts";
 import { RepositoryStory } from "../../../../test/support/repository-story.ts";
 import { createStream, purgeStream } from "../../../../test/support/stream-setup.ts";
 import { UndoScene } from "../../../../test/support/undo-scene.ts";
+import { guardedStore, readOnlyStore } from "../../../repository/store/guarded-store.ts";
 import type {
   BackupsDocument,
   ErrorDocument,
@@ -159,6 +162,45 @@ describe("a restore on the page", () => {
     const { refusals, warnings, command } = await page.post<RestorePlanDocument>("/api/restore/plan", request);
     assert.deepEqual([refusals, warnings.length], [[], 1]);
     assert.match(command, /^relight restore latest '\$G\/ORDERS' --at .* --as COPY/);
+  });
+
+  it("plans without a write, and says why a merge leaves an overwritten key", async () => {
+    await using story = await RepositoryStory.start("2.15", { encrypted: false });
+    const { nc, server } = story.server;
+    const bucket = await RawBucket.create(nc, "conf");
+    await bucket.putAll({ mode: "old", size: "old" });
+    await createStream(nc, { name: "ORDERS", subjects: ["ORDERS.>"] });
+    await story.publish("ORDERS", 30);
+    await story.backUp();
+    const at = await story.moment();
+    await purgeStream(nc, "ORDERS");
+    await story.backUp();
+    await bucket.put("mode", "new");
+    const tried: string[] = [];
+    const store = guardedStore(readOnlyStore(story.store), async (name) => void tried.push(name));
+    await using page = await PageClient.open(story.repository.through(store), {
+      openAccount: () => openTestSession(server.url),
+    });
+    const plan = async (kind: string, request: object): Promise<string> => {
+      const { refusals, steps } = await page.post<RestorePlanDocument>(`/api/${kind}/plan`, {
+        account: "$G",
+        stream: "KV_conf",
+        ...request,
+      });
+      return (refusals.length > 0 ? refusals.map(({ text }) => text) : steps).join(" ");
+    };
+
+    assert.match(await plan("undo", { stream: "ORDERS" }), /^30 messages come back/);
+    assert.match(await plan("undo", { to: at, key: "mode" }), /1 key is changed back: mode/);
+    assert.match(await plan("undo", { to: at, key: "size" }), /^Nothing differs/);
+    assert.match(await plan("restore", { at, replace: true }), /restore 2 messages/);
+    for (const request of [{ at }, { at: null }, { at: null, others: ["ORDERS"] }])
+      assert.match(await plan("restore", { ...request, merge: true }), /1 key (?:differs from the backup|stays)/);
+    assert.match(await plan("undo", {}), /^1 key differs from the backup/);
+    const stream = "streams/%24G/KV_conf";
+    for (const view of ["overview", "backups", "drills", stream, `${stream}/messages`, `${stream}/values?name=mode`])
+      await page.get(`/api/${view}`);
+    assert.deepEqual(tried, []);
   });
 
   it("replaces several streams in one run, as they were at a moment", async () => {

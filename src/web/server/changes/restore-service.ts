@@ -5,6 +5,7 @@ import { shellCommand } from "../../../hints/shell-command.ts";
 import type { Session } from "../../../jetstream/session.ts";
 import { lostStreams } from "../../../maintenance/overview/lost-streams.ts";
 import type { Repository } from "../../../repository/repository.ts";
+import { readSites } from "../../../repository/sites/site-list.ts";
 import { accidentText } from "../../../restore/choose/accident.ts";
 import {
   type BackupRequest,
@@ -30,7 +31,7 @@ import { type Clock, systemClock } from "../../../system/clock.ts";
 import { countText, nameList, shortNameList, timeText } from "../../../text/text.ts";
 import type { JobDocument, RestoreOrder, RestorePlanDocument, RestoreRequest } from "../api.ts";
 import type { JobOrder, Jobs, RunningJob } from "./jobs.ts";
-import { jobSteps, planSteps, planWarnings, resultText, showEvent } from "./restore-steps.ts";
+import { jobSteps, keptKeys, planSteps, planWarnings, resultText, showEvent } from "./restore-steps.ts";
 import type { Servers } from "./servers.ts";
 import { severalPlan, severalResult, showResult, showStream } from "./several-streams.ts";
 
@@ -136,7 +137,7 @@ export class RestoreService implements AsyncDisposable {
     await this.#repository.checkPlace();
     const selected = await selectBackups(this.#repository, wanted);
     const about = {
-      command: this.#commandOf(request),
+      command: this.#commandOf(request, await this.#repositoryOptions()),
       plan: randomBytes(8).toString("hex"),
       confirm: keys.length > 1 ? countText(keys.length, "stream") : (request.as ?? stream),
     };
@@ -144,17 +145,21 @@ export class RestoreService implements AsyncDisposable {
     await repositorySources(this.#repository, selected.states)[0]?.describe(signal);
     let chosen: ChosenBackups;
     let results: readonly StreamRestoreResult[];
+    let isConnected = false;
     try {
       await using session = await this.#servers.openAccount(account, signal);
+      isConnected = true;
       const repository = await this.#towards(session, request, { signal, dryRun: true });
       chosen = await chooseBackups(repository, session, wanted, selected);
       results = await restoreStreams(session, {
-        ...(await this.#optionsOf(repository, request, chosen, { dryRun: true })),
+        // Everybody who sees the page may plan, and the command may run elsewhere, with other permissions.
+        ...(await this.#optionsOf(repository, request, chosen, { dryRun: true, isReadOnly: true })),
         signal,
       });
     } catch (error) {
       if (!isRelightError(error) || error.code === "SITE_MISMATCH" || signal.aborted) throw error;
-      const warnings = [`No server was asked whether this is possible: ${error.message}. The command will check it.`];
+      const what = isConnected ? "No plan could be made" : "No server was asked whether this is possible";
+      const warnings = [`${what}: ${error.message}. The command will check it.`];
       return {
         ...about,
         plan: "",
@@ -181,7 +186,7 @@ export class RestoreService implements AsyncDisposable {
   ): Promise<string> {
     const { account } = request;
     await using session = await this.#servers.openAccount(account, signal);
-    const typed = [...this.#servers.repositoryOptions, ...this.#servers.connectionOptions({ account })];
+    const typed = [...(await this.#repositoryOptions()), ...this.#servers.connectionOptions({ account })];
     const command = (from: RestoredFrom, ifExists: string, anew: boolean): string =>
       anew ? document.command : shellCommand`relight ${restoreWords(from, true)} --if-exists ${ifExists} ${{ typed }}`;
     const warnings: string[] = [];
@@ -241,10 +246,17 @@ export class RestoreService implements AsyncDisposable {
     };
   }
 
-  #commandOf(request: Request): string {
+  /** Without `--site`, a command takes the backups of the servers' site, which may not be the one that the page shows. */
+  async #repositoryOptions(): Promise<readonly string[]> {
+    const { site } = this.#repository;
+    const named = site && (await readSites(this.#repository)).length > 1 ? [Flag.site, site.name] : [];
+    return [...named, ...this.#servers.repositoryOptions];
+  }
+
+  #commandOf(request: Request, repositoryOptions: readonly string[]): string {
     const { account, stream, at, as, isUndo, key, append, incident } = request;
     const way = append === undefined ? [] : [append ? Flag.append : Flag.noAppend];
-    const typed = [...way, ...this.#servers.repositoryOptions, ...this.#servers.connectionOptions({ account })];
+    const typed = [...way, ...repositoryOptions, ...this.#servers.connectionOptions({ account })];
     if (isUndo) return shellCommand`relight undo ${account}/${stream} --at ${at} --key ${key} ${{ typed }}`;
     if (incident)
       return shellCommand`relight restore latest ${account}/* --lost ${incident} --if-exists merge ${{ typed }}`;
@@ -301,6 +313,8 @@ function refusalsOf(plan: RestorePlan, chosen: ChosenBackups): RestorePlanDocume
     const hint = `Raise ${nameList(limits)}, or restore the backup under another name.`;
     return [{ text: `The limits of ${plan.stream} leave no room for what it has lost`, hint }];
   }
+  const differing = plan.keys && !chosen.choices.endsLoss && keptKeys(plan.keys);
+  if (differing) return [differing];
   if (plan.keys && chosen.request.at) {
     return [{ text: "Nothing differs from what was there at that moment", hint: "Pick an earlier moment or value." }];
   }

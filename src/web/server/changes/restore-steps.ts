@@ -1,9 +1,10 @@
 import { Flag } from "../../../hints/flag.ts";
 import { keysPlanText, keysResultText } from "../../../restore/merge/report/keys-report.ts";
 import { mergePlanText, mergeResultText } from "../../../restore/merge/report/merge-report.ts";
+import { entryWord, type KeysPlan } from "../../../restore/plan/keys-plan.ts";
 import type { RestorePlan, StreamRestoreEvent } from "../../../restore/plan/restore-plan.ts";
 import type { ExecutedRestore } from "../../../restore/send/execute-restore.ts";
-import { countText } from "../../../text/text.ts";
+import { countText, shortNameList } from "../../../text/text.ts";
 import type { RunningJob } from "./jobs.ts";
 
 const linesOf = (text: string): readonly string[] =>
@@ -32,6 +33,31 @@ export function planSteps(plan: RestorePlan, account: string): readonly string[]
     `Create ${where}, and restore ${countText(messages, "message")}${also}`,
     "Read it back, and compare it with the backup",
   ];
+}
+
+/** Why a plan writes nothing into a bucket that differs from the backup. Undefined if nothing differs. Pure. */
+export function keptKeys({
+  kind,
+  keys,
+  newer,
+}: KeysPlan): { readonly text: string; readonly hint: string } | undefined {
+  const word = entryWord(kind);
+  const differ = (count: number): string =>
+    `${countText(count, word)} ${count === 1 ? "differs" : "differ"} from the backup`;
+  const reasons = Map.groupBy(keys, ({ reason }) => reason ?? "its lifetime is over");
+  const texts = [
+    ...(newer > 0 ? [`${differ(newer)}, but a merge brings back only missing ${word}s`] : []),
+    ...Array.from(
+      reasons,
+      ([reason, some]) => `${shortNameList(some.map(({ key }) => `"${key}"`))} cannot go back: ${reason}`,
+    ),
+  ];
+  if (texts.length === 0) return undefined;
+  const hint =
+    newer > 0
+      ? `For the old values, pick a moment on the stream's page, and choose “take every ${word} back to that moment”, or open one ${word} there.`
+      : "Pick another moment, or download the value.";
+  return { text: texts.join(". "), hint };
 }
 
 /** Pure. */

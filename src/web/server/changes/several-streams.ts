@@ -5,7 +5,7 @@ import type { StreamRestoreResult } from "../../../restore/restore-streams.ts";
 import { countText, shortNameList } from "../../../text/text.ts";
 import type { ClusterStep, RestorePlanDocument } from "../api.ts";
 import type { RunningJob } from "./jobs.ts";
-import { planSteps, planWarnings, resultText } from "./restore-steps.ts";
+import { keptKeys, planSteps, planWarnings, resultText } from "./restore-steps.ts";
 
 type Planned = Pick<RestorePlanDocument, "steps" | "warnings" | "refusals">;
 
@@ -19,7 +19,15 @@ export function severalPlan(results: readonly StreamRestoreResult[], account: st
     return reasons.map(({ text, hint }) => ({ text: `${result.stream}: ${text}`, hint }));
   });
   if (refusals.length === 0 && plans.every(({ action }) => action === "skip")) {
-    refusals.push({ text: "Nothing of this backup can come back into these streams", hint: "Pick an earlier backup." });
+    const differing = plans.flatMap(({ stream, keys }) => {
+      const kept = keys && keptKeys(keys);
+      return kept ? { ...kept, text: `${stream}: ${kept.text}` } : [];
+    });
+    const nothing = {
+      text: "Nothing of this backup can come back into these streams",
+      hint: "Pick an earlier backup.",
+    };
+    refusals.push(...(differing.length > 0 ? differing : [nothing]));
   }
   if (plans.length > fewMerges && plans.every(({ merge, keys }) => merge ?? keys)) {
     const more = refusals.splice(fewMerges).length;
@@ -28,7 +36,7 @@ export function severalPlan(results: readonly StreamRestoreResult[], account: st
     return { refusals, steps: manyMergesLines(plans), warnings: manyMergesWarnings(plans) };
   }
   const what = (plan: RestorePlan): string =>
-    plan.action === "skip" && !plan.merge?.removedAgain.length
+    plan.action === "skip" && !plan.keys && !plan.merge?.removedAgain.length
       ? "It has every message of this backup, and stays as it is."
       : planSteps(plan, account)
           .map((step) => step.replace(/(?<![.:])$/, "."))

@@ -84,7 +84,9 @@ export function RestoreForm({ row: { account, stream, vanishedAt }, kind, at, is
           {!isGone && (
             <label>
               <input type="radio" name="as" checked={way === "merge"} onChange={() => setWay("merge")} />
-              into the stream that is there, which keeps its messages
+              {kind === "stream"
+                ? "into the stream that is there, which keeps its messages"
+                : `bring back only the missing ${kind === "bucket" ? "keys" : "objects"}`}
             </label>
           )}
           <label>
