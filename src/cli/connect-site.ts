@@ -1,3 +1,4 @@
+import type { Command } from "commander";
 import type { AccountSource } from "../backup/repository/accounts-of-run.ts";
 import { movedText, newSiteOf } from "../backup/site/first-backup.ts";
 import { identifySite } from "../backup/site/identify-site.ts";
@@ -11,6 +12,7 @@ import type { ChosenSites } from "../restore/choose/choose-sites.ts";
 import type { Context } from "../system/context.ts";
 import { enterSite } from "./options/open-sites.ts";
 import { type SiteChoiceFlags, siteNameOf } from "./options/site-choice.ts";
+import { otherSiteHint } from "./other-site-hint.ts";
 import { printWarning } from "./output/print-text.ts";
 import { printClaims, printRoute, type SiteNotices } from "./output/site-notices.ts";
 
@@ -39,18 +41,23 @@ export async function siteOfServers(
 
 /** The sites of a restore or an undo. It says which they are. Throws what `chooseSites` throws. */
 export async function sitesOfRestore(
-  context: Context,
+  { command, ...context }: Context & { readonly command: Command },
   whole: Repository,
   servers: AccountSource,
   flags: Flags,
 ): Promise<ChosenSites> {
-  const { chooseSites, newerText } = await import("../restore/choose/choose-sites.ts");
+  const { chooseSites, newerSiteText, newerText } = await import("../restore/choose/choose-sites.ts");
   const { toSite, dryRun, siteSigns } = flags;
   const request = { site: siteNameOf(flags), snapshot: siteSigns?.snapshot, toSite, dryRun };
   const chosen = await chooseSites(context, whole, servers, request);
-  if (chosen.route && !flags.json) printRoute(chosen.route);
-  if (chosen.route?.newer) printWarning(`${newerText(chosen.route.from, chosen.route.newer)}\n`);
-  printClaims(chosen.route?.questions ?? []);
+  const { route } = chosen;
+  if (route) {
+    if (!flags.json) printRoute(route);
+    for (const newer of route.newerSites)
+      printWarning(`${newerSiteText(route.from, newer)}.\n  ${otherSiteHint(command, newer.site, route.to)}\n`);
+    if (route.newer) printWarning(`${newerText(route.from, route.newer)}\n`);
+    printClaims(route.questions);
+  }
   await enterSite(chosen.repository, false);
   return chosen;
 }

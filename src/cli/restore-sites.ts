@@ -21,9 +21,9 @@ export async function restoreSites(
   const choose = async (servers: AccountSource | undefined): Promise<ChosenSites> => {
     const { sitesOfRestore } = await import("./connect-site.ts");
     const whole = await (opening ?? openWhole(flags));
-    if (servers) return await sitesOfRestore({ signal }, whole, servers, flags);
+    if (servers) return await sitesOfRestore({ command, signal }, whole, servers, flags);
     await using site = await (await import("./open-site.ts")).openSite(command, signal);
-    return await sitesOfRestore({ signal }, whole, site, flags);
+    return await sitesOfRestore({ command, signal }, whole, site, flags);
   };
   let chosen: Promise<ChosenSites> | undefined;
   return (servers) => (chosen ??= choose(servers));

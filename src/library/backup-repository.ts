@@ -26,7 +26,7 @@ import { openStore, type StoreSettings } from "../repository/store/store-kinds.t
 import type { Damage } from "../repository/verify/findings.ts";
 import { verifySites } from "../repository/verify/verify-repository.ts";
 import { chooseBackups, optionsToRestore } from "../restore/choose/choose-backups.ts";
-import { chooseSites, newerText } from "../restore/choose/choose-sites.ts";
+import { chooseSites, newerSiteText, newerText } from "../restore/choose/choose-sites.ts";
 import { restoreStreams } from "../restore/restore-streams.ts";
 import { statesOf } from "../source/choose-state.ts";
 import { streamSource } from "../source/repository-source.ts";
@@ -198,6 +198,10 @@ export class BackupRepository {
     const request = { site: this.#site, snapshot: momentOf(at).snapshot };
     const { repository, route } = await chooseSites({ signal }, this.#repository, session, request);
     if (route?.newer) onWarning?.({ stream: "", text: newerText(route.from, route.newer) });
+    for (const newer of route?.newerSites ?? []) {
+      const hint = `To restore those, open the repository with { site: "${newer.site}" }`;
+      onWarning?.({ stream: "", text: `${newerSiteText(route?.from ?? "", newer)}. ${hint}` });
+    }
     for (const claim of route?.questions ?? []) onWarning?.({ stream: "", text: questionText(claim) });
     const chosen = await chooseBackups(repository, session, { ...momentOf(at), purpose: "restore", streams });
     const { states } = chosen;

@@ -278,6 +278,8 @@ interface Summaries {
 export interface RouteJson {
   /** The site that the backups are from, and the one that the servers are. */
   readonly sites?: { readonly from: string; readonly to: string } | undefined;
+  /** Set if no site was named, and these have newer backups than the chosen one. Newest first. */
+  readonly newer_sites?: readonly { readonly site: string; readonly last_backup: string }[] | undefined;
 }
 
 type DryRun = { readonly dry_run: boolean };

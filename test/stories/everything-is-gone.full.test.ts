@@ -76,7 +76,7 @@ describe("the runbook, for a site that nsc has made", () => {
       const [[plan = ""], [restore = ""]] = [runbookBlocks("4."), runbookBlocks("5.")];
       const init = await pasteIntoShell(home, "relight init -r repository --password-file password.txt", {});
       assert.equal(init.code, 0, init.stderr);
-      await paste(reader, 0, copyKeys, withGate(backup), withGate(drill));
+      await paste(reader, 0, copyKeys, `${withGate(backup)} --site prod`, withGate(drill));
       const seeds = await Array.fromAsync(await readdir(join(home, "keys")), (name) =>
         readFile(join(home, "keys", name), "utf8"),
       );

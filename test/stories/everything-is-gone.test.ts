@@ -28,7 +28,7 @@ async function prepare(site: TestSite, more = ""): Promise<Reader> {
   const variables = { RELIGHT_REPOSITORY: repository, RELIGHT_PASSWORD: "secret" };
   const run = await pasteIntoShell(
     site.directory,
-    `relight init && relight backup ${site.flags.join(" ")} ${more}`,
+    `relight init && relight backup --site prod ${site.flags.join(" ")} ${more}`,
     variables,
   );
   assert.equal(run.code, 0, run.stdout + run.stderr);

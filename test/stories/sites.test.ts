@@ -12,7 +12,7 @@ import { changedStore } from "../../src/repository/store/guarded-store.ts";
 import type { ErrorDocument, RestorePlanDocument } from "../../src/web/server/api.ts";
 import { openTestSession } from "../support/open-test-session.ts";
 import { PageClient } from "../support/page-client.ts";
-import { runRelight } from "../support/relight-process.ts";
+import { pasteIntoShell, runRelight } from "../support/relight-process.ts";
 import { numbered, type Place, read, SharedRepository, write } from "../support/sites.ts";
 
 const real = numbered("real", 20);
@@ -93,6 +93,45 @@ describe("two sites in one repository", () => {
       sites.slice(0, 3).map(({ name }) => name),
       ["prod", "fresh", "site-9"],
     );
+  });
+
+  it("ST-27: a restore onto the host of an old rehearsal warns of production's newer backups", async () => {
+    await using shared = await SharedRepository.start();
+    const [prod, lab] = [await shared.place("prod"), await shared.place("lab")];
+    await write(prod.url, real.slice(0, 5));
+    await shared.backUp(prod);
+    await shared.ends(0, lab, "restore latest");
+    assert.equal(await shared.backUp(lab), "new lab");
+    await write(prod.url, real.slice(5));
+    await shared.backUp(prod);
+    await lab.restart({ emptyDisk: true });
+    const newer = /uses site lab, which was last backed up at .*\. Site prod has newer backups/;
+    const paste = async (printed: string, more = ""): Promise<string> => {
+      const [, command] = /^ {2}To .*?: (relight .*)$/m.exec(printed) ?? assert.fail(printed);
+      const { code, stdout, stderr } = await pasteIntoShell(shared.directory, `${command} ${more}`, {});
+      assert.equal(code, 0, stdout + stderr);
+      assert.doesNotMatch(stderr, /newer backups/);
+      return stdout;
+    };
+
+    for (const words of ["restore latest ORDERS --dry-run", "undo ORDERS --dry-run"])
+      assert.match(await paste(await shared.ends(0, lab, words)), /would be created: 20 messages/);
+    const plan = await shared.json<"restore">(lab, "restore latest --dry-run");
+    assert.deepEqual([plan.sites?.from, plan.newer_sites?.map(({ site }) => site)], ["lab", ["prod"]]);
+    assert.doesNotMatch(await shared.ends(0, lab, "restore latest --site lab --dry-run"), /newer backups/);
+    assert.doesNotMatch(await shared.ends(0, prod, "restore latest --as COPY ORDERS --dry-run"), /newer backups/);
+
+    // The snapshot of the empty host is the newest, but has nothing newer to restore.
+    await shared.backUp(lab);
+    const restored = await shared.ends(0, lab, "restore latest ORDERS");
+    assert.match(restored, newer);
+    await paste(restored, `${/, add (--.*)\.$/m.exec(restored)?.[1]} --yes`);
+    assert.deepEqual(await read(lab.url), real);
+
+    const warnings: string[] = [];
+    const options = { streams: ["ORDERS"], as: "COPY", onWarning: ({ text }: { text: string }) => warnings.push(text) };
+    await (await openRepository(shared.address)).restore({ server: lab.url, context: false }, options);
+    assert.match(warnings.join("\n"), /Site prod has newer backups.*\{ site: "prod" \}/);
   });
 
   it("ST-3: an undo, a merge or a replacement across sites needs both names", async () => {
@@ -194,6 +233,7 @@ describe("two sites in one repository", () => {
     assert.equal(refused.code, "SITE_MISMATCH");
     const copy = await page.post<RestorePlanDocument>("/api/restore/plan", { ...request, as: "COPY" });
     assert.match(copy.steps[0] ?? "", /restore 20 messages/);
+    assert.match(copy.command, / --site prod /);
 
     const library = await openRepository(shared.address);
     const [ofProdServer, ofStaging] = [prod, staging].map(({ url }) => ({ server: url, context: false as const }));

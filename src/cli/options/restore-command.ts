@@ -47,9 +47,7 @@ export function restoreCommand(
   environment: Environment = process.env,
   source?: readonly string[],
 ): (from: RestoredFrom, ifExists: string, allFlags: boolean) => string {
-  const hasPassword = environment.NATS_PASSWORD || typed.some(({ option }) => option.long === Flag.password);
-  // A user without a password is a token.
-  const hidden = hasPassword ? secret : new Set([...secret, "user"]);
+  const hidden = hiddenOptions(typed, environment);
   const isConnection = ({ option }: TypedOption): boolean => option.helpGroupHeading === connectionHeading;
   const connection = [...typed.filter(isConnection), ...fromEnvironment(command, typed, hidden, environment)];
   return (from, ifExists, allFlags) => {
@@ -66,6 +64,18 @@ export function restoreCommand(
     const words = repeated ? ["restore", ...repeated.map(fixedTime)] : restoreWords(from, usesSite(command));
     return shellCommand`relight ${words} --if-exists ${ifExists} ${{ typed: flags }}`;
   };
+}
+
+/** All options of the command line, to repeat it in the same shell. Secrets are dots, and "2h" becomes a time. */
+export function typedWords(): readonly string[] {
+  const hidden = hiddenOptions(typedOptions(), process.env);
+  return typedOptions().flatMap((one) => wordsOf(one, hidden, process.env));
+}
+
+function hiddenOptions(typed: readonly TypedOption[], environment: Environment): ReadonlySet<string> {
+  const hasPassword = environment.NATS_PASSWORD || typed.some(({ option }) => option.long === Flag.password);
+  // A user without a password is a token.
+  return hasPassword ? secret : new Set([...secret, "user"]);
 }
 
 function fromEnvironment(

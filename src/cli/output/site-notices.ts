@@ -55,10 +55,12 @@ export const questionsJson = (questions: readonly OpenQuestion[]): QuestionsJson
         })),
 });
 
-export function printRoute({ from, to, servers, isAcross, isOnlySite, others }: Route): void {
+export function printRoute({ from, to, servers, isAcross, isOnlySite, others, newerSites }: Route): void {
   if (isOnlySite) printMessage(`Connected to ${servers}.\n`);
   else printMessage(`From site ${from} to ${isAcross ? `site ${to}` : "the same site"}: ${servers}.\n`);
-  if (others.length > 0) printMessage(`The backups of ${shortNameList(others)} are used only with ${Flag.site}.\n`);
+  // Newer ones get a warning of their own.
+  const older = others.filter((name) => !newerSites.some(({ site }) => site === name));
+  if (older.length > 0) printMessage(`The backups of ${shortNameList(older)} are used only with ${Flag.site}.\n`);
 }
 
 /** Begins the part of one site in the output of a command that covers several. */
@@ -69,4 +71,7 @@ export function printSiteHeading(name: string, index: number): void {
 
 export const routeJson = (route: Route | undefined): RouteJson => ({
   sites: route && { from: route.from, to: route.to },
+  newer_sites: route?.newerSites.length
+    ? route.newerSites.map(({ site, lastBackup }) => ({ site, last_backup: lastBackup }))
+    : undefined,
 });

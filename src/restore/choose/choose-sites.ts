@@ -7,6 +7,7 @@ import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { serversText } from "../../jetstream/seen-server.ts";
 import type { KnownSite } from "../../repository/known-site.ts";
+import { withFollowed } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { pickSites, type SiteChoice, unclearSite } from "../../repository/sites/pick-sites.ts";
 import { readSites } from "../../repository/sites/site-list.ts";
@@ -17,10 +18,12 @@ import {
   questionHint,
   undecided,
 } from "../../repository/sites/site-questions.ts";
-import { latestEntries } from "../../repository/snapshots/latest-entries.ts";
+import { readLastBackups } from "../../repository/snapshots/last-backups.ts";
+import { latestEntries, unlessUnreadable } from "../../repository/snapshots/latest-entries.ts";
 import { isSnapshotId } from "../../repository/snapshots/times.ts";
 import type { Context } from "../../system/context.ts";
-import { nameList, shortNameList } from "../../text/text.ts";
+import { nameList, shortNameList, timeText } from "../../text/text.ts";
+import { newestTime } from "../../time/newest-time.ts";
 import type { IfExists } from "../plan/restore-plan.ts";
 
 export interface SitesRequest extends Omit<SiteChoice, "addresses"> {
@@ -29,6 +32,14 @@ export interface SitesRequest extends Omit<SiteChoice, "addresses"> {
   /** What a person calls the servers. */
   readonly toSite?: string | undefined;
   readonly dryRun?: boolean | undefined;
+}
+
+/** A site that a restore has passed over, although its backups are newer. Times are RFC 3339. */
+export interface NewerSite {
+  readonly site: string;
+  readonly lastBackup: string;
+  /** That of the site which the restore has chosen. Empty if it has none. */
+  readonly chosenBackup: string;
 }
 
 /** Where the data of a restore is from, and where it goes. */
@@ -44,6 +55,8 @@ export interface Route {
   readonly formerly: string | undefined;
   /** The sites that were skipped only because the servers have backups of their own. */
   readonly others: readonly string[];
+  /** Newest first. Empty if a name or an id has chosen the site. */
+  readonly newerSites: readonly NewerSite[];
   /** Nothing speaks against the servers' having replaced the backups' site. */
   readonly mayBeMove: boolean;
   /** A person has named both, so the restore may change streams of the other site. */
@@ -106,6 +119,7 @@ export async function chooseSites(
     ? claimOf(sites, to)
     : questions.find(({ other, displacedAt }) => other?.id === to.id && displacedAt);
   const newer = isById ? undefined : await newerOfPredecessor(repository, sites, from);
+  const newerSites = isById ? [] : await sitesNewerThan(repository, from, open);
   const formerly = sites.findLast(({ successor }) => successor === to.id)?.name;
   const route = {
     from: from.name,
@@ -115,8 +129,37 @@ export async function chooseSites(
     isOnlySite: !isAcross && known.length <= 1,
     formerly,
     others,
+    newerSites,
   };
   return { repository: repository.ofSite(from, to), route: { ...route, mayBeMove, areNamed, newer, questions, doubt } };
+}
+
+/** After a disaster, the servers' own site may be an old rehearsal on the same host. Only a person can tell. */
+async function sitesNewerThan(
+  repository: Repository,
+  chosen: KnownSite,
+  candidates: readonly KnownSite[],
+): Promise<readonly NewerSite[]> {
+  const others = candidates.filter(({ number, ended }) => number !== chosen.number && !ended);
+  if (others.length === 0) return [];
+  // Damage in another site must not stop this restore.
+  const timeOf = async (site: KnownSite): Promise<string> =>
+    (await lastBackupTime(repository.ofSite(site)).catch(unlessUnreadable)) ?? "";
+  const chosenBackup = await timeOf(chosen);
+  const all = await Array.fromAsync(others, async (site) => ({
+    site: site.name,
+    lastBackup: await timeOf(site),
+    chosenBackup,
+  }));
+  return all
+    .filter(({ lastBackup }) => lastBackup > chosenBackup)
+    .sort((a, b) => (a.lastBackup < b.lastBackup ? 1 : -1));
+}
+
+/** The age of what `latest` restores. A safety snapshot or a backup of empty servers does not make that newer. */
+async function lastBackupTime(repository: Repository): Promise<string> {
+  const entries = await withFollowed(repository, (await readLastBackups(repository)).entries);
+  return newestTime([...entries.values()].map(({ takenAt }) => takenAt));
 }
 
 async function newerOfPredecessor(
@@ -188,6 +231,12 @@ export function acrossSites({ from, to, servers, mayBeMove, doubt }: Route, what
     context: { site: from, found: to },
     hint: hintWith`Check the address. To bring messages of ${from} there all the same, add ${Flag.site} ${from} ${Flag.toSite} ${to}.${mayBeMove ? move : ""}`,
   });
+}
+
+/** A sentence without its full stop. Pure. */
+export function newerSiteText(from: string, { site, lastBackup, chosenBackup }: NewerSite): string {
+  const own = chosenBackup ? `was last backed up at ${timeText(chosenBackup)}` : "has no backup";
+  return `no site was named, so this uses site ${from}, which ${own}. Site ${site} has newer backups, up to ${timeText(lastBackup)}`;
 }
 
 /** Pure. */
