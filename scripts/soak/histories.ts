@@ -1,8 +1,9 @@
 // npm run soak -- histories [--count 200] [--seed 1] [--only 13,17] [--server-version 2.15] [--servers 1|3] [--follow]
-// [--verbose]: plays random histories of streams on servers that crash, go back, lose files and lag, with slow links
-// and writers that never pause. Every backup is restored and compared with what the stream's leader had. With --follow
-// a follower runs, under the conditions of plan-conditions.ts. A failed history prints its steps and the command that
-// repeats it. The last line is "N of N histories passed".
+// [--part backups|losses] [--verbose]: plays random histories of streams on servers that crash, go back, lose files and
+// lag, with slow links and writers that never pause. Every backup is restored and compared with what the stream's leader
+// had. Then a new stream has losses, restores and retention, and no message of a backup may go missing in silence. With
+// --follow a follower runs, under the conditions of plan-conditions.ts, and the losses are left out. A failed history
+// prints its steps and the command that repeats it. The last line is "N of N histories passed".
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { parseArgs } from "node:util";
 import { nameSetting } from "../../test/support/histories/history.ts";
@@ -11,6 +12,7 @@ import { playHistories, tellPlayed } from "../../test/support/histories/play-his
 import type { Played } from "../../test/support/histories/play-history.ts";
 import { NatsCli } from "../../test/support/nats-cli.ts";
 import { inTemporaryDirectory } from "../../test/support/temporary-directory.ts";
+import { buildIfStale } from "../package/build-if-stale.ts";
 import { prepareServers } from "../test/prepare-servers.ts";
 
 const { values } = parseArgs({
@@ -21,6 +23,7 @@ const { values } = parseArgs({
     "server-version": { type: "string" },
     servers: { type: "string" },
     follow: { type: "boolean", default: false },
+    part: { type: "string" },
     verbose: { type: "boolean", default: false },
   },
 });
@@ -33,6 +36,11 @@ if (!Number.isSafeInteger(seed) || ![count, ...numbers].every(isCount) || (value
   console.error("--seed, --count and --only take whole numbers, and --servers takes 1 or 3");
   process.exit(2);
 }
+const part = (["backups", "losses"] as const).find((name) => name === values.part);
+if ((values.part !== undefined && !part) || (part === "losses" && values.follow)) {
+  console.error("--part takes backups or losses, and with --follow only backups");
+  process.exit(2);
+}
 const options = { version: values["server-version"], servers };
 const histories = [...new Set(numbers)].map((number) => planHistory(seed, number, options));
 const missing = await prepareServers([...new Set(histories.map(({ setting }) => setting.version))], console.error);
@@ -40,13 +48,16 @@ if (missing.length > 0) {
   console.error(missing.join("\n"));
   process.exit(1);
 }
+buildIfStale();
+process.env.RELIGHT_IS_BUILT = "1";
 
 function report(played: Played): void {
   const { number, setting, kind } = played.history;
   const failed = played.faults.length > 0;
   console.log(`${failed ? "FAILED" : "ok    "} history ${number} of seed ${seed}: ${kind} on ${nameSetting(setting)}`);
   if (failed || values.verbose) for (const line of tellPlayed(played)) console.log(`         ${line}`);
-  const where = `--server-version ${setting.version} --servers ${setting.servers}${values.follow ? " --follow" : ""}`;
+  const how = `${values.follow ? " --follow" : ""}${part ? ` --part ${part}` : ""}`;
+  const where = `--server-version ${setting.version} --servers ${setting.servers}${how}`;
   if (failed)
     console.log(`         repeat it with: npm run soak -- histories --seed ${seed} --only ${number} ${where}`);
 }
@@ -60,14 +71,17 @@ const all = await inTemporaryDirectory(async (home) =>
   playHistories(histories, {
     natsCli: await NatsCli.find(home, console.error),
     follow: values.follow,
+    part,
     onPlayed: report,
   }),
 );
 const failed = all.filter(({ faults }) => faults.length > 0).map(({ history }) => history.number);
 const judged = all.reduce((sum, played) => sum + played.judged, 0);
 console.log(`${judged} backups were restored and judged in ${Math.round((Date.now() - began) / 1000)} s`);
+const compared = all.reduce((sum, played) => sum + played.compared, 0);
 const warned = all.reduce((sum, played) => sum + (played.faults.length === 0 ? played.warned : 0), 0);
 if (values.follow) console.log(`${warned} of them were not exact, and warned of that`);
+if (compared > 0) console.log(`the open losses were compared with the missing messages ${compared} times`);
 // Servers give up on a restore or a snapshot after a few seconds of silence.
 if (stalls.max > 2e9) console.log(`this process stood still for up to ${Math.round(stalls.max / 1e9)} s at a time`);
 if (failed.length > 0) console.log(`failed: ${failed.join(",")}`);
