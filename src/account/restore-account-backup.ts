@@ -1,3 +1,6 @@
+import { basename } from "node:path";
+import { failedReport, joinReports, type LossReport, uncheckedReport } from "../restore/plan/loss-report.ts";
+import { lossReportOf } from "../restore/job/restore-result.ts";
 import { passedOverNotes, readAccountBackup } from "../archive/read-backup.ts";
 import { isConfigurationLayout, readConfiguration } from "../archive/read-configuration.ts";
 import { storeNotes } from "../archive/store-directory.ts";
@@ -41,6 +44,8 @@ export interface RestoredAccountBackup {
   readonly unreadable: readonly UnreadableBackup[];
   readonly configured: readonly (ConfigurationRestoreResult | UpdateResult)[];
   readonly results: readonly StreamRestoreResult[];
+  /** Undefined if no stream was restored from its messages. */
+  readonly lossReport: LossReport | undefined;
 }
 
 /** Restores the backup directory of an account, in either layout. Throws what reading it and `restoreSources` throw. */
@@ -72,6 +77,7 @@ export async function restoreAccountBackup(
     const updated = await updateExisting(() => configurationSources(streams));
     // Each stream is a call of its own, so there is no plan of all that a merge could ask about.
     const { agree: _agree, ...unasked } = options;
+    const reports: LossReport[] = [];
     const restored = await restoreConfiguration(session, {
       ...unasked,
       from: path,
@@ -79,8 +85,13 @@ export async function restoreAccountBackup(
       signal,
       onEvent: (event) => onEvent({ kind: "stream", event }),
       onResult,
+      onLossReport: (report) => reports.push(report),
     });
-    return { layout: "configuration", unreadable: [], configured: [...updated, ...restored], results: [] };
+    const others = restored.flatMap(({ stream, status }) =>
+      status === "failed" ? failedReport(stream) : status === "skipped" ? uncheckedReport(stream) : [],
+    );
+    const lossReport = reports.length > 0 ? joinReports([...reports, ...others]) : undefined;
+    return { layout: "configuration", unreadable: [], configured: [...updated, ...restored], results: [], lossReport };
   }
   const { streams, failures, passedOver } = await readAccountBackup(path);
   const ofStore = storeNotes(path, streams);
@@ -90,7 +101,9 @@ export async function restoreAccountBackup(
   const updated = await updateExisting(() => updateSources(streams));
   const sources = directorySources(without(streams, updated));
   const results = await restoreDirectories(context, session, { ...options, words, sources, from: path });
-  return { layout: "directories", unreadable: failures, configured: updated, results };
+  const report = lossReportOf(results);
+  const lossReport = report && joinReports([report, ...failures.map((one) => failedReport(basename(one.path)))]);
+  return { layout: "directories", unreadable: failures, configured: updated, results, lossReport };
 }
 
 const without = <Stored extends { readonly stream: string }>(

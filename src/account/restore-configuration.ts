@@ -1,3 +1,4 @@
+import type { LossReport } from "../restore/plan/loss-report.ts";
 import type { StoredConfiguration } from "../archive/read-configuration.ts";
 import { asRelightError, isRelightError, RelightError } from "../errors.ts";
 import { Flag } from "../hints/flag.ts";
@@ -22,6 +23,8 @@ import { consumerToSend } from "./plan-consumer-updates.ts";
 export interface ConfigurationRestoreOptions extends Omit<RunOptions, "onResult" | "agree"> {
   readonly streams: readonly StoredConfiguration[];
   readonly onResult?: (result: ConfigurationRestoreResult) => void;
+  /** Gets the report of each stream whose messages were restored. */
+  readonly onLossReport?: (report: LossReport) => void;
 }
 
 interface RestoreOneOptions extends ConfigurationRestoreOptions {
@@ -125,6 +128,7 @@ async function restoreData(
     sources: directorySources(data ? [data] : []),
     onResult: () => {},
   });
+  if (result?.lossReport) options.onLossReport?.(result.lossReport);
   switch (result?.status) {
     case "restored": {
       // The stream has another name if it was restored next to an existing one.

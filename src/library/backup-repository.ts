@@ -1,3 +1,6 @@
+import { lossReportOf } from "../restore/job/restore-result.ts";
+import { type PlainLossReport, plainReport } from "../restore/plan/loss-report.ts";
+import { commandText } from "../hints/shell-command.ts";
 import { brokenObjectWarnings, objectListFor } from "../archive/read/bucket-content.ts";
 import { type ArchivedMessage, copiedMessages } from "../archive/read/message-source.ts";
 import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
@@ -92,6 +95,11 @@ export interface RestoreOptions extends ReadOptions {
   readonly streams?: readonly string[] | undefined;
   /** A new name for the restored stream. Exactly one stream must be selected. */
   readonly as?: string | undefined;
+  /**
+   * Called at the end with what is back, what is only in a backup, and what is in no backup, also if some streams have
+   * failed. Not called with `as`. Its commands lack the flags for the repository and the server.
+   */
+  readonly onLossReport?: ((report: PlainLossReport) => void) | undefined;
 }
 
 export interface DeletionOptions {
@@ -218,6 +226,8 @@ export class BackupRepository {
       onUnrecorded: (text) => onWarning?.({ stream: states[0]?.entry.stream ?? "", text }),
     });
     for (const { stream, plan } of results) for (const text of plan?.warnings ?? []) onWarning?.({ stream, text });
+    const report = lossReportOf(results);
+    if (report) options.onLossReport?.(plainReport(report, commandText));
     for (const result of results) if ("error" in result) throw result.error;
   }
 

@@ -16,6 +16,7 @@ export type { ConnectionFlags } from "../jetstream/connection/resolve-connection
 export type { ForgetPolicy } from "../repository/retention/forget.ts";
 export type { Unexpected } from "../repository/snapshots/snapshot.ts";
 export type { Damage } from "../repository/verify/findings.ts";
+export type { PlainLossReport as LossReport } from "../restore/plan/loss-report.ts";
 export {
   type BackupOptions,
   type BackupRepository,

@@ -1,3 +1,4 @@
+import type { LossReport } from "./plan/loss-report.ts";
 import { RelightError } from "../errors.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
 import type { Session } from "../jetstream/session.ts";
@@ -25,6 +26,8 @@ export interface WantedStream extends BackedUpStream {
   admit(action: "create" | "merge", target: RestoreTarget): void;
   /** Gets the result if the stream's backup is not sent. */
   settle(result: UnsentStream): void;
+  /** Gets the report of a stream whose backup was sent, after its result. */
+  report(lossReport: LossReport): void;
 }
 
 export type UnsentStream =
@@ -85,12 +88,14 @@ export async function restoreUnlessBack<Stream extends WantedStream>(
     if (work[action].length === 0) continue;
     await using options = await request.optionsOf(work[action], action);
     const now = isChanged ? await request.observe(false) : target;
-    await restoreStreams(session, {
+    const results = await restoreStreams(session, {
       ...options,
       choices: { ...choices, ifExists: action === "merge" ? "merge" : "fail" },
       shared: { ...options.shared, lock, target: action === "merge" ? now : withLeftovers(now, leftovers) },
       sources: work[action].flatMap((wanted) => wanted.sources()),
     });
+    const byName = new Map(work[action].map((wanted) => [wanted.stream, wanted]));
+    for (const { stream, lossReport } of results) if (lossReport) byName.get(stream)?.report(lossReport);
     signal?.throwIfAborted();
     isChanged = true;
   }

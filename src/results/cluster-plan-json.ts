@@ -1,3 +1,5 @@
+import { type CompleteCommand, type PlainLossReport, plainReport } from "../restore/plan/loss-report.ts";
+import { commandText } from "../hints/shell-command.ts";
 import type { LeftOver, RecoveryOutcome } from "../cluster/apply/recovery-request.ts";
 import type { ChangeOutcome } from "../cluster/change/change-outcome.ts";
 import type { Blocker, ClusterPlan, PlanStep } from "../cluster/plan/cluster-plan.ts";
@@ -21,7 +23,12 @@ export interface PlanStepJson extends Omit<PlanStep, "blockers"> {
 }
 
 /** The result of a recovery. */
-export interface RecoveryOutcomeJson extends Omit<RecoveryOutcome, "left" | "plan"> {
+export interface RecoveryOutcomeJson extends Omit<RecoveryOutcome, "left" | "plan" | "lossReport"> {
+  /**
+   * The data of the lost streams, also of those that a killed run has restored. Everything is whole only if its last two
+   * lists are empty. Releases up to 1.1 do not write it.
+   */
+  readonly lossReport?: PlainLossReport | undefined;
   /** What is left and how to solve it. Empty if everything is done. */
   readonly left: readonly WithCure<LeftOver>[];
   /** The last plan. Null if none could be made. */
@@ -42,8 +49,9 @@ export function clusterPlanJson(plan: ClusterPlan): ClusterPlanJson {
   return { ...plan, hazards: plan.hazards.map(withCure), steps: plan.steps.map(planStepJson) };
 }
 
-export function recoveryOutcomeJson(outcome: RecoveryOutcome): RecoveryOutcomeJson {
-  return { ...outcome, left: outcome.left.map(withCure), plan: outcome.plan && clusterPlanJson(outcome.plan) };
+export function recoveryOutcomeJson(outcome: RecoveryOutcome, complete: CompleteCommand = commandText): RecoveryOutcomeJson {
+  const { left, lossReport, plan } = outcome;
+  return { ...outcome, left: left.map(withCure), lossReport: plainReport(lossReport, complete), plan: plan && clusterPlanJson(plan) };
 }
 
 export function changeOutcomeJson(outcome: ChangeOutcome): ChangeOutcomeJson {

@@ -1,3 +1,4 @@
+import type { WithLossReport } from "./loss-report-json.ts";
 import type { Described } from "../agent/configuration/describe-settings.ts";
 import type { Tried } from "../agent/try-receivers.ts";
 import type { DrillReport } from "../drill/cluster/drill-report.ts";
@@ -51,17 +52,17 @@ interface Summaries {
     readonly directory: string;
     readonly manifest: Manifest;
   };
-  "stream restore": { readonly streams: readonly RestoreResultJson[] };
-  restore: LateShardsJson &
+  "stream restore": WithLossReport & { readonly streams: readonly RestoreResultJson[] };
+  restore: WithLossReport & LateShardsJson &
     RouteJson & {
       readonly shard?: ShardJson;
       readonly streams: readonly RestoreResultJson[];
       readonly lost?: LostJson;
     };
-  "restore --all-accounts": RestoredSiteJson &
+  "restore --all-accounts": RestoredSiteJson & WithLossReport &
     LateShardsJson &
     RouteJson & { readonly lost: LostJson; readonly shard?: ShardJson };
-  undo: RouteJson & {
+  undo: RouteJson & WithLossReport & {
     /** Of all streams, or of the named one. Each stream's last one is first, and that is the one that is undone. */
     readonly accidents: readonly (Accident & { readonly account?: string | undefined })[];
     readonly streams: readonly RestoreResultJson[];
@@ -76,7 +77,7 @@ interface Summaries {
     /** Streams that the account no longer has, of which the directory holds an older backup. */
     readonly vanished: readonly string[];
   };
-  "account restore": { readonly streams: readonly AccountRestoreJson[] };
+  "account restore": WithLossReport & { readonly streams: readonly AccountRestoreJson[] };
   "archive edit": { readonly ok: true } & EditResultJson;
   "archive convert":
     | ({ readonly ok: true } & EditResultJson)

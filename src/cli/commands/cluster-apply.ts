@@ -1,3 +1,7 @@
+import { printLossSummary } from "../output/loss-summary.ts";
+import { type CompleteCommand, isEmptyReport } from "../../restore/plan/loss-report.ts";
+import { withWhereabouts } from "../../hints/suggested-commands.ts";
+import { whereaboutsOfAccounts } from "../options/whereabouts.ts";
 import type { Command } from "commander";
 import type { ApplyStart } from "../../cluster/apply/apply-recovery.ts";
 import type { RecoveryEvent, RecoveryOutcome } from "../../cluster/apply/recovery-request.ts";
@@ -69,6 +73,7 @@ export function registerClusterApply(parent: Command): void {
 
 async function apply(command: Command, path: string | undefined, flags: ApplyFlags): Promise<void> {
   const { planPrinter, RecoveryProgress } = await import("../output/recovery-progress.ts");
+  const complete: CompleteCommand = (one) => withWhereabouts([one], whereaboutsOfAccounts(command));
   let printPlan: ReturnType<typeof planPrinter> | undefined;
   await performCommand<RecoveryOutcome, ApplyStart | Extract<RecoveryEvent, { kind: "planned" }>>(command, {
     validate: () => validate(flags),
@@ -114,8 +119,8 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
         if ("plan" in event) printPlan?.(event.plan, event.missing);
         else printPlan = planPrinter(event, useColor());
       },
-      text: (outcome) => printOutcome(outcome, usesSite(command)),
-      json: (outcome) => printJson(recoveryOutcomeJson(outcome)),
+      text: (outcome) => printOutcome(outcome, usesSite(command), complete),
+      json: (outcome) => printJson(recoveryOutcomeJson(outcome, complete)),
     },
   });
 }
@@ -132,12 +137,13 @@ function validate({ dryRun, yes }: ApplyFlags): void {
   });
 }
 
-async function printOutcome(outcome: RecoveryOutcome, isSite: boolean): Promise<void> {
+async function printOutcome(outcome: RecoveryOutcome, isSite: boolean, complete: CompleteCommand): Promise<void> {
   const { renderRecovery, withAccounts } = await import("../output/recovery-report.ts");
   printText(suggestForSite(renderRecovery(outcome, useColor())));
   const missing = [...new Set(outcome.left.flatMap(({ account = [] }) => account))];
   // With --all-accounts the plan says what each of them lacks.
   if (missing.length > 0 && !isSite) printText(`Next: ${withAccounts(process.argv.slice(2), missing)}\n`);
+  if (!isEmptyReport(outcome.lossReport)) printLossSummary(outcome.lossReport, complete);
 }
 
 const exitCodes: Readonly<Record<RecoveryOutcome["status"], ExitCode>> = {

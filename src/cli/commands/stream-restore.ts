@@ -1,3 +1,5 @@
+import { lossSummaryJson, printLossSummary } from "../output/loss-summary.ts";
+import { lossReportOf } from "../../restore/job/restore-result.ts";
 import { resolve } from "node:path";
 import type { Command } from "commander";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
@@ -50,9 +52,9 @@ export function registerStreamRestore(parent: Command): void {
       exitCode: (results) => exitCodeOfRestore(results),
       renderer: {
         ...restoreEvents(timesPrinter()),
-        text: printRestoreWarnings,
+        text: (results) => { printRestoreWarnings(results); printLossSummary(lossReportOf(results)); },
         json: (results, exitCode) =>
-          printSummary("stream restore", exitCode, { streams: results.map(restoreResultJson) }),
+          printSummary("stream restore", exitCode, { streams: results.map(restoreResultJson), ...lossSummaryJson(lossReportOf(results)) }),
       },
     }),
   );

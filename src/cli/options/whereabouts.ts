@@ -28,6 +28,12 @@ export function whereaboutsOf(command: Command): Whereabouts {
   };
 }
 
+/** For a cluster command. If it has the users of further accounts, its own connection may lead to the wrong one. */
+export function whereaboutsOfAccounts(command: Command): Whereabouts {
+  const hasOthers = optionWords(withoutConfigured(command, { ...accountFlags(command) })).length > 0;
+  return { ...whereaboutsOf(command), ...(hasOthers && { site: siteWords(command) }) };
+}
+
 function siteWords(command: Command): readonly string[] {
   const given = { ...siteFlags(command), ...systemFlags(command), ...accountFlags(command) };
   return optionWords(withoutConfigured(command, given));

@@ -1,3 +1,4 @@
+import { lossSummaryJson, printLossSummary } from "./loss-summary.ts";
 import type { AccountBackupEvent, RestoredAccountBackup } from "../../account/restore-account-backup.ts";
 import { type ExitCode, RelightError } from "../../errors.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
@@ -42,19 +43,21 @@ export function accountBackupRenderer(printTimes: PrintTimes): Renderer<Restored
       else eventJson(event);
     },
     text: (restored) => {
-      if (restored.layout === "configuration") return;
+      if (restored.layout === "configuration") return printLossSummary(restored.lossReport);
       const { errors, total } = tally(restored);
       const failed = errors.length > 0 ? `, ${errors.length} FAILED` : "";
       printRestoreWarnings(restored.results);
       printText(`${countText(total - errors.length, "stream")} of ${total} done${failed}\n`);
+      printLossSummary(restored.lossReport);
     },
-    json: ({ results, configured, unreadable }, exitCode) =>
+    json: ({ results, configured, unreadable, lossReport }, exitCode) =>
       printSummary("account restore", exitCode, {
         streams: [
           ...results.map(restoreResultJson),
           ...configured.map(configurationResultJson),
           ...unreadable.map(unreadableBackupJson),
         ],
+        ...lossSummaryJson(lossReport),
       }),
   };
 }

@@ -22,7 +22,7 @@ export function printManyResults(results: readonly StreamRestoreResult[]): void 
   printText(
     `Done with ${done.length} of ${countText(results.length, "stream")}: ${countText(messages, "message")} came back.\n`,
   );
-  if (skipped.length > 0) printText(`  Nothing had to come back into ${countText(skipped.length, "stream")}.\n`);
+  if (skipped.length > 0) printText(`  Left as they are: ${countText(skipped.length, "stream")}.\n`);
   const notes = done.flatMap(({ plan: { stream }, outcome }) => outcome.notes.map((text) => ({ stream, text })));
   for (const note of [...manyMergesWarnings(skipped), ...foldedRemarks(notes)]) printText(`  note: ${note}\n`);
   for (const { plan, outcome } of done)

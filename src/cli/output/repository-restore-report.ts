@@ -1,3 +1,4 @@
+import { lossSummaryJson, printLossSummary } from "./loss-summary.ts";
 import { ExitCode } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { fewMerges } from "../../restore/merge/report/many-merges.ts";
@@ -20,7 +21,7 @@ import { routeJson } from "./site-notices.ts";
 import { restoredSiteText, sitePlanText } from "./site-restore-report.ts";
 
 /** What the results of one account and of all have in common. */
-type RunEnd = Pick<RestoredAccount, "lost" | "late" | "isPartial" | "route" | "shard">;
+type RunEnd = Pick<RestoredAccount, "lost" | "late" | "isPartial" | "route" | "shard" | "lossReport">;
 
 /** `alone`: the exit code of its streams, if it is no shard. */
 export const exitCodeOfEnd = ({ shard, isPartial }: RunEnd, alone: ExitCode): ExitCode =>
@@ -107,17 +108,19 @@ function printChosen({ lostAt, lost }: Extract<SiteEvent, { kind: "chosen" }>): 
   );
 }
 
-function printEnd({ late, lost, shard }: RunEnd, dryRun: boolean): void {
+function printEnd({ late, lost, shard, lossReport }: RunEnd, dryRun: boolean): void {
   printLateShards(late, { withHint: false });
   printLost(lost);
   if (shard && !dryRun) printUnfinishedShards(shardJson(shard));
+  printLossSummary(lossReport);
 }
 
-const endJson = ({ lost, late, route, shard }: RunEnd) => ({
+const endJson = ({ lost, late, route, shard, lossReport }: RunEnd) => ({
   ...routeJson(route),
   lost: lost.map(lostJson),
   ...lateShardsJson(late),
   ...(shard && { shard: shardJson(shard) }),
+  ...lossSummaryJson(lossReport),
 });
 
 const shardJson = ({ index, count, plannedAt, unfinished }: ShardEnd): ShardJson => ({

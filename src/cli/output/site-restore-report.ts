@@ -138,7 +138,8 @@ export function restoredSiteText(restored: RestoredSite, seconds: number): strin
   const kinds = [...Map.groupBy(remainders, ({ code }) => code).values()];
   const mustPush = toPushAgain.length > 0;
   const nothing = `Nothing remains to do${mustPush ? " for the streams" : ""}.\n`;
-  const left = remainders.length === 0 ? nothing : `\nWhat remains for you:\n${kinds.map(itemsText).join("")}`;
+  const isDone = (restored.lossReport?.onlyInBackup.length ?? 0) === 0;
+  const left = remainders.length === 0 ? (isDone ? nothing : "") : `\nWhat remains for you:\n${kinds.map(itemsText).join("")}`;
   return `${lines.join("\n")}\n${left}${mustPush ? pushAgainText : ""}`;
 }
 

@@ -1,3 +1,5 @@
+import { lossSummaryJson, printLossSummary } from "./loss-summary.ts";
+import { lossReportOf } from "../../restore/job/restore-result.ts";
 import type { FailedAccount } from "../../backup/repository/named-accounts.ts";
 import type { ExitCode, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
@@ -72,16 +74,21 @@ export const undoRenderer: Renderer<UndoResult, UndoEvent> = {
     else if (result.kind === "undone") printUndone(result);
     else printCancelled(result);
   },
-  json: (result, exitCode) => printSummary("undo", exitCode, { ...routeJson(result.route), ...undoJson(result) }),
-  remarks: (result) => {
+  json: (result, exitCode) => {
+    printSummary("undo", exitCode, { ...routeJson(result.route), ...undoJson(result) });
     if (result.kind === "undone" && result.refusal) reportError(result.refusal);
+  },
+  remarks: (result) => {
     for (const { account, error } of result.kind === "listed" ? result.failedAccounts : [])
       printMessage(`relight: ${account} was not looked at: ${error.message}\n`);
   },
 };
 
 function undoJson(result: UndoResult) {
-  if (result.kind === "undone") return { accidents: result.accidents, streams: result.results.map(restoreResultJson) };
+  if (result.kind === "undone") {
+    const { accidents, results } = result;
+    return { accidents, streams: results.map(restoreResultJson), ...lossSummaryJson(lossReportOf(results)) };
+  }
   if (result.kind === "listed") return { accidents: result.streams.flatMap(({ accidents }) => accidents), streams: [] };
   const { wasBegun, faults, notes } = result;
   return { accidents: [], streams: [], cancelled: { was_begun: wasBegun, faults, notes } };
@@ -117,10 +124,14 @@ function printListed({ streams }: ListedAccidents): void {
 
 function printUndone(undone: UndoneStream): void {
   printEarlier(undone);
-  if (!undone.nextTry) return;
-  const { why, to } = undone.nextTry;
+  if (undone.nextTry) printNextTry(undone.name, undone.nextTry);
+  if (undone.refusal) reportError(undone.refusal);
+  printLossSummary(lossReportOf(undone.results));
+}
+
+function printNextTry(name: string, { why, to }: NextTry): void {
   if (to === undefined) printText(`${why}.\n`);
-  else printText(suggest(hintWith`${why}:\n  ${suggested`relight undo ${undone.name} --at ${to}`}\n`));
+  else printText(suggest(hintWith`${why}:\n  ${suggested`relight undo ${name} --at ${to}`}\n`));
 }
 
 function printEarlier({ name, accidents }: StreamAccidents): void {

@@ -1,3 +1,6 @@
+import { lossReportLines } from "../../restore/losses/loss-report-text.ts";
+import { isEmptyReport, type LossReport, plainReport } from "../../restore/plan/loss-report.ts";
+import { commandText } from "../../hints/shell-command.ts";
 import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
 import type { WatchedChange } from "../../cluster/watch/watched-things.ts";
 import { Flag } from "../../hints/flag.ts";
@@ -55,6 +58,7 @@ export class WatchLines {
           `${event.outcome.status === "recovered" ? "ok    " : "LEFT  "}${event.outcome.summary}`,
           ...event.outcome.left.flatMap(({ text, hint }) => [`      left: ${readableTimes(text)}`, `        ${hint}`]),
           `      What was done is in ${event.outcome.audit}.`,
+          ...lossLines(event.outcome.lossReport),
         ];
       case "stood-down":
         this.#view = { ...this.#view, auto: false };
@@ -108,3 +112,6 @@ function changeLine({ subject, name, light, reason, vanished }: WatchedChange): 
   const what = subject === "meta" ? "meta group" : `${subject} ${name}`;
   return `${(vanished ? "-" : lightMarks[light]).padEnd(4)}  ${what}: ${reason}`;
 }
+
+const lossLines = (report: LossReport): readonly string[] =>
+  isEmptyReport(report) ? [] : lossReportLines(plainReport(report, commandText)).map((line) => `      ${line}`);

@@ -1,3 +1,4 @@
+import { isWhole, type LossReport } from "../../restore/plan/loss-report.ts";
 import { shortNameList } from "../../text/text.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import { copiesAmong, lostCopy } from "../plan/lost-copies.ts";
@@ -22,6 +23,7 @@ export interface EndedRun {
   readonly missing: readonly MissingStream[];
   /** Streams that were given up without a backup, because the operator released them. */
   readonly released: readonly string[];
+  readonly lossReport: LossReport;
   /** The streams with fewer replicas, which the operator accepted, in words. Null: none. */
   readonly fewer: string | null;
   readonly ledger: string;
@@ -49,6 +51,7 @@ export function outcomeOf(status: RecoveryOutcome["status"], run: EndedRun): Rec
     steps,
     failed,
     left,
+    lossReport: run.lossReport,
     plan,
     ledger,
     audit,
@@ -84,14 +87,14 @@ function settledStatus({ status, failed, left, steps }: Omit<Ending, "seconds" |
 type Ending = Pick<RecoveryOutcome, "status" | "steps" | "failed" | "left" | "seconds" | "plan">;
 
 /** Says in one sentence how a recovery ended. Pure. */
-function outcomeSummary({ status, steps, failed, left, seconds, plan }: Ending, { fewer, released }: EndedRun): string {
+function outcomeSummary({ status, steps, failed, left, seconds, plan }: Ending, run: EndedRun): string {
   const done = steps.filter(({ state }) => state === "done").length;
   const many = `${done} ${done === 1 ? "step" : "steps"} done and verified`;
   switch (status) {
     case "whole":
       return plan?.summary ?? "Nothing to do.";
     case "recovered":
-      return `${many} in ${seconds.toFixed(1)} s; ${wholeExcept(fewer, released)}.`;
+      return `${many} in ${seconds.toFixed(1)} s; ${wholeExcept(run)}.`;
     case "left":
       if (plan?.outlook === "hold") return `${many}. ${plan.summary}`;
       return `${done === 0 ? "Nothing was done" : many}; ${left.length} ${left.length === 1 ? "thing is" : "things are"} left.`;
@@ -103,10 +106,11 @@ function outcomeSummary({ status, steps, failed, left, seconds, plan }: Ending, 
   }
 }
 
-function wholeExcept(fewer: string | null, released: readonly string[]): string {
-  if (released.length === 0) return fewer ?? "everything is whole";
+function wholeExcept({ fewer, released, lossReport }: EndedRun): string {
+  const state = fewer ?? (isWhole(lossReport) ? "everything is whole" : "the cluster works again");
+  if (released.length === 0) return state;
   const lost = `${shortNameList(released)} ${released.length === 1 ? "was" : "were"} released and ${released.length === 1 ? "is" : "are"} lost`;
-  return `${fewer ?? "everything else is whole"}; ${lost}`;
+  return `${state}; ${lost}`;
 }
 
 function whatFailed(steps: readonly StepRecord[], failed: readonly string[]): string {

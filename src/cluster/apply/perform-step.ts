@@ -1,3 +1,6 @@
+import { withUnreported } from "../state/unreported-losses.ts";
+import { lossAfter, lossesBefore } from "./recovery-losses.ts";
+import type { LossReport } from "../../restore/plan/loss-report.ts";
 import { asRelightError, type ErrorCode, isRelightError, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import { observeTarget } from "../../restore/plan/observe-target.ts";
@@ -85,7 +88,9 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
   await log.write({ event: "step-begun", step });
   options.onEvent?.({ kind: "step-begun", step });
   const { checks = [] } = execution;
-  const undoNote = await noteBefore(options, request.ledger, step, checks);
+  const view = viewOf(planned);
+  const losses = lossesBefore(step, view);
+  const undoNote = await noteBefore(options, request.ledger, step, { checks, losses });
   let backups: readonly UsableBackup[] = [];
   let error: RelightError | null = null;
   let begun = false;
@@ -98,7 +103,6 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
   try {
     await share();
     begun = true;
-    const view = viewOf(planned);
     const done = await carryOut({
       step,
       view,
@@ -125,7 +129,12 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
     const effect = { step, before: view, request: planned, observer, onLack: say };
     if (step.verify.done !== "backup-proven")
       evidence.push(...(await withoutEffect(step, awaitEffect(options, effect))));
-    await changeLedgerFile(request.ledger, (ledger) => noteDone(ledger, step, timestamp(options)));
+    const restoredLosses = [...losses].flatMap(([key, { inNoBackup: [gap] }]) =>
+      done.loss && gap ? [[key, lossAfter(done.loss, gap)] as const] : [],
+    );
+    await changeLedgerFile(request.ledger, (ledger) =>
+      noteDone(withUnreported(ledger, restoredLosses), step, timestamp(options)),
+    );
   } catch (thrown) {
     error = options.signal?.aborted
       ? new RelightError("CANCELLED", `${step.id} was cancelled`, { cause: thrown })
@@ -176,14 +185,14 @@ async function noteBefore(
   context: Context,
   path: string,
   step: PlanStep,
-  checks: readonly ManualCheck[],
+  { checks, losses }: { readonly checks: readonly ManualCheck[]; readonly losses: ReadonlyMap<string, LossReport> },
 ): Promise<(ledger: Ledger) => Ledger> {
   const { server } = step.target;
   let before: Ledger = emptyLedger;
   await changeLedgerFile(path, (ledger) => {
     before = ledger;
     return noteBegun(
-      withChecks(ledger, checks),
+      withUnreported(withChecks(ledger, checks), losses),
       { ...step, givesUp: step.givesUp.map(withAbsolutePath) },
       timestamp(context),
     );
@@ -192,7 +201,7 @@ async function noteBefore(
   const isNoted = ({ account, name }: LedgerStream): boolean => noted.has(streamKey(account, name));
   const added = checks.map(idOf).filter((id) => !before.checks?.map(idOf).includes(id));
   return (ledger) => ({
-    ...ledger,
+    ...withUnreported(ledger, Array.from(losses.keys(), (key) => [key, before.unreported?.[key]])),
     checks: ledger.checks?.filter(({ step: id }) => !added.includes(id)),
     accepted: Object.fromEntries([
       ...Object.entries(ledger.accepted ?? {}).filter(([key]) => !noted.has(key)),

@@ -1,3 +1,4 @@
+import type { LossReport } from "../../restore/plan/loss-report.ts";
 import type { NatsConnection } from "@nats-io/nats-core";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -113,6 +114,8 @@ export interface RecoveryOutcome {
   readonly failed: readonly string[];
   /** What is left and how to solve it. Empty if everything is done. */
   readonly left: readonly LeftOver[];
+  /** The data of the lost streams, also of those that a killed run has restored. */
+  readonly lossReport: LossReport;
   /** The last plan. Null if none could be made. */
   readonly plan: ClusterPlan | null;
   readonly ledger: string;

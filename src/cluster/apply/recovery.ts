@@ -1,3 +1,6 @@
+import { withUnreported } from "../state/unreported-losses.ts";
+import { recoveryLossReport } from "./recovery-losses.ts";
+import type { LossReport } from "../../restore/plan/loss-report.ts";
 import type { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
@@ -317,15 +320,28 @@ export class Recovery {
     return checks;
   }
 
+  /** Takes the reports of streams out of the ledger, also those of a killed run. Those of missing streams stay. */
+  async #takeLossReport(status: RecoveryOutcome["status"], missing: readonly MissingStream[]): Promise<LossReport> {
+    const { unreported = {} } = (await readLedgerFile(this.#request.ledger)) ?? {};
+    const keys = missing.map(({ key }) => key);
+    const told = Object.keys(unreported).filter((key) => !keys.includes(key));
+    if (told.length > 0 && status !== "cancelled")
+      await changeLedgerFile(this.#request.ledger, (ledger) => withUnreported(ledger, told.map((key) => [key, undefined])));
+    return recoveryLossReport(new Map(Object.entries(unreported)), keys, this.#planned && viewOf(this.#planned));
+  }
+
   async #outcome(status: RecoveryOutcome["status"], left: readonly LeftOver[]): Promise<RecoveryOutcome> {
     const checks = await this.#takeChecks(status);
+    const missing = this.#missing();
+    const lossReport = await this.#takeLossReport(status, missing);
     const found = [
       ...left,
       ...(status === "recovered" && this.#released.size === 0 ? [] : this.#refused),
       ...(await endSharedRecovery(this.#shared)),
     ];
     return outcomeOf(status, {
-      missing: this.#missing(),
+      missing,
+      lossReport,
       released: [...this.#released].sort(),
       begun: this.#began,
       seconds: this.#seconds(),

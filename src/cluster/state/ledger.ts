@@ -1,3 +1,4 @@
+import type { LossReport } from "../../restore/plan/loss-report.ts";
 import type { StreamCounters } from "./cluster-state.ts";
 
 /**
@@ -22,6 +23,8 @@ export interface Ledger {
   readonly deletedOnRequest?: Readonly<Record<string, string>> | undefined;
   /** Checks that no finished run has reported yet. */
   readonly checks?: readonly ManualCheck[] | undefined;
+  /** By key: what became of the data of lost streams. No finished run has reported it yet, or the stream is not back. */
+  readonly unreported?: Readonly<Record<string, LossReport>> | undefined;
   /** The last report of a recovery that this ledger was written to, or has taken over. */
   readonly shared?: SharedMark | undefined;
 }

@@ -1,3 +1,4 @@
+import { withUnreported } from "./unreported-losses.ts";
 import { type Ledger, type LedgerStream, streamKey, withChecks } from "./ledger.ts";
 
 const keyOf = ({ account, name }: LedgerStream): string => streamKey(account, name);
@@ -13,12 +14,13 @@ const isPending = (stream: LedgerStream): boolean => workOn(stream).some((work) 
 export const pendingStreams = ({ streams }: Ledger): readonly string[] => streams.filter(isPending).map(keyOf);
 
 /** Everything that only this ledger knows of what was done and decided, as a text to compare. */
-export function recordedWork({ streams, servers, accepted = {}, checks = [] }: Ledger): string {
+export function recordedWork({ streams, servers, accepted = {}, checks = [], unreported = {} }: Ledger): string {
   return JSON.stringify([
     streams.filter(isPending).map((stream) => [keyOf(stream), ...workOn(stream)]),
     servers.flatMap(({ name, removedAt }) => (removedAt === null ? [] : [name])),
     accepted,
     checks.map(({ step }) => step),
+    unreported,
   ]);
 }
 
@@ -42,6 +44,7 @@ export function withSharedWork(own: Ledger, other: Ledger, { isOpen }: { readonl
   return {
     ...own,
     checks: withChecks(other, own.shared ? [] : (own.checks ?? [])).checks,
+    unreported: withUnreported(other, Object.entries(own.shared ? {} : (own.unreported ?? {}))).unreported,
     servers: [...servers.values()].sort((a, b) => (a.name < b.name ? -1 : 1)),
     streams: [...streams.values()].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)),
     accepted: latestOf(own.accepted, other.accepted),

@@ -1,106 +1,143 @@
 import { Flag } from "../../hints/flag.ts";
-import { type Hint, hintWith } from "../../hints/hint.ts";
 import { countText, groupDigits, nameList, shortNameList, timeText } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
-import type { DataBack, DataGap, DataInBackup, LossReport } from "../plan/loss-report.ts";
+import type { DataBack, DataGap, PlainDataInBackup, PlainLossReport } from "../plan/loss-report.ts";
+
+/** One of the three parts. Without items, its answer is "nothing". */
+export interface ReportPart {
+  readonly title: string;
+  readonly items: readonly ReportItem[];
+}
+
+/** Sentences. If a command follows, they end with a colon. */
+export interface ReportItem {
+  readonly text: string;
+  readonly command?: string | undefined;
+}
 
 /** So many streams get sentences of their own in each part. */
 const shownStreams = 5;
 
-/**
- * The three parts of a report, as the lines with which every result ends. The commands in them stay data, so that the
- * caller can add its flags. Pure.
- */
-export function lossReportLines({ back, onlyInBackup, inNoBackup }: LossReport): readonly Hint[] {
-  return [
-    ...part("Back", backLines(back)),
-    ...part("Only in a backup", inBackupLines(onlyInBackup)),
-    ...part("In no backup", gapLines(inNoBackup)),
-  ];
-}
+/** The summary with which every result ends. Pure. */
+export const lossReportParts = ({ back, onlyInBackup, inNoBackup }: PlainLossReport): readonly ReportPart[] => [
+  { title: "Back", items: backItems(back) },
+  { title: "Only in a backup", items: inBackupItems(onlyInBackup) },
+  { title: "In no backup", items: gapItems(inNoBackup) },
+];
 
-const part = (title: string, lines: readonly Hint[]): readonly Hint[] =>
-  lines.length === 0 ? [[`${title}: nothing.`]] : [[`${title}:`], ...lines.map((line) => hintWith`  ${line}`)];
+/** The same for a terminal. Pure. */
+export const lossReportLines = (report: PlainLossReport): readonly string[] =>
+  lossReportParts(report).flatMap(({ title, items }) => [
+    items.length === 0 ? `${title}: nothing.` : `${title}:`,
+    ...items.flatMap(({ text, command }) => [`  ${text}`, ...(command ? [`    ${command}`] : [])]),
+  ]);
 
-const nameOf = ({ account, stream }: DataBack | DataInBackup | DataGap): string =>
-  account === undefined ? stream : `${account}/${stream}`;
+const nameOf = ({ account, stream }: Pick<DataBack, "account" | "stream">): string =>
+  account ? `${account}/${stream}` : stream;
 
-function backLines(all: readonly DataBack[]): readonly Hint[] {
+const sum = (counts: readonly number[]): number => counts.reduce((all, count) => all + count, 0);
+
+function backItems(all: readonly DataBack[]): readonly ReportItem[] {
   const back = all.filter(({ count }) => count > 0);
-  if (back.length <= shownStreams) return back.map((one) => [`${nameOf(one)}: ${countText(one.count, one.unit)}.`]);
+  if (back.length <= shownStreams)
+    return back.map((one) => ({ text: `${nameOf(one)}: ${countText(one.count, one.unit)}.` }));
   const totals = Array.from(
     Map.groupBy(back, ({ unit }) => unit),
-    ([unit, own]) =>
-      countText(
-        own.reduce((sum, { count }) => sum + count, 0),
-        unit,
-      ),
+    ([unit, own]) => countText(sum(own.map(({ count }) => count)), unit),
   );
-  return [[`${nameList(totals)} in ${countText(back.length, "stream")}.`]];
+  return [{ text: `${countText(back.length, "stream")}: ${nameList(totals)}.` }];
 }
 
-function inBackupLines(all: readonly DataInBackup[]): readonly Hint[] {
-  const failed = all.filter(({ reason }) => reason === "failed");
+function inBackupItems(all: readonly PlainDataInBackup[]): readonly ReportItem[] {
+  const { failed = [], others = [] } = Object.groupBy(all, ({ reason }) => (reason === "failed" ? reason : "others"));
   // What keeps an alarm open must not be among those that are cut off.
-  const others = all.filter(({ reason }) => reason !== "failed").sort((a, b) => Number(b.isOpen) - Number(a.isOpen));
+  others.sort((a, b) => Number(b.isOpen) - Number(a.isOpen));
   const more = [...new Set(others.slice(shownStreams).map(nameOf))];
   return [
-    ...(failed.length > 0 ? [[`${shortNameList(failed.map(nameOf))}: not restored, see the error.`]] : []),
-    ...others.slice(0, shownStreams).flatMap((one) => {
-      const text = `${nameOf(one)}: ${inBackupText(one)}`;
-      return one.command ? [[`${text}:`], hintWith`  ${one.command}`] : [[`${text}.`]];
+    ...(failed.length > 0 ? [{ text: `${shortNameList(failed.map(nameOf))}: not restored; see above.` }] : []),
+    ...others.slice(0, shownStreams).map((one) => {
+      const [what, toGet] = inBackupSentences(one);
+      const text = `${nameOf(one)}: ${what}.${one.isOpen ? " This loss stays open until you restore or release it." : ""}`;
+      return one.command ? { text: `${text} ${toGet}:`, command: one.command } : { text };
     }),
-    ...(more.length > 0 ? [[`More of ${shortNameList(more, 3)}, which ${Flag.json} lists.`]] : []),
+    ...(more.length > 0 ? [{ text: `There is more in ${shortNameList(more, 3)}, which ${Flag.json} lists.` }] : []),
   ];
 }
 
-function inBackupText({ reason, count, unit, names = [], backup, isOpen }: DataInBackup): string {
+/** What the server lacks, and the words before the command. */
+function inBackupSentences({ reason, count, unit, names = [], backup }: PlainDataInBackup): readonly [string, string] {
   const amount = count === null ? `${unit}s` : countText(count, unit);
   const place = backup === null ? "the backup" : `the backup of ${timeText(backup)}`;
-  const get = `get ${count === 1 ? `that ${unit}` : "them"}`;
+  const toGet = `To get the ${unit}${count === 1 ? "" : "s"}`;
   switch (reason) {
     case "missing":
-      return `${amount} of ${place}. ${isOpen ? `The loss stays open until you release it, or ${get}` : `To ${get}`}`;
+    case "failed":
+      return [`${amount} in ${place}`, toGet];
     case "later":
-      return `what came after the point in time that you chose. To get that too`;
+      return [`${amount} from after the point in time that you chose`, toGet];
     case "limits":
-      return `${amount} for which its limits leave no room. To ${get} under another name`;
+      return [`${amount} for which the stream's limits leave no room`, `${toGet} in a separate stream`];
     case "rewritten": {
       const shown = names.slice(0, 5).map(visibleText);
       const rest = (count ?? 0) - shown.length;
-      const list = nameList(rest > 0 ? [...shown, `${groupDigits(rest)} more`] : shown);
-      return `the old ${count === 1 ? "value" : "values"} of ${amount} that ${count === 1 ? "was" : "were"} written or deleted after ${place}: ${list}. To go back to that backup`;
+      const list = shown.length > 0 ? ` (${nameList(rest > 0 ? [...shown, `${groupDigits(rest)} more`] : shown)})` : "";
+      const [values, were] = count === 1 ? ["value", "was"] : ["values", "were"];
+      return [
+        `the old ${values} of ${amount}${list} that ${were} written or deleted after ${place}`,
+        `To put the old ${values} back`,
+      ];
     }
     case "replaced":
-      return `${amount} of the stream that was replaced. To ${get} beside it`;
+      return [`${amount} of the stream that was replaced`, `${toGet} in a separate stream`];
     case "unclear":
-      return `${amount} of ${place} that workers may have finished. A consumer was deleted or created again, so Relight cannot tell. If they were purged`;
+      return [
+        `${amount} in ${place}. A consumer was deleted or created again, so Relight cannot tell whether workers have finished these jobs`,
+        "If the jobs were lost, run",
+      ];
     case "unchecked":
-      return "unknown, because the repository could not be read. See which losses are open";
-    case "failed":
-      return "not restored";
+      return ["unknown, because the stream was not compared with its backups", "To see which losses are open"];
   }
 }
 
-function gapLines(gaps: readonly DataGap[]): readonly Hint[] {
-  if (gaps.length <= shownStreams) return gaps.map((one) => [`${nameOf(one)}: ${gapText(one)}.`]);
-  const times = gaps.map(({ from }) => from);
-  const whole = {
-    from: times.includes(null) ? null : (times.sort()[0] as string),
-    until: gaps
-      .map(({ until }) => until)
-      .sort()
-      .at(-1) as string,
-    messages: gaps.some(({ messages }) => messages === null)
-      ? null
-      : gaps.reduce((sum, { messages }) => sum + (messages ?? 0), 0),
-  };
-  return [[`${countText(new Set(gaps.map(nameOf)).size, "stream")}: ${gapText(whole)}.`]];
+function gapItems(all: readonly DataGap[]): readonly ReportItem[] {
+  const unsaved = all.filter(({ hasNoBackup }) => hasNoBackup);
+  const gaps = all.filter(({ hasNoBackup }) => !hasNoBackup);
+  return [
+    ...perStream(unsaved, (gap) => `all messages${amountOf(gap) ? ` (${amountOf(gap)})` : ""}. There is no backup.`),
+    ...perStream(gaps, gapText),
+  ];
 }
 
-function gapText({ from, until, messages }: Omit<DataGap, "stream">): string {
-  const window = `between ${from === null ? "the backup" : timeText(from)} and ${timeText(until)}`;
-  return messages === null
-    ? `whatever came after the backup and before the loss, ${window}`
-    : `${countText(messages, "message")} that came ${window}`;
+/** A few streams get a line each. Many share one, with the window that covers them all. */
+function perStream(gaps: readonly DataGap[], text: (gap: DataGap) => string): readonly ReportItem[] {
+  if (gaps.length <= shownStreams) return gaps.map((one) => ({ text: `${nameOf(one)}: ${text(one)}` }));
+  const byTime = (a: string, b: string): number => Date.parse(a) - Date.parse(b);
+  const froms = gaps.flatMap(({ from }) => from ?? []).sort(byTime);
+  const known = sum(gaps.map(({ messages, atLeast }) => messages ?? atLeast ?? 0));
+  const all: DataGap = {
+    stream: countText(new Set(gaps.map(nameOf)).size, "stream"),
+    from: froms.length < gaps.length ? null : (froms[0] as string),
+    until: gaps
+      .map(({ until }) => until)
+      .sort(byTime)
+      .at(-1) as string,
+    messages: gaps.some(({ messages }) => messages === null) ? null : known,
+    atLeast: known,
+  };
+  return [{ text: `${all.stream}: ${text(all)}` }];
+}
+
+/** "3 messages", "at least 3 messages", or undefined if not one is known. */
+function amountOf({ messages, atLeast }: DataGap): string | undefined {
+  if (messages !== null) return countText(messages, "message");
+  return atLeast ? `at least ${countText(atLeast, "message")}` : undefined;
+}
+
+function gapText(gap: DataGap): string {
+  const [from, until] = [gap.from === null ? "the backup" : timeText(gap.from), timeText(gap.until)];
+  const window = from === until ? `around ${until}` : `between ${from} and ${until}`;
+  const amount = amountOf(gap);
+  return amount
+    ? `${amount}, written ${window}.`
+    : `anything written after the backup and before the loss, ${window}. The amount is unknown, and may be zero.`;
 }

@@ -50,7 +50,35 @@ export interface DataGap extends OfStream {
   readonly until: string;
   /** Null: unknown, and perhaps none. */
   readonly messages: number | null;
+  /** If the number is unknown: so many were seen in the stream. */
+  readonly atLeast?: number | undefined;
+  /** The stream has no backup at all, so the gap is all that it had. */
+  readonly hasNoBackup?: boolean | undefined;
 }
+
+/** A report for programs. Its commands are text that works when it is pasted. */
+export interface PlainLossReport extends Omit<LossReport, "onlyInBackup"> {
+  readonly onlyInBackup: readonly PlainDataInBackup[];
+}
+
+export interface PlainDataInBackup extends Omit<DataInBackup, "command"> {
+  /** The command that gets the data. Null: the hint of an error says what to do. */
+  readonly command: string | null;
+}
+
+/** Adds the flags that lead a command to the repository and to the servers of `account`. */
+export type CompleteCommand = (command: SuggestedCommand, account: string | undefined) => string;
+
+/** Pure. */
+export const plainReport = (report: LossReport, complete: CompleteCommand): PlainLossReport => ({
+  ...report,
+  onlyInBackup: report.onlyInBackup.map((one) => ({
+    ...one,
+    command: one.command && complete(one.command, one.account),
+  })),
+});
+
+export const emptyReport: LossReport = { back: [], onlyInBackup: [], inNoBackup: [] };
 
 /** Pure. */
 export const joinReports = (reports: readonly LossReport[]): LossReport => ({
@@ -78,3 +106,12 @@ export const failedReport = (stream: string): LossReport => ({
   ],
   inNoBackup: [],
 });
+
+/** The report of a stream that nobody has compared with its backups. Pure. */
+export const uncheckedReport = (stream: string, command: SuggestedCommand | null = null): LossReport => ({
+  ...emptyReport,
+  onlyInBackup: [{ stream, reason: "unchecked", count: null, unit: "message", backup: null, isOpen: false, command }],
+});
+
+/** No stream was lost or restored. Pure. */
+export const isEmptyReport = (report: LossReport): boolean => isWhole(report) && report.back.length === 0;

@@ -1,3 +1,6 @@
+import { lossReportOf } from "../job/restore-result.ts";
+import { joinReports, type LossReport } from "../plan/loss-report.ts";
+import { openLossReports } from "./open-loss-reports.ts";
 import { isRelightError, type RelightError } from "../../errors.ts";
 import { accountNameOf } from "../../jetstream/accounts/account-name.ts";
 import type { ConnectedAs } from "../../jetstream/connected-as.ts";
@@ -42,6 +45,8 @@ export interface RestoredAccount {
   readonly isPartial: boolean;
   readonly route: RunRequest["route"];
   readonly shard: ShardEnd | undefined;
+  /** See `lossReportOf`. It also has the streams that were left out, because the account no longer had them. */
+  readonly lossReport: LossReport | undefined;
 }
 
 /** What all shards agree on besides the streams. */
@@ -108,7 +113,11 @@ export async function restoreAccount(
     work: async ({ streams }) => (streams.size > 0 ? await restore(streams) : undefined),
   });
   const isPartial = lost.length > 0 || mayLackStreams(request, late);
-  return { results, lost, late, isPartial, route: request.route, shard: await run.end(errorsOf(results)) };
+  const end = await run.end(errorsOf(results));
+  const report = lossReportOf(results);
+  const gone = report ? facts.gone.map(({ stream }) => keyOf({ account, stream })) : [];
+  const lossReport = report && joinReports([report, ...(await openLossReports(repository, gone)).values()]);
+  return { results, lost, late, isPartial, route: request.route, shard: end, lossReport };
 }
 
 function backupRequest(request: AccountRequest, { at, latestAt }: Times): BackupRequest {

@@ -1,3 +1,5 @@
+import { readSiteLosses } from "./site-loss-report.ts";
+import { timestamp } from "../../system/timestamp.ts";
 import { RelightError } from "../../errors.ts";
 import { withCure } from "../../hints/released-field.ts";
 import { splitIdentity } from "../../jetstream/accounts/site.ts";
@@ -34,6 +36,7 @@ const largeBytes = 8 * 1024 * 1024;
  */
 export async function restoreSite(access: SiteAccess, options: RestoreSiteOptions): Promise<RestoredSite> {
   const run = new SiteRun(access, options);
+  const begun = timestamp(options);
   const planned = await planSite(run);
   const { plan } = planned;
   const leftOut = listLeftOut(planned);
@@ -73,7 +76,9 @@ export async function restoreSite(access: SiteAccess, options: RestoreSiteOption
   // The run that was killed may have pushed them.
   const kept = options.continues === undefined ? [] : there.filter((one) => hasStoredJwt(run, planned, one));
   const toPushAgain = [...new Set([...pushed, ...kept.map(({ name }) => name)])];
-  return { plan, isCarriedOut: true, pushed, toPushAgain, ...end, remainders: listRemainders(planned, end) };
+  const remainders = listRemainders(planned, end);
+  const lossReport = await readSiteLosses(run, planned, tally, begun);
+  return { plan, isCarriedOut: true, pushed, toPushAgain, ...end, remainders, lossReport };
 }
 
 const hasStoredJwt = (run: SiteRun, { survey }: PlannedSite, { id, target, action }: PlannedAccount): boolean =>

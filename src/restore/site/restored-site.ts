@@ -1,3 +1,4 @@
+import type { LossReport } from "../plan/loss-report.ts";
 import type { RelightError } from "../../errors.ts";
 import { hasFaults } from "../job/restore-result.ts";
 import type { SiteComparison } from "./compare-site.ts";
@@ -18,6 +19,8 @@ export interface RestoredSite {
   /** Undefined if the run was cancelled. */
   readonly comparison: SiteComparison | undefined;
   readonly remainders: readonly Remainder[];
+  /** Undefined if nothing was carried out. */
+  readonly lossReport?: LossReport | undefined;
 }
 
 export const siteErrors = ({ failedAccounts, results }: RestoredSite): RelightError[] =>

@@ -1,3 +1,4 @@
+import type { LossReport } from "../plan/loss-report.ts";
 import { RelightError } from "../../errors.ts";
 import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -30,6 +31,7 @@ interface StepWork {
 export interface StepContext {
   outcomeOf(stream: SiteStream): StreamOutcome | undefined;
   settle(stream: SiteStream, outcome: StreamOutcome): void;
+  report(stream: SiteStream, lossReport: LossReport): void;
   onEvent(stream: SiteStream, event: StreamRestoreEvent): void;
 }
 
@@ -86,6 +88,7 @@ function restoreOnce(
     admit: (action, target) =>
       action === "merge" ? requireOrigins(run, one, target, context) : requireSameOrigins(one, context),
     settle: (result) => context.settle(one, result.status === "failed" ? failed(result.error) : result),
+    report: (lossReport) => context.report(one, lossReport),
   }));
   return restoreUnlessBack(session, {
     signal,

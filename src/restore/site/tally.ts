@@ -1,3 +1,4 @@
+import type { LossReport } from "../plan/loss-report.ts";
 import { JobMeter } from "../job/job-meter.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import type { Compared } from "./compare-site.ts";
@@ -9,6 +10,8 @@ import type { SiteStream } from "./site-streams.ts";
 /** Collects the results of all steps, and reports them and the progress of the whole site. */
 export class Tally implements StepContext {
   readonly results = new Map<string, SiteStreamResult>();
+  /** By key, for the streams whose backups were sent. */
+  readonly reports = new Map<string, LossReport>();
   /** The streams that the site should have now. */
   readonly compared: Compared[] = [];
   readonly #options: RestoreSiteOptions;
@@ -43,6 +46,8 @@ export class Tally implements StepContext {
     this.#options.onResult?.({ key, account, stream, name, ...outcome });
     this.#meter.finish(key);
   };
+
+  readonly report = ({ key }: SiteStream, lossReport: LossReport): void => void this.reports.set(key, lossReport);
 
   readonly onEvent = ({ key }: SiteStream, event: StreamRestoreEvent): void => {
     this.#options.onEvent?.(event, this.#planned.get(key) as PlannedStream);

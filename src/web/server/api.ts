@@ -29,6 +29,7 @@ import type { BackupState } from "../../agent/agent-host.ts";
 import type { WithCure } from "../../hints/released-field.ts";
 import type { RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import type { OverviewTotal, StreamOverview } from "../../maintenance/overview/overview.ts";
+import type { ReportPart } from "../../restore/losses/loss-report-text.ts";
 import type { DrilledSite } from "../../maintenance/overview/restore-drill-report.ts";
 
 export interface SessionDocument {
@@ -332,6 +333,8 @@ export interface JobDocument {
   /** The result, or what went wrong. */
   readonly text: string;
   readonly hint: string;
+  /** At the end of a restore or a recovery: what is back, what is only in a backup, and what is in no backup. */
+  readonly summary?: readonly ReportPart[] | undefined;
 }
 
 export interface DrillsDocument {

@@ -1,3 +1,4 @@
+import type { RestoredLoss } from "../recovery-losses.ts";
 import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
 import { withoutAside } from "../../../jetstream/aside.ts";
@@ -63,7 +64,7 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
       const evidence = evidenceOf(result, backup);
       // The deletion of its stub has made interest streams keep their messages. A merge ends that itself.
       const notes = result?.plan ? await releaseOrigins(context, accountOf(context).api, result.plan.config) : [];
-      return { evidence: [...evidence, ...notes.map((text) => warningMark + text)] };
+      return { evidence: [...evidence, ...notes.map((text) => warningMark + text)], loss: lossOf(result, sources) };
     }
     target = await observeAgain(context);
   }
@@ -76,13 +77,15 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
     mergeSafety: safety,
   });
   const evidence = [...evidenceOf(result, backup), ...safety.evidence];
+  const loss = lossOf(result, sources);
   const hadStub = newer !== null || Boolean(unfinished?.saved.length);
-  if (!hadStub || !result?.plan || originsOf(result.plan.config).length === 0) return { evidence };
+  if (!hadStub || !result?.plan || originsOf(result.plan.config).length === 0) return { evidence, loss };
   // What it has copied again has taken the place of the backup's messages, which is no loss.
   const at = currentDate(context).toISOString();
   await context.note((ledger) => withMerged(ledger, keyOf(context), at));
   return {
     evidence,
+    loss,
     checks: result.plan.expected.consumers.length > 0 ? [lostCopy(step.target.account ?? "", stream)] : [],
   };
 }
@@ -124,6 +127,13 @@ async function restore(
     },
   });
   return result;
+}
+
+function lossOf(result: StreamRestoreResult | undefined, sources: readonly BackupSource[]): RestoredLoss | undefined {
+  if (!result?.lossReport || !result.plan) return undefined;
+  const { config, merge } = result.plan;
+  const isRefilled = originsOf(config).length > 0 || Boolean(merge?.fromCopies.length) || sources.length > 1;
+  return { report: result.lossReport, isRefilled };
 }
 
 const isTaken = (result: StreamRestoreResult | undefined): boolean =>

@@ -1,3 +1,4 @@
+import type { RestoredLoss } from "../recovery-losses.ts";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { NatsConnection } from "@nats-io/nats-core";
@@ -55,6 +56,8 @@ export interface CarriedOut {
   readonly backups?: readonly UsableBackup[];
   /** What a person has to see to, although no later plan shows it. */
   readonly checks?: readonly ManualCheck[];
+  /** Of a restore. */
+  readonly loss?: RestoredLoss | undefined;
 }
 
 /** How long to wait for an answer, in ms. A request without an answer may still have taken effect. */

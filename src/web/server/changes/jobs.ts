@@ -127,7 +127,7 @@ export class RunningJob {
     });
   }
 
-  show(change: Partial<Pick<JobDocument, "steps" | "text">>): void {
+  show(change: Partial<Pick<JobDocument, "steps" | "text" | "summary">>): void {
     this.#document = { ...this.#document, ...change };
     this.#cancelTelling ??= this.#clock.after(tellEveryMs, () => this.#tell());
   }

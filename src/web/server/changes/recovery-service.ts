@@ -1,3 +1,5 @@
+import { showSummary } from "./show-summary.ts";
+import { isEmptyReport } from "../../../restore/plan/loss-report.ts";
 import { randomBytes } from "node:crypto";
 import { applyRecovery } from "../../../cluster/apply/apply-recovery.ts";
 import { type ClusterSession, observersOf } from "../../../cluster/apply/cluster-session.ts";
@@ -135,7 +137,10 @@ export class RecoveryService {
       },
       { signal, onEvent: stepReporter(job) },
     );
-    const { status, summary, left } = outcome;
+    const { status, summary, left, lossReport } = outcome;
+    const { repositoryOptions, connectionOptions } = this.#servers;
+    if (!isEmptyReport(lossReport))
+      showSummary(job, lossReport, repositoryOptions, (account = "") => connectionOptions({ account }));
     if (status !== "whole" && status !== "recovered") {
       const hint = left.map(({ text, hint }) => `${text}: ${hint}`).join(" ");
       throw new RelightError("PARTIAL", summary, { hint: hint || "Look at the cluster again." });

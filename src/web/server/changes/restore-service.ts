@@ -1,3 +1,5 @@
+import { showSummary } from "./show-summary.ts";
+import { lossReportOf } from "../../../restore/job/restore-result.ts";
 import { randomBytes } from "node:crypto";
 import { isRelightError, RelightError } from "../../../errors.ts";
 import { Flag } from "../../../hints/flag.ts";
@@ -204,10 +206,12 @@ export class RestoreService implements AsyncDisposable {
       },
       onResult: (result) => void (isSeveral && showResult(result, job)),
     });
+    const report = lossReportOf(results);
+    if (report) showSummary(job, report, this.#servers.repositoryOptions, () => this.#servers.connectionOptions({ account }));
     if (isSeveral) return [severalResult(results), ...warnings].join("\n");
     const [result] = results;
     if (result?.status === "skipped")
-      return [`Nothing had to come back: ${request.stream} has it all.`, ...warnings].join("\n");
+      return [`${request.stream} was left as it is.`, ...warnings].join("\n");
     if (result?.status !== "restored") {
       throw result && "error" in result ? result.error : new RelightError("INTERNAL", "nothing was restored");
     }

@@ -56,7 +56,7 @@ export function showStream(job: RunningJob, stream: string, change: Omit<Cluster
 export function showResult(result: StreamRestoreResult, job: RunningJob): void {
   if ("error" in result) showStream(job, result.stream, { state: "failed", note: result.error.message });
   else {
-    const note = result.status === "restored" ? resultText(result.done) : "Nothing had to come back.";
+    const note = result.status === "restored" ? resultText(result.done) : "Left as it is.";
     showStream(job, result.stream, { state: "done", note });
   }
 }

@@ -1,3 +1,4 @@
+import { Command } from "./command.tsx";
 import type { ClusterStep, JobDocument } from "../../server/api.ts";
 import { jobs } from "../live.ts";
 import { inOwnZone } from "../texts.ts";
@@ -50,6 +51,26 @@ function ManySteps({ steps }: { readonly steps: readonly ClusterStep[] }) {
   );
 }
 
+/** What is back, and what is not. */
+function Summary({ parts }: { readonly parts: NonNullable<JobDocument["summary"]> }) {
+  return (
+    <dl class="loss-summary">
+      {parts.map(({ title, items }) => (
+        <div key={title}>
+          <dt>{title}</dt>
+          {items.length === 0 && <dd class="soft">Nothing.</dd>}
+          {items.map(({ text, command }) => (
+            <dd key={text}>
+              {inOwnZone(text)}
+              {command && <Command text={command} />}
+            </dd>
+          ))}
+        </div>
+      ))}
+    </dl>
+  );
+}
+
 /** A restore or a recovery, while it runs and afterwards. */
 export function JobProgress({ id }: { readonly id: string }) {
   const { document, trouble } = useDocument<JobDocument>(`jobs/${encodeURIComponent(id)}`);
@@ -70,6 +91,7 @@ export function JobProgress({ id }: { readonly id: string }) {
           ))
         )}
         {job.steps.length > mostSteps ? <ManySteps steps={job.steps} /> : <Steps steps={job.steps} />}
+        {job.summary && <Summary parts={job.summary} />}
       </div>
     </section>
   );

@@ -1,0 +1,78 @@
+import { suggested } from "../../hints/shell-command.ts";
+import { keyOf } from "../../repository/snapshots/latest-entries.ts";
+import {
+  type DataGap,
+  type DataInBackup,
+  emptyReport,
+  failedReport,
+  inAccount,
+  joinReports,
+  type LossReport,
+} from "../plan/loss-report.ts";
+import { openLossReports } from "./open-loss-reports.ts";
+import type { PlannedSite } from "./plan-site.ts";
+import type { PlannedStream } from "./site-plan.ts";
+import type { SiteRun, SiteStreamResult } from "./site-run.ts";
+import type { Tally } from "./tally.ts";
+
+/** What a site's restore knows when it ends. The maps are by key. */
+export interface SiteLossFacts {
+  readonly planned: readonly Pick<PlannedStream, "key" | "account" | "stream" | "messages" | "asOf">[];
+  readonly results: ReadonlyMap<string, Pick<SiteStreamResult, "status">>;
+  /** Of the streams whose backups were sent. */
+  readonly reports: ReadonlyMap<string, LossReport>;
+  /** The open losses of the other streams, also of those that the plan leaves out. */
+  readonly open: ReadonlyMap<string, LossReport>;
+  /** The keys of the streams that the old site had, and no backup has. */
+  readonly neverBackedUp: readonly string[];
+  /** When the run began; RFC 3339. */
+  readonly begun: string;
+}
+
+/** The report of a site's restore, or of a shard's part. It throws nothing. */
+export async function readSiteLosses(
+  { options: { repository, backup } }: SiteRun,
+  { plan }: PlannedSite,
+  { results, reports }: Tally,
+  begun: string,
+): Promise<LossReport> {
+  const { gone = [], superseded = [], neverBackedUp = [] } = backup;
+  const uncompared = [...results.values()].filter(
+    ({ key, status }) => !reports.has(key) && (status === "back" || status === "restored"),
+  );
+  const leftOut = [...gone, ...superseded.map(({ entry }) => entry)].map(keyOf);
+  const open = await openLossReports(repository, [...uncompared.map(({ key }) => key), ...leftOut]);
+  return siteLossReport({ planned: plan.streams, results, reports, open, neverBackedUp, begun });
+}
+
+/** Every stream of the old site has its place in the report, also if this run has not sent its backup. Pure. */
+export function siteLossReport(facts: SiteLossFacts): LossReport {
+  const { planned, results, reports, open, neverBackedUp, begun } = facts;
+  const accounts = new Map(planned.map(({ key, account }) => [key, account]));
+  const placed = (key: string, report: LossReport): LossReport =>
+    inAccount(report, accounts.get(key) ?? key.slice(0, key.lastIndexOf("/")));
+  const unsaved = (key: string): LossReport => {
+    const stream = key.slice(key.lastIndexOf("/") + 1);
+    return { ...emptyReport, inNoBackup: [{ stream, from: null, until: begun, messages: null, hasNoBackup: true }] };
+  };
+  return joinReports([
+    ...planned.map((one) => placed(one.key, reports.get(one.key) ?? unsent(one, results.get(one.key)?.status, begun))),
+    ...Array.from(open, ([key, report]) => placed(key, report)),
+    ...neverBackedUp.map((key) => placed(key, unsaved(key))),
+  ]);
+}
+
+/** Nothing tells when such a stream was lost, so its gap lasts until the run began. */
+function unsent(
+  { key, stream, messages, asOf }: SiteLossFacts["planned"][number],
+  status: SiteStreamResult["status"] | undefined,
+  begun: string,
+): LossReport {
+  if (status === undefined || status === "failed") return failedReport(stream);
+  const gap: DataGap = { stream, from: asOf, until: begun, messages: null };
+  if (status !== "skipped") return { ...emptyReport, back: [{ stream, count: messages, unit: "message" }], inNoBackup: [gap] };
+  const command = suggested`relight restore ${asOf} ${key} --if-exists merge`;
+  // The stream that has its name may have some of the messages.
+  const left: DataInBackup = { stream, reason: "missing", count: null, unit: "message", backup: asOf, isOpen: false, command };
+  return { back: [], onlyInBackup: messages > 0 ? [left] : [], inNoBackup: [gap] };
+}

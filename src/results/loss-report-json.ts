@@ -1,0 +1,37 @@
+import type { DataBack, DataGap, PlainDataInBackup, PlainLossReport } from "../restore/plan/loss-report.ts";
+
+export interface WithLossReport {
+  /** Left out after a dry run, after a restore under another name, and if every stream has failed. */
+  readonly loss_report?: LossReportJson | undefined;
+}
+
+/** What is back, and what is not. Everything is whole only if the last two lists are empty. */
+export interface LossReportJson {
+  readonly back: readonly DataBack[];
+  readonly only_in_backup: readonly DataInBackupJson[];
+  readonly in_no_backup: readonly DataGapJson[];
+}
+
+/** Data that a backup has, and the server has not. */
+export interface DataInBackupJson extends Omit<PlainDataInBackup, "isOpen"> {
+  /** It keeps a loss open: `status` shows that, and retention keeps the backup. */
+  readonly open: boolean;
+}
+
+/** The time between a stream's last backup and its loss. What the stream received then may be gone. */
+export interface DataGapJson extends Omit<DataGap, "atLeast" | "hasNoBackup"> {
+  /** If the number is unknown: so many were seen in the stream. */
+  readonly at_least?: number | undefined;
+  /** The stream has no backup at all, so the gap is all that it had. */
+  readonly has_no_backup?: boolean | undefined;
+}
+
+export const lossReportJson = ({ back, onlyInBackup, inNoBackup }: PlainLossReport): LossReportJson => ({
+  back,
+  only_in_backup: onlyInBackup.map(({ isOpen, ...one }) => ({ ...one, open: isOpen })),
+  in_no_backup: inNoBackup.map(({ atLeast, hasNoBackup, ...one }) => ({
+    ...one,
+    at_least: atLeast,
+    has_no_backup: hasNoBackup,
+  })),
+});
