@@ -1,12 +1,12 @@
 import { basename } from "node:path";
-import { failedReport, joinReports, type LossReport, uncheckedReport } from "../restore/plan/loss-report.ts";
-import { lossReportOf } from "../restore/job/restore-result.ts";
 import { passedOverNotes, readAccountBackup } from "../archive/read-backup.ts";
 import { isConfigurationLayout, readConfiguration } from "../archive/read-configuration.ts";
 import { storeNotes } from "../archive/store-directory.ts";
 import { Flag } from "../hints/flag.ts";
 import type { Session } from "../jetstream/session.ts";
+import { lossReportOf } from "../restore/job/restore-result.ts";
 import type { RunWords } from "../restore/journal/run-record.ts";
+import { failedReport, joinReports, type LossReport, uncheckedReport } from "../restore/plan/loss-report.ts";
 import { type RestoreEvent, restoreDirectories, type SourcesRequest } from "../restore/restore-sources.ts";
 import type { StreamRestoreResult } from "../restore/restore-streams.ts";
 import { directorySources } from "../source/directory-source.ts";

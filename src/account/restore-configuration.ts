@@ -1,4 +1,3 @@
-import type { LossReport } from "../restore/plan/loss-report.ts";
 import type { StoredConfiguration } from "../archive/read-configuration.ts";
 import { asRelightError, isRelightError, RelightError } from "../errors.ts";
 import { Flag } from "../hints/flag.ts";
@@ -12,6 +11,7 @@ import { runTasks, streamTask } from "../restore/job/schedule.ts";
 import { SafetyPlace } from "../restore/journal/safety/safety-place.ts";
 import { configRefusals, sourceRefusals } from "../restore/plan/config-refusals.ts";
 import { withRoomForConsumers } from "../restore/plan/consumer-fit.ts";
+import type { LossReport } from "../restore/plan/loss-report.ts";
 import { observeAllowed } from "../restore/plan/observe-target.ts";
 import { planConfig } from "../restore/plan/plan-config.ts";
 import type { RestoreTarget } from "../restore/plan/restore-plan.ts";

@@ -79,6 +79,24 @@ export function withWhereabouts(hint: Hint | string, whereabouts: Whereabouts): 
   return hintText(parts.map((part) => (typeof part === "string" ? part : completeCommand(part, whereabouts))));
 }
 
+/**
+ * Completes a command that changes a stream of `account`. The flags of a site lead to that account only for some
+ * commands. For the others the person has to name its user: with the first one, they would change another account. Pure.
+ */
+export function forAccount(command: SuggestedCommand, whereabouts: Whereabouts, account: string | undefined): string {
+  const { site = [] } = whereabouts;
+  const { words } = command;
+  const isRefused = ["replace", "side-by-side"].includes(words[words.indexOf(Flag.ifExists) + 1] ?? "");
+  if (site.length === 0 || (words[1] !== "stream" && (!isRefused || hasWayIn(site))))
+    return withWhereabouts([command], whereabouts);
+  const context = [Flag.context, `<context of ${account ? `account ${account}` : "its account"}>`];
+  return withWhereabouts([{ ...command, words: [...words, ...context] }], { ...whereabouts, site: [] });
+}
+
+/** Whether the flags of a site can open one account by its name. */
+export const hasWayIn = (site: readonly string[]): boolean =>
+  site.includes(Flag.signingKeys) || site.includes(Flag.credentialsCommand);
+
 function completeCommand({ words, behind }: SuggestedCommand, whereabouts: Whereabouts): SuggestedCommand {
   const { repository, connection, cluster, asOf, siteName, toSiteName, file, site = [] } = whereabouts;
   const [, first = "", second = ""] = words;
@@ -115,11 +133,10 @@ function completeCommand({ words, behind }: SuggestedCommand, whereabouts: Where
 
 /** A command for the streams of one account needs no `--all-accounts`, unless nothing else leads to the site. */
 function siteWordsFor(words: readonly string[], site: readonly string[]): readonly string[] {
-  const hasWayIn = site.includes(Flag.signingKeys) || site.includes(Flag.credentialsCommand);
   const stream = words[1] === "undo" ? words[2] : words[1] === "restore" ? words[3] : undefined;
   const isForOne = stream !== undefined && !stream.startsWith("-");
   const rest = site.filter((word) => word !== Flag.allAccounts);
-  if (site.length === 0 || words.includes(Flag.allAccounts) || (hasWayIn && isForOne)) return rest;
+  if (site.length === 0 || words.includes(Flag.allAccounts) || (hasWayIn(site) && isForOne)) return rest;
   return [Flag.allAccounts, ...rest];
 }
 

@@ -1,6 +1,3 @@
-import { lossReportOf } from "../restore/job/restore-result.ts";
-import { type PlainLossReport, plainReport } from "../restore/plan/loss-report.ts";
-import { commandText } from "../hints/shell-command.ts";
 import { brokenObjectWarnings, objectListFor } from "../archive/read/bucket-content.ts";
 import { type ArchivedMessage, copiedMessages } from "../archive/read/message-source.ts";
 import { backupToRepository } from "../backup/repository/backup-to-repository.ts";
@@ -8,6 +5,7 @@ import { identifySite } from "../backup/site/identify-site.ts";
 import { stayWithSite } from "../backup/site/stay-with-site.ts";
 import { RelightError } from "../errors.ts";
 import { hintText } from "../hints/hint.ts";
+import { commandText } from "../hints/shell-command.ts";
 import { openSettingsSession } from "../jetstream/connection/connect.ts";
 import {
   type ConnectionFlags,
@@ -30,6 +28,8 @@ import type { Damage } from "../repository/verify/findings.ts";
 import { verifySites } from "../repository/verify/verify-repository.ts";
 import { chooseBackups, optionsToRestore } from "../restore/choose/choose-backups.ts";
 import { chooseSites, newerSiteText, newerText } from "../restore/choose/choose-sites.ts";
+import { lossReportOf } from "../restore/job/restore-result.ts";
+import { type PlainLossReport, plainReport } from "../restore/plan/loss-report.ts";
 import { restoreStreams } from "../restore/restore-streams.ts";
 import { statesOf } from "../source/choose-state.ts";
 import { streamSource } from "../source/repository-source.ts";

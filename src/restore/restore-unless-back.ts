@@ -1,4 +1,3 @@
-import type { LossReport } from "./plan/loss-report.ts";
 import { RelightError } from "../errors.ts";
 import type { StreamInfo } from "../jetstream/api-types.ts";
 import type { Session } from "../jetstream/session.ts";
@@ -11,6 +10,7 @@ import { known } from "./job/restore-result.ts";
 import type { RunOptions } from "./job/run-options.ts";
 import type { Choices } from "./plan/choices.ts";
 import { setInterestRetention } from "./plan/interest-last.ts";
+import type { LossReport } from "./plan/loss-report.ts";
 import { prepareRestore } from "./plan/prepare-restore.ts";
 import type { RestoreTarget } from "./plan/restore-plan.ts";
 import { targetStreams } from "./plan/target-streams.ts";

@@ -1,11 +1,11 @@
-import { type CompleteCommand, type PlainLossReport, plainReport } from "../restore/plan/loss-report.ts";
-import { commandText } from "../hints/shell-command.ts";
 import type { LeftOver, RecoveryOutcome } from "../cluster/apply/recovery-request.ts";
 import type { ChangeOutcome } from "../cluster/change/change-outcome.ts";
 import type { Blocker, ClusterPlan, PlanStep } from "../cluster/plan/cluster-plan.ts";
 import type { VersionHazard } from "../cluster/state/version-hazards.ts";
 import type { WithCure } from "../hints/released-field.ts";
 import { withCure } from "../hints/released-field.ts";
+import { commandText } from "../hints/shell-command.ts";
+import { type CompleteCommand, type PlainLossReport, plainReport } from "../restore/plan/loss-report.ts";
 
 /**
  * The steps that recover a cluster, in order. A plan is true only for the moment for which it was made. Before each
@@ -49,9 +49,17 @@ export function clusterPlanJson(plan: ClusterPlan): ClusterPlanJson {
   return { ...plan, hazards: plan.hazards.map(withCure), steps: plan.steps.map(planStepJson) };
 }
 
-export function recoveryOutcomeJson(outcome: RecoveryOutcome, complete: CompleteCommand = commandText): RecoveryOutcomeJson {
+export function recoveryOutcomeJson(
+  outcome: RecoveryOutcome,
+  complete: CompleteCommand = commandText,
+): RecoveryOutcomeJson {
   const { left, lossReport, plan } = outcome;
-  return { ...outcome, left: left.map(withCure), lossReport: plainReport(lossReport, complete), plan: plan && clusterPlanJson(plan) };
+  return {
+    ...outcome,
+    left: left.map(withCure),
+    lossReport: plainReport(lossReport, complete),
+    plan: plan && clusterPlanJson(plan),
+  };
 }
 
 export function changeOutcomeJson(outcome: ChangeOutcome): ChangeOutcomeJson {

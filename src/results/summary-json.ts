@@ -1,4 +1,3 @@
-import type { WithLossReport } from "./loss-report-json.ts";
 import type { Described } from "../agent/configuration/describe-settings.ts";
 import type { Tried } from "../agent/try-receivers.ts";
 import type { DrillReport } from "../drill/cluster/drill-report.ts";
@@ -25,6 +24,7 @@ import type { Change } from "../web/server/changes/change-log.ts";
 import type { BackupResultJson } from "./backup-result-json.ts";
 import type { ConvertedStreamJson, EditResultJson, ExtractedStreamJson } from "./edit-result-json.ts";
 import { type ErrorJson, errorJson } from "./error-json.ts";
+import type { WithLossReport } from "./loss-report-json.ts";
 import type {
   CopiedSnapshotJson,
   ImportedSetJson,
@@ -53,24 +53,27 @@ interface Summaries {
     readonly manifest: Manifest;
   };
   "stream restore": WithLossReport & { readonly streams: readonly RestoreResultJson[] };
-  restore: WithLossReport & LateShardsJson &
+  restore: WithLossReport &
+    LateShardsJson &
     RouteJson & {
       readonly shard?: ShardJson;
       readonly streams: readonly RestoreResultJson[];
       readonly lost?: LostJson;
     };
-  "restore --all-accounts": RestoredSiteJson & WithLossReport &
+  "restore --all-accounts": RestoredSiteJson &
+    WithLossReport &
     LateShardsJson &
     RouteJson & { readonly lost: LostJson; readonly shard?: ShardJson };
-  undo: RouteJson & WithLossReport & {
-    /** Of all streams, or of the named one. Each stream's last one is first, and that is the one that is undone. */
-    readonly accidents: readonly (Accident & { readonly account?: string | undefined })[];
-    readonly streams: readonly RestoreResultJson[];
-    /** Only with `--cancel`. `was_begun` is false if no undo of the stream was unfinished. */
-    readonly cancelled?:
-      | { readonly was_begun: boolean; readonly faults: readonly Fault[]; readonly notes: readonly string[] }
-      | undefined;
-  };
+  undo: RouteJson &
+    WithLossReport & {
+      /** Of all streams, or of the named one. Each stream's last one is first, and that is the one that is undone. */
+      readonly accidents: readonly (Accident & { readonly account?: string | undefined })[];
+      readonly streams: readonly RestoreResultJson[];
+      /** Only with `--cancel`. `was_begun` is false if no undo of the stream was unfinished. */
+      readonly cancelled?:
+        | { readonly was_begun: boolean; readonly faults: readonly Fault[]; readonly notes: readonly string[] }
+        | undefined;
+    };
   "account backup": {
     readonly directory: string;
     readonly streams: readonly BackupResultJson[];

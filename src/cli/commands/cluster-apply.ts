@@ -1,14 +1,12 @@
-import { printLossSummary } from "../output/loss-summary.ts";
-import { type CompleteCommand, isEmptyReport } from "../../restore/plan/loss-report.ts";
-import { withWhereabouts } from "../../hints/suggested-commands.ts";
-import { whereaboutsOfAccounts } from "../options/whereabouts.ts";
 import type { Command } from "commander";
 import type { ApplyStart } from "../../cluster/apply/apply-recovery.ts";
 import type { RecoveryEvent, RecoveryOutcome } from "../../cluster/apply/recovery-request.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { ExitCode, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
+import { forAccount } from "../../hints/suggested-commands.ts";
 import { flagsOfRecoveries } from "../../restore/plan/choices.ts";
+import { type CompleteCommand, isEmptyReport } from "../../restore/plan/loss-report.ts";
 import { recoveryOutcomeJson } from "../../results/cluster-plan-json.ts";
 import { addChoiceOptions, choicesIn } from "../options/choice-options.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
@@ -21,6 +19,8 @@ import {
 } from "../options/recovery-options.ts";
 import { dryRunOption, jsonOption, progressOption, yesOption } from "../options/shared-options.ts";
 import { addSiteOptions, usesSite } from "../options/site-options.ts";
+import { whereaboutsOfAccounts } from "../options/whereabouts.ts";
+import { printLossSummary } from "../output/loss-summary.ts";
 import { printJson, printMessage, printText, useColor } from "../output/print-text.ts";
 import { suggestForSite } from "../output/suggest.ts";
 import { performCommand } from "../perform-command.ts";
@@ -73,7 +73,7 @@ export function registerClusterApply(parent: Command): void {
 
 async function apply(command: Command, path: string | undefined, flags: ApplyFlags): Promise<void> {
   const { planPrinter, RecoveryProgress } = await import("../output/recovery-progress.ts");
-  const complete: CompleteCommand = (one) => withWhereabouts([one], whereaboutsOfAccounts(command));
+  const complete: CompleteCommand = (one, account) => forAccount(one, whereaboutsOfAccounts(command), account);
   let printPlan: ReturnType<typeof planPrinter> | undefined;
   await performCommand<RecoveryOutcome, ApplyStart | Extract<RecoveryEvent, { kind: "planned" }>>(command, {
     validate: () => validate(flags),

@@ -1,7 +1,6 @@
-import { lossSummaryJson, printLossSummary } from "../output/loss-summary.ts";
-import { lossReportOf } from "../../restore/job/restore-result.ts";
 import { resolve } from "node:path";
 import type { Command } from "commander";
+import { lossReportOf } from "../../restore/job/restore-result.ts";
 import type { StreamRestoreResult } from "../../restore/restore-streams.ts";
 import type { AccountEvent } from "../../restore/site/restore-account.ts";
 import { exitCodeOfRestore, restoreResultJson } from "../../results/restore-result-json.ts";
@@ -13,6 +12,7 @@ import { restoreCommand } from "../options/restore-command.ts";
 import { addRestoreOptions, type RestoreFlags } from "../options/restore-options.ts";
 import { accountWords, timesPrinter } from "../options/run-words.ts";
 import { dryRunOption } from "../options/shared-options.ts";
+import { lossSummaryJson, printLossSummary } from "../output/loss-summary.ts";
 import { printMessage, printSummary } from "../output/print-text.ts";
 import { restoreEvents } from "../output/restore-events.ts";
 import { printRestoreWarnings } from "../output/restore-report.ts";
@@ -52,9 +52,15 @@ export function registerStreamRestore(parent: Command): void {
       exitCode: (results) => exitCodeOfRestore(results),
       renderer: {
         ...restoreEvents(timesPrinter()),
-        text: (results) => { printRestoreWarnings(results); printLossSummary(lossReportOf(results)); },
+        text: (results) => {
+          printRestoreWarnings(results);
+          printLossSummary(lossReportOf(results));
+        },
         json: (results, exitCode) =>
-          printSummary("stream restore", exitCode, { streams: results.map(restoreResultJson), ...lossSummaryJson(lossReportOf(results)) }),
+          printSummary("stream restore", exitCode, {
+            streams: results.map(restoreResultJson),
+            ...lossSummaryJson(lossReportOf(results)),
+          }),
       },
     }),
   );

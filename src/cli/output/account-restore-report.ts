@@ -1,4 +1,3 @@
-import { lossSummaryJson, printLossSummary } from "./loss-summary.ts";
 import type { AccountBackupEvent, RestoredAccountBackup } from "../../account/restore-account-backup.ts";
 import { type ExitCode, RelightError } from "../../errors.ts";
 import { exitCodeOf } from "../../results/exit-code-of.ts";
@@ -9,6 +8,7 @@ import {
   unreadableBackupJson,
 } from "../../results/restore-result-json.ts";
 import { countText } from "../../text/text.ts";
+import { lossSummaryJson, printLossSummary } from "./loss-summary.ts";
 import { printJson, printMessage, printSummary, printText, reportError } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";
 import { type PrintTimes, restoreEvents } from "./restore-events.ts";

@@ -2,15 +2,13 @@ import { lossReportLines } from "../../restore/losses/loss-report-text.ts";
 import { type CompleteCommand, type LossReport, plainReport } from "../../restore/plan/loss-report.ts";
 import { lossReportJson, type WithLossReport } from "../../results/loss-report-json.ts";
 import { printText } from "./print-text.ts";
-import { suggest } from "./suggest.ts";
-
-export const withTypedFlags: CompleteCommand = (command) => suggest([command]);
+import { suggestFor } from "./suggest.ts";
 
 /** Call it last. */
-export function printLossSummary(report: LossReport | undefined, complete = withTypedFlags): void {
+export function printLossSummary(report: LossReport | undefined, complete: CompleteCommand = suggestFor): void {
   if (report) printText(`\n${lossReportLines(plainReport(report, complete)).join("\n")}\n`);
 }
 
 export const lossSummaryJson = (report: LossReport | undefined): WithLossReport => ({
-  loss_report: report && lossReportJson(plainReport(report, withTypedFlags)),
+  loss_report: report && lossReportJson(plainReport(report, suggestFor)),
 });

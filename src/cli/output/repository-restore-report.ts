@@ -1,4 +1,3 @@
-import { lossSummaryJson, printLossSummary } from "./loss-summary.ts";
 import { ExitCode } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { fewMerges } from "../../restore/merge/report/many-merges.ts";
@@ -12,6 +11,7 @@ import type { ShardJson } from "../../results/summary-json.ts";
 import { countText, timeText } from "../../text/text.ts";
 import { printLateShards, printUnfinishedShards } from "./late-shards.ts";
 import { lostJson, printLost } from "./left-out.ts";
+import { lossSummaryJson, printLossSummary } from "./loss-summary.ts";
 import { printManyPlans, printManyResults } from "./many-merges.ts";
 import { printJson, printMessage, printNotice, printSummary, printText } from "./print-text.ts";
 import type { Renderer } from "./renderer.ts";

@@ -139,7 +139,8 @@ export function restoredSiteText(restored: RestoredSite, seconds: number): strin
   const mustPush = toPushAgain.length > 0;
   const nothing = `Nothing remains to do${mustPush ? " for the streams" : ""}.\n`;
   const isDone = (restored.lossReport?.onlyInBackup.length ?? 0) === 0;
-  const left = remainders.length === 0 ? (isDone ? nothing : "") : `\nWhat remains for you:\n${kinds.map(itemsText).join("")}`;
+  const left =
+    remainders.length === 0 ? (isDone ? nothing : "") : `\nWhat remains for you:\n${kinds.map(itemsText).join("")}`;
   return `${lines.join("\n")}\n${left}${mustPush ? pushAgainText : ""}`;
 }
 

@@ -3,7 +3,7 @@ import type { Hint } from "../../hints/hint.ts";
 import { hintWith } from "../../hints/hint.ts";
 import type { SuggestedCommand } from "../../hints/shell-command.ts";
 import { commandText } from "../../hints/shell-command.ts";
-import { nowhere, type Whereabouts, withWhereabouts } from "../../hints/suggested-commands.ts";
+import { forAccount, hasWayIn, nowhere, type Whereabouts, withWhereabouts } from "../../hints/suggested-commands.ts";
 
 let typed = nowhere;
 
@@ -21,6 +21,10 @@ export function suggestSite(siteName: string | undefined): void {
 export const suggest = (hint: Hint | string, connection = typed.connection): string =>
   withWhereabouts(hint, { ...typed, connection });
 
+/** The same for a command that changes a stream of `account`. */
+export const suggestFor = (command: SuggestedCommand, account: string | undefined): string =>
+  forAccount(command, typed, account);
+
 /** For the reports of cluster commands, which spell out the flags only with `--all-accounts`, where there are many. */
 export const suggestForSite = (text: string): string => (typed.cluster ? suggest(text) : text);
 
@@ -34,8 +38,7 @@ export const nextClusterCommand = (command: SuggestedCommand, same: "flags" | "c
  */
 export function suggestInAccount(text: string, command: SuggestedCommand): string {
   const { site = [] } = typed;
-  if (site.length === 0 || site.includes(Flag.signingKeys) || site.includes(Flag.credentialsCommand))
-    return suggest(hintWith`${text}: ${command}`);
+  if (site.length === 0 || hasWayIn(site)) return suggest(hintWith`${text}: ${command}`);
   const hint = hintWith`${text}, add the ${Flag.context} of its account to: ${command}`;
   return withWhereabouts(hint, { ...typed, connection: [], site: [] });
 }

@@ -1,9 +1,9 @@
-import { lossReportLines } from "../../restore/losses/loss-report-text.ts";
-import { isEmptyReport, type LossReport, plainReport } from "../../restore/plan/loss-report.ts";
-import { commandText } from "../../hints/shell-command.ts";
 import type { WatchEvent } from "../../cluster/watch/watch-request.ts";
 import type { WatchedChange } from "../../cluster/watch/watched-things.ts";
 import { Flag } from "../../hints/flag.ts";
+import { commandText } from "../../hints/shell-command.ts";
+import { lossReportLines } from "../../restore/losses/loss-report-text.ts";
+import { isEmptyReport, type LossReport, plainReport } from "../../restore/plan/loss-report.ts";
 import type { Clock } from "../../system/clock.ts";
 import { systemClock } from "../../system/clock.ts";
 import { countText } from "../../text/text.ts";

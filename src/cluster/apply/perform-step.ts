@@ -1,8 +1,6 @@
-import { withUnreported } from "../state/unreported-losses.ts";
-import { lossAfter, lossesBefore } from "./recovery-losses.ts";
-import type { LossReport } from "../../restore/plan/loss-report.ts";
 import { asRelightError, type ErrorCode, isRelightError, RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
+import type { LossReport } from "../../restore/plan/loss-report.ts";
 import { observeTarget } from "../../restore/plan/observe-target.ts";
 import type { RestoreTarget } from "../../restore/plan/restore-plan.ts";
 import { type Context, clockOf } from "../../system/context.ts";
@@ -24,10 +22,12 @@ import {
   withChecks,
 } from "../state/ledger.ts";
 import { withAbsolutePath } from "../state/pending-restores.ts";
+import { withUnreported } from "../state/unreported-losses.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { awaitEffect } from "./await-effect.ts";
 import type { ClusterObserver } from "./cluster-observer.ts";
 import { needsConfirmation } from "./next-step.ts";
+import { lossAfter, lossesBefore } from "./recovery-losses.ts";
 import type { RecoveryOptions, RecoveryRequest, StepRecord } from "./recovery-request.ts";
 import { carryOut } from "./steps/carry-out.ts";
 import type { StepContext } from "./steps/step-context.ts";
@@ -129,8 +129,13 @@ export async function performStep(step: PlanStep, execution: StepExecution): Pro
     const effect = { step, before: view, request: planned, observer, onLack: say };
     if (step.verify.done !== "backup-proven")
       evidence.push(...(await withoutEffect(step, awaitEffect(options, effect))));
-    const restoredLosses = [...losses].flatMap(([key, { inNoBackup: [gap] }]) =>
-      done.loss && gap ? [[key, lossAfter(done.loss, gap)] as const] : [],
+    const restoredLosses = [...losses].flatMap(
+      ([
+        key,
+        {
+          inNoBackup: [gap],
+        },
+      ]) => (done.loss && gap ? [[key, lossAfter(done.loss, gap)] as const] : []),
     );
     await changeLedgerFile(request.ledger, (ledger) =>
       noteDone(withUnreported(ledger, restoredLosses), step, timestamp(options)),
@@ -201,7 +206,10 @@ async function noteBefore(
   const isNoted = ({ account, name }: LedgerStream): boolean => noted.has(streamKey(account, name));
   const added = checks.map(idOf).filter((id) => !before.checks?.map(idOf).includes(id));
   return (ledger) => ({
-    ...withUnreported(ledger, Array.from(losses.keys(), (key) => [key, before.unreported?.[key]])),
+    ...withUnreported(
+      ledger,
+      Array.from(losses.keys(), (key) => [key, before.unreported?.[key]]),
+    ),
     checks: ledger.checks?.filter(({ step: id }) => !added.includes(id)),
     accepted: Object.fromEntries([
       ...Object.entries(ledger.accepted ?? {}).filter(([key]) => !noted.has(key)),

@@ -73,10 +73,12 @@ export interface RestoredLoss {
   readonly report: LossReport;
   /** The stream got messages that its backup lacks, or will copy them again. So the probes cannot count what is lost. */
   readonly isRefilled: boolean;
+  /** A report without a gap is right. Otherwise it may only have found what a killed run had restored. */
+  readonly knowsGap: boolean;
 }
 
 /** The report of a restore, with what the probes have seen of the loss. `noted` is from {@link lossesBefore}. Pure. */
-export function lossAfter({ report, isRefilled }: RestoredLoss, noted: DataGap): LossReport {
+export function lossAfter({ report, isRefilled, knowsGap }: RestoredLoss, noted: DataGap): LossReport {
   const atLeast = isRefilled ? undefined : noted.atLeast;
   const narrowed = report.inNoBackup.map((gap): DataGap => {
     // A gap that begins later is that of another loss.
@@ -85,7 +87,7 @@ export function lossAfter({ report, isRefilled }: RestoredLoss, noted: DataGap):
     const isCounted = gap.messages !== null && gap.messages >= (atLeast ?? 0);
     return isCounted ? { ...gap, until } : { ...gap, from: gap.from ?? noted.from, until, messages: null, atLeast };
   });
-  const inNoBackup = narrowed.length === 0 && atLeast ? [noted] : narrowed;
+  const inNoBackup = narrowed.length === 0 && (atLeast || !knowsGap) ? [{ ...noted, atLeast }] : narrowed;
   return inAccount({ ...report, inNoBackup }, noted.account ?? "");
 }
 
@@ -107,7 +109,9 @@ export function recoveryLossReport(noted: Reports, missing: readonly string[], v
     const isSaved = !inNoBackup.some(({ hasNoBackup }) => hasNoBackup);
     // A backup that is damaged, or that this run was not given, may still have the stream.
     const isUnknown = !isSaved && !released.includes(key);
-    const report = isUnknown ? uncheckedReport(stream) : { ...(isSaved ? failedReport(stream) : emptyReport), inNoBackup };
+    const report = isUnknown
+      ? uncheckedReport(stream)
+      : { ...(isSaved ? failedReport(stream) : emptyReport), inNoBackup };
     reports.set(key, inAccount(report, account));
   }
   return joinReports([...reports].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, report]) => report));

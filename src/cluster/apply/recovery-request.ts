@@ -1,8 +1,8 @@
-import type { LossReport } from "../../restore/plan/loss-report.ts";
 import type { NatsConnection } from "@nats-io/nats-core";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import type { Choices } from "../../restore/plan/choices.ts";
+import type { LossReport } from "../../restore/plan/loss-report.ts";
 import type { EventContext } from "../../system/context.ts";
 import type { AccountJwts } from "../observe/find-foreign-origins.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";

@@ -1,12 +1,10 @@
-import { withUnreported } from "../state/unreported-losses.ts";
-import { recoveryLossReport } from "./recovery-losses.ts";
-import type { LossReport } from "../../restore/plan/loss-report.ts";
 import type { RelightError } from "../../errors.ts";
 import type { Session } from "../../jetstream/session.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { RestoreLog } from "../../restore/job/restore-log.ts";
 import { RepositoryJournal } from "../../restore/journal/repository-journal.ts";
 import type { SwapJournal } from "../../restore/journal/swap-journal.ts";
+import type { LossReport } from "../../restore/plan/loss-report.ts";
 import { clockOf } from "../../system/context.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
 import { timestamp } from "../../system/timestamp.ts";
@@ -21,6 +19,7 @@ import { defaultThresholds, isNamed, type PlanRequest } from "../plan/plan-reque
 import { fewerReplicas } from "../plan/simple-steps.ts";
 import { viewOf } from "../plan/view.ts";
 import { type ManualCheck, streamKey, withChecks } from "../state/ledger.ts";
+import { withUnreported } from "../state/unreported-losses.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { ClusterObserver, gapAfter } from "./cluster-observer.ts";
 import { sessionOf, sessionsByAccount } from "./cluster-session.ts";
@@ -29,6 +28,7 @@ import { type Allowances, isForServer, leftOf, nextStep } from "./next-step.ts";
 import { manualChecks, outcomeOf } from "./outcome-of.ts";
 import { inOrderOf, performStep, performTogether, type TargetOf } from "./perform-step.ts";
 import type { RecoveryBackups } from "./recovery-backups.ts";
+import { recoveryLossReport } from "./recovery-losses.ts";
 import type { LeftOver, RecoveryOptions, RecoveryOutcome, RecoveryRequest, StepRecord } from "./recovery-request.ts";
 import { SettleTimer, settleTimeoutMs } from "./settle-timer.ts";
 import { endSharedRecovery } from "./share-recovery.ts";
@@ -326,7 +326,12 @@ export class Recovery {
     const keys = missing.map(({ key }) => key);
     const told = Object.keys(unreported).filter((key) => !keys.includes(key));
     if (told.length > 0 && status !== "cancelled")
-      await changeLedgerFile(this.#request.ledger, (ledger) => withUnreported(ledger, told.map((key) => [key, undefined])));
+      await changeLedgerFile(this.#request.ledger, (ledger) =>
+        withUnreported(
+          ledger,
+          told.map((key) => [key, undefined]),
+        ),
+      );
     return recoveryLossReport(new Map(Object.entries(unreported)), keys, this.#planned && viewOf(this.#planned));
   }
 

@@ -1,5 +1,5 @@
-import { withUnreported } from "./unreported-losses.ts";
 import { type Ledger, type LedgerStream, streamKey, withChecks } from "./ledger.ts";
+import { withUnreported } from "./unreported-losses.ts";
 
 const keyOf = ({ account, name }: LedgerStream): string => streamKey(account, name);
 

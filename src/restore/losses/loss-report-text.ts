@@ -95,7 +95,7 @@ function inBackupSentences({ reason, count, unit, names = [], backup }: PlainDat
         "If the jobs were lost, run",
       ];
     case "unchecked":
-      return ["unknown, because the stream was not compared with its backups", "To see which losses are open"];
+      return ["unknown, because Relight has not compared the stream with its backups", "To see which losses are open"];
   }
 }
 
@@ -103,7 +103,7 @@ function gapItems(all: readonly DataGap[]): readonly ReportItem[] {
   const unsaved = all.filter(({ hasNoBackup }) => hasNoBackup);
   const gaps = all.filter(({ hasNoBackup }) => !hasNoBackup);
   return [
-    ...perStream(unsaved, (gap) => `all messages${amountOf(gap) ? ` (${amountOf(gap)})` : ""}. There is no backup.`),
+    ...perStream(unsaved, unsavedText),
     ...perStream(gaps, gapText),
   ];
 }
@@ -133,11 +133,14 @@ function amountOf({ messages, atLeast }: DataGap): string | undefined {
   return atLeast ? `at least ${countText(atLeast, "message")}` : undefined;
 }
 
+const unsavedText = ({ atLeast }: DataGap): string =>
+  `all messages${atLeast ? ` (at least ${groupDigits(atLeast)})` : ""}. Relight knows of no backup.`;
+
 function gapText(gap: DataGap): string {
   const [from, until] = [gap.from === null ? "the backup" : timeText(gap.from), timeText(gap.until)];
   const window = from === until ? `around ${until}` : `between ${from} and ${until}`;
   const amount = amountOf(gap);
   return amount
     ? `${amount}, written ${window}.`
-    : `anything written after the backup and before the loss, ${window}. The amount is unknown, and may be zero.`;
+    : `anything written ${window} (after the backup, before the loss). The amount is unknown, and may be zero.`;
 }

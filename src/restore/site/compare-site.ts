@@ -70,6 +70,7 @@ export async function compareSite(
         const texts = info
           ? await differencesOf(run, session, target, one, info)
           : ["it is missing, or does not answer"];
+        if (!info) run.incomplete.add(one.stream.key);
         differences.push(...texts.map((text) => ({ about, text })));
         const mayReach =
           one.stream.origins.length === (info ? linksOf(info).length : 0) &&
@@ -154,9 +155,10 @@ async function differencesOf(
     { info, consumers: names.map((name) => ({ name })) },
   );
   const { differences } = judgeDeviations(deviations, { "removed-messages": "ignore", "consumer-added": "ignore" });
-  if (isShort) return ["it does not have the last messages of its backup", ...differences];
   const hasLostFirst = keepsAll && facts.messages > 0 && info.state.first_seq > facts.firstSequence;
   const isPurged = hasLostFirst && !limitsExplain(info, facts.firstTime, clockOf(run.options).now());
+  if (isShort || isPurged) run.incomplete.add(stream.key);
+  if (isShort) return ["it does not have the last messages of its backup", ...differences];
   const purged = `it lacks the messages of its backup before sequence ${info.state.first_seq}; ${Flag.ifExists} merge brings them back`;
   return isPurged ? [purged, ...differences] : differences;
 }

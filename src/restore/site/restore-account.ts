@@ -1,6 +1,3 @@
-import { lossReportOf } from "../job/restore-result.ts";
-import { joinReports, type LossReport } from "../plan/loss-report.ts";
-import { openLossReports } from "./open-loss-reports.ts";
 import { isRelightError, type RelightError } from "../../errors.ts";
 import { accountNameOf } from "../../jetstream/accounts/account-name.ts";
 import type { ConnectedAs } from "../../jetstream/connected-as.ts";
@@ -13,12 +10,15 @@ import { latestTime } from "../../source/latest-time.ts";
 import type { LostMessages } from "../../source/stream-reader.ts";
 import type { EventContext } from "../../system/context.ts";
 import { type BackupRequest, chooseBackups, optionsToRestore, selectBackups } from "../choose/choose-backups.ts";
+import { lossReportOf } from "../job/restore-result.ts";
 import { runTasks } from "../job/schedule.ts";
 import type { Times } from "../journal/run-place.ts";
 import { accountTarget } from "../journal/run-record.ts";
+import { joinReports, type LossReport } from "../plan/loss-report.ts";
 import { errorsOf, type RestoreEvent, restoreSources, type SourcesRequest, withTimes } from "../restore-sources.ts";
 import type { StreamRestoreResult } from "../restore-streams.ts";
 import { type Chosen, dateOf, joinRun, lateAt, mayLackStreams, type RunEvent, type RunRequest } from "./join-run.ts";
+import { openLossReports } from "./open-loss-reports.ts";
 import { planSteps } from "./plan-steps.ts";
 import { type PlannedPart, sizeStates } from "./shards/plan-parts.ts";
 import type { RestoreShard, ShardEnd } from "./shards/restore-shard.ts";
@@ -46,7 +46,7 @@ export interface RestoredAccount {
   readonly route: RunRequest["route"];
   readonly shard: ShardEnd | undefined;
   /** See `lossReportOf`. It also has the streams that were left out, because the account no longer had them. */
-  readonly lossReport: LossReport | undefined;
+  readonly lossReport?: LossReport | undefined;
 }
 
 /** What all shards agree on besides the streams. */

@@ -30,6 +30,7 @@ it("brings a wiped site back with one command, and changes nothing when that is 
   assert.equal((await readSite(site)).jwts.size, 0);
   const { stdout } = await story.restore(0, "--yes");
   assert.match(stdout, /Restored 3 accounts and 3 streams with 15 messages.*no difference.*Nothing remains to do/s);
+  assert.match(stdout, /\nBack:\n.*SHOP\/ORDERS: 5 messages.*\nOnly in a backup: nothing.\nIn no backup:\n/s);
   assert.deepEqual(compareSites(before, await readSite(site)), []);
 
   await publishTo(site, "SHOP/ORDERS", 2);
@@ -40,5 +41,6 @@ it("brings a wiped site back with one command, and changes nothing when that is 
   await jsRequest(await site.connect("SHOP"), "STREAM.PURGE.ORDERS");
   const purged = await story.restore(3, "--yes", "--verbose");
   assert.match(purged.stdout, /ORDERS: it lacks the messages of its backup before sequence 8/);
+  assert.match(purged.stdout, /Only in a backup:\n {2}SHOP\/ORDERS: .*\n +relight restore \S+ SHOP\/ORDERS --if-exists merge/);
   assert.match(purged.stderr, /\$SYS\.REQ\.SERVER\.PING: 1 answer$/m);
 });

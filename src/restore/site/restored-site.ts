@@ -1,6 +1,6 @@
-import type { LossReport } from "../plan/loss-report.ts";
 import type { RelightError } from "../../errors.ts";
 import { hasFaults } from "../job/restore-result.ts";
+import type { LossReport } from "../plan/loss-report.ts";
 import type { SiteComparison } from "./compare-site.ts";
 import type { Remainder, SitePlan } from "./site-plan.ts";
 import type { SiteStreamResult } from "./site-run.ts";

@@ -1,4 +1,3 @@
-import type { LossReport } from "../plan/loss-report.ts";
 import { RelightError } from "../../errors.ts";
 import { originInHeaders } from "../../jetstream/copies/source-positions.ts";
 import type { Session } from "../../jetstream/session.ts";
@@ -7,6 +6,7 @@ import { ResourceStack } from "../../system/resource-stack.ts";
 import { pause } from "../../system/until.ts";
 import { known } from "../job/restore-result.ts";
 import { notesWithFaults } from "../plan/fault.ts";
+import type { LossReport } from "../plan/loss-report.ts";
 import type { RestoreTarget, StreamRestoreEvent } from "../plan/restore-plan.ts";
 import { targetStreams } from "../plan/target-streams.ts";
 import type { StreamRestoreResult } from "../restore-streams.ts";

@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
 import {
@@ -21,6 +22,8 @@ export interface SiteLossFacts {
   readonly results: ReadonlyMap<string, Pick<SiteStreamResult, "status">>;
   /** Of the streams whose backups were sent. */
   readonly reports: ReadonlyMap<string, LossReport>;
+  /** The keys of the streams that lacked messages in the last comparison. */
+  readonly incomplete: ReadonlySet<string>;
   /** The open losses of the other streams, also of those that the plan leaves out. */
   readonly open: ReadonlyMap<string, LossReport>;
   /** The keys of the streams that the old site had, and no backup has. */
@@ -31,7 +34,7 @@ export interface SiteLossFacts {
 
 /** The report of a site's restore, or of a shard's part. It throws nothing. */
 export async function readSiteLosses(
-  { options: { repository, backup } }: SiteRun,
+  { options: { repository, backup }, choices, incomplete }: SiteRun,
   { plan }: PlannedSite,
   { results, reports }: Tally,
   begun: string,
@@ -42,12 +45,20 @@ export async function readSiteLosses(
   );
   const leftOut = [...gone, ...superseded.map(({ entry }) => entry)].map(keyOf);
   const open = await openLossReports(repository, [...uncompared.map(({ key }) => key), ...leftOut]);
-  return siteLossReport({ planned: plan.streams, results, reports, open, neverBackedUp, begun });
+  const report = siteLossReport({ planned: plan.streams, results, reports, incomplete, open, neverBackedUp, begun });
+  const typed = (choices.accountMap ?? []).flatMap((pair) => [Flag.mapAccount, pair.join("=")]);
+  const { words } = suggested`${{ typed }}`;
+  // Without the map, a restore would go into the old account.
+  const mapped = ({ command, ...one }: DataInBackup): DataInBackup => ({
+    ...one,
+    command: command?.words[1] === "restore" ? { ...command, words: [...command.words, ...words] } : command,
+  });
+  return { ...report, onlyInBackup: report.onlyInBackup.map(mapped) };
 }
 
 /** Every stream of the old site has its place in the report, also if this run has not sent its backup. Pure. */
 export function siteLossReport(facts: SiteLossFacts): LossReport {
-  const { planned, results, reports, open, neverBackedUp, begun } = facts;
+  const { planned, results, reports, incomplete, open, neverBackedUp, begun } = facts;
   const accounts = new Map(planned.map(({ key, account }) => [key, account]));
   const placed = (key: string, report: LossReport): LossReport =>
     inAccount(report, accounts.get(key) ?? key.slice(0, key.lastIndexOf("/")));
@@ -55,8 +66,14 @@ export function siteLossReport(facts: SiteLossFacts): LossReport {
     const stream = key.slice(key.lastIndexOf("/") + 1);
     return { ...emptyReport, inNoBackup: [{ stream, from: null, until: begun, messages: null, hasNoBackup: true }] };
   };
+  const reportOf = (one: SiteLossFacts["planned"][number]): LossReport => {
+    const sent = reports.get(one.key);
+    // A report that names what is missing says more than the comparison.
+    if (sent && (sent.onlyInBackup.length > 0 || !incomplete.has(one.key))) return sent;
+    return unsent(one, incomplete.has(one.key) ? "skipped" : results.get(one.key)?.status, begun);
+  };
   return joinReports([
-    ...planned.map((one) => placed(one.key, reports.get(one.key) ?? unsent(one, results.get(one.key)?.status, begun))),
+    ...planned.map((one) => placed(one.key, reportOf(one))),
     ...Array.from(open, ([key, report]) => placed(key, report)),
     ...neverBackedUp.map((key) => placed(key, unsaved(key))),
   ]);
@@ -70,9 +87,18 @@ function unsent(
 ): LossReport {
   if (status === undefined || status === "failed") return failedReport(stream);
   const gap: DataGap = { stream, from: asOf, until: begun, messages: null };
-  if (status !== "skipped") return { ...emptyReport, back: [{ stream, count: messages, unit: "message" }], inNoBackup: [gap] };
+  if (status !== "skipped")
+    return { ...emptyReport, back: [{ stream, count: messages, unit: "message" }], inNoBackup: [gap] };
   const command = suggested`relight restore ${asOf} ${key} --if-exists merge`;
-  // The stream that has its name may have some of the messages.
-  const left: DataInBackup = { stream, reason: "missing", count: null, unit: "message", backup: asOf, isOpen: false, command };
+  // The live stream may have some of the messages.
+  const left: DataInBackup = {
+    stream,
+    reason: "missing",
+    count: null,
+    unit: "message",
+    backup: asOf,
+    isOpen: false,
+    command,
+  };
   return { back: [], onlyInBackup: messages > 0 ? [left] : [], inNoBackup: [gap] };
 }

@@ -115,6 +115,8 @@ export class SiteRun {
   readonly takenAway = new Map<SiteStream, string | undefined>();
   /** Two origins of one copy may be merged at the same time, so they take turns with it. */
   readonly takingAway = new Map<SiteStream, Promise<unknown>>();
+  /** The keys of the streams that lack messages of their backups in the last comparison. */
+  readonly incomplete = new Set<string>();
   /** The streams that the servers had when the plan was made, by account and domain. */
   live: ReadonlyMap<string, readonly string[]> = new Map();
   /** The accounts that some resolver lacks. A leaf node cannot connect for them yet. */

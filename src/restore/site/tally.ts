@@ -1,5 +1,5 @@
-import type { LossReport } from "../plan/loss-report.ts";
 import { JobMeter } from "../job/job-meter.ts";
+import type { LossReport } from "../plan/loss-report.ts";
 import type { StreamRestoreEvent } from "../plan/restore-plan.ts";
 import type { Compared } from "./compare-site.ts";
 import type { StepContext, StreamOutcome } from "./run-step.ts";

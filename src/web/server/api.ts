@@ -29,8 +29,8 @@ import type { BackupState } from "../../agent/agent-host.ts";
 import type { WithCure } from "../../hints/released-field.ts";
 import type { RaisedAlarm } from "../../maintenance/overview/alarm.ts";
 import type { OverviewTotal, StreamOverview } from "../../maintenance/overview/overview.ts";
-import type { ReportPart } from "../../restore/losses/loss-report-text.ts";
 import type { DrilledSite } from "../../maintenance/overview/restore-drill-report.ts";
+import type { ReportPart } from "../../restore/losses/loss-report-text.ts";
 
 export interface SessionDocument {
   /** null: nobody has signed in, and nobody needs to. */

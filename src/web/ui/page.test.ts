@@ -129,8 +129,13 @@ describe("the page in a browser", () => {
 
     // The server tells how it goes on.
     await eventually(() => assert.ok(server.events.isHeard));
-    server.events.send("job", { ...shop["GET jobs/7"], state: "done", text: "48,211 messages are back" });
+    const summary = [
+      { title: "Only in a backup", items: [{ text: "To get the messages:", command: "relight undo ORDERS" }] },
+      { title: "In no backup", items: [] },
+    ];
+    server.events.send("job", { ...shop["GET jobs/7"], state: "done", text: "48,211 messages are back", summary });
     await page.getByText("48,211 messages are back").waitFor();
+    assert.match(await page.locator(".job dl").innerText(), /^Only in a backup.*relight undo ORDERS.*no backup\s+Nothing/s);
   });
 
   it("takes a moment in words, and says how it understood them", async () => {

@@ -69,6 +69,9 @@ describe("a recovery with a repository that is killed (SIGKILL) and continued on
       let outcome: RecoveryOutcome | "killed" = "killed";
       while (outcome === "killed" && hosts < 20) outcome = await recover({ event: "step-ended", step: "" });
       assert.ok(outcome !== "killed" && outcome.status === "whole", JSON.stringify(outcome));
+      // The last run has restored nothing, and reports what the killed ones have.
+      const gaps = outcome.lossReport.inNoBackup.map(({ stream }) => stream);
+      assert.deepEqual([...new Set(gaps)], ["ONE", "PAIR"], JSON.stringify(outcome.lossReport));
 
       const assertWhole = async (): Promise<void> => {
         const [pair, one] = await on.contents("PAIR", "ONE");

@@ -1,4 +1,3 @@
-import type { RestoredLoss } from "../recovery-losses.ts";
 import { ignoring, isRelightError, RelightError } from "../../../errors.ts";
 import type { StreamConfig } from "../../../jetstream/api-types.ts";
 import { withoutAside } from "../../../jetstream/aside.ts";
@@ -24,6 +23,7 @@ import { countText, groupDigits } from "../../../text/text.ts";
 import { lostCopy } from "../../plan/lost-copies.ts";
 import { withMerged } from "../../plan/note-done.ts";
 import { mergeBegan, notePendingRestores, pendingBackup, withAbsolutePath } from "../../state/pending-restores.ts";
+import type { RestoredLoss } from "../recovery-losses.ts";
 import { warningMark } from "../recovery-request.ts";
 import { copiesElsewhere, noteOriginsElsewhere } from "./other-accounts.ts";
 import { RecoverySafety } from "./recovery-safety.ts";
@@ -133,7 +133,9 @@ function lossOf(result: StreamRestoreResult | undefined, sources: readonly Backu
   if (!result?.lossReport || !result.plan) return undefined;
   const { config, merge } = result.plan;
   const isRefilled = originsOf(config).length > 0 || Boolean(merge?.fromCopies.length) || sources.length > 1;
-  return { report: result.lossReport, isRefilled };
+  // The sequences of a stream that went on show what came after its backup.
+  const isCounted = merge?.found === "continued" && merge.returning.messages > 0;
+  return { report: result.lossReport, isRefilled, knowsGap: Boolean(config.mirror || config.sealed) || isCounted };
 }
 
 const isTaken = (result: StreamRestoreResult | undefined): boolean =>

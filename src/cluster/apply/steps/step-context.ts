@@ -1,4 +1,3 @@
-import type { RestoredLoss } from "../recovery-losses.ts";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { NatsConnection } from "@nats-io/nats-core";
@@ -17,6 +16,7 @@ import type { PlanStep } from "../../plan/cluster-plan.ts";
 import type { UsableBackup } from "../../plan/plan-request.ts";
 import type { View } from "../../plan/view.ts";
 import type { Ledger, ManualCheck, PendingRestore } from "../../state/ledger.ts";
+import type { RestoredLoss } from "../recovery-losses.ts";
 
 /** What a step needs to be carried out. */
 export interface StepContext extends Context {

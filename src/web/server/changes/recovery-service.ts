@@ -1,5 +1,3 @@
-import { showSummary } from "./show-summary.ts";
-import { isEmptyReport } from "../../../restore/plan/loss-report.ts";
 import { randomBytes } from "node:crypto";
 import { applyRecovery } from "../../../cluster/apply/apply-recovery.ts";
 import { type ClusterSession, observersOf } from "../../../cluster/apply/cluster-session.ts";
@@ -16,11 +14,13 @@ import { emptyLedger } from "../../../cluster/state/ledger.ts";
 import { RelightError } from "../../../errors.ts";
 import { shellCommand } from "../../../hints/shell-command.ts";
 import type { Repository } from "../../../repository/repository.ts";
+import { isEmptyReport } from "../../../restore/plan/loss-report.ts";
 import type { ClusterDocument, ClusterPicture, ClusterStep, JobDocument, RecoverOrder } from "../api.ts";
 import { clusterDocument, standaloneDocument, stepDocument, stepText } from "../documents/cluster-document.ts";
 import { clusterPicture } from "../documents/cluster-picture.ts";
 import type { Jobs, RunningJob } from "./jobs.ts";
 import type { Servers } from "./servers.ts";
+import { showSummary } from "./show-summary.ts";
 
 interface OpenPlan {
   readonly repository: Repository;

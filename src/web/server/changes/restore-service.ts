@@ -1,5 +1,3 @@
-import { showSummary } from "./show-summary.ts";
-import { lossReportOf } from "../../../restore/job/restore-result.ts";
 import { randomBytes } from "node:crypto";
 import { isRelightError, RelightError } from "../../../errors.ts";
 import { Flag } from "../../../hints/flag.ts";
@@ -18,6 +16,7 @@ import {
   selectBackups,
 } from "../../../restore/choose/choose-backups.ts";
 import { acrossSites, chooseSites, isGuarded } from "../../../restore/choose/choose-sites.ts";
+import { lossReportOf } from "../../../restore/job/restore-result.ts";
 import { defaultNotesDirectory } from "../../../restore/journal/pending/note-files.ts";
 import { type RestoredFrom, restoreWords } from "../../../restore/journal/pending/pending-restore.ts";
 import { PendingRestores } from "../../../restore/journal/pending/pending-restores.ts";
@@ -36,6 +35,7 @@ import type { JobOrder, Jobs, RunningJob } from "./jobs.ts";
 import { jobSteps, keptKeys, planSteps, planWarnings, resultText, showEvent } from "./restore-steps.ts";
 import type { Servers } from "./servers.ts";
 import { severalPlan, severalResult, showResult, showStream } from "./several-streams.ts";
+import { showSummary } from "./show-summary.ts";
 
 interface Request extends RestoreRequest {
   /** Merge the backup from before the stream's last loss. */
@@ -207,11 +207,11 @@ export class RestoreService implements AsyncDisposable {
       onResult: (result) => void (isSeveral && showResult(result, job)),
     });
     const report = lossReportOf(results);
-    if (report) showSummary(job, report, this.#servers.repositoryOptions, () => this.#servers.connectionOptions({ account }));
+    if (report)
+      showSummary(job, report, this.#servers.repositoryOptions, () => this.#servers.connectionOptions({ account }));
     if (isSeveral) return [severalResult(results), ...warnings].join("\n");
     const [result] = results;
-    if (result?.status === "skipped")
-      return [`${request.stream} was left as it is.`, ...warnings].join("\n");
+    if (result?.status === "skipped") return [`${request.stream} was left as it is.`, ...warnings].join("\n");
     if (result?.status !== "restored") {
       throw result && "error" in result ? result.error : new RelightError("INTERNAL", "nothing was restored");
     }

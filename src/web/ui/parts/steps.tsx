@@ -1,8 +1,8 @@
-import { Command } from "./command.tsx";
 import type { ClusterStep, JobDocument } from "../../server/api.ts";
 import { jobs } from "../live.ts";
 import { inOwnZone } from "../texts.ts";
 import { useDocument } from "../use-document.ts";
+import { Command } from "./command.tsx";
 import { TroubleNote } from "./mark.tsx";
 
 const signs: Readonly<Record<ClusterStep["state"], string>> = {

@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import {
+  backup,
+  before,
+  n3Gone,
+  now,
+  remembered,
+  type Situation,
+  sketchRequest,
+  unanswered,
+  withSpare,
+} from "../../../test/support/sketch-situation.ts";
+import { type DataGap, emptyReport, isWhole } from "../../restore/plan/loss-report.ts";
+import { planCluster } from "../plan/plan-cluster.ts";
+import { viewOf } from "../plan/view.ts";
+import { lossAfter, lossesBefore, recoveryLossReport } from "./recovery-losses.ts";
+
+/** What is noted before the removal of n3, which had the only replica of ONE, and was last heard 25 s ago. */
+function noted(changes: Partial<Situation>) {
+  const request = sketchRequest({
+    ...{ servers: withSpare, ...n3Gone, streams: [unanswered("ONE")], memory: [remembered("ONE", ["n3"])] },
+    words: { gone: ["n3"], released: ["APP/ONE"] },
+    ...changes,
+  });
+  const removal = planCluster(request).steps.find(({ kind }) => kind === "peer-remove") ?? assert.fail();
+  return lossesBefore(removal, viewOf(request));
+}
+
+const gapOf = (changes: Partial<Situation>): DataGap => noted(changes).get("APP/ONE")?.inNoBackup[0] ?? assert.fail();
+
+describe("what a recovery knows of a loss", () => {
+  it("ends the window when the server fell silent, and counts what the probes saw", () => {
+    const { from, until, messages, atLeast } = gapOf({ backups: [backup("ONE", 470)] });
+    assert.deepEqual([from, until, messages, atLeast], [before(3_600_000), before(24_000), null, 30]);
+    assert.equal(gapOf({ backups: [backup("ONE", 500)] }).atLeast, undefined);
+  });
+
+  it("does not count values that were overwritten, or jobs that were finished", () => {
+    const holding = (messages: number, firstSeq: number): number | undefined => {
+      const counters = { messages, bytes: 1, firstSeq, lastSeq: 500, deleted: 0 };
+      return gapOf({ backups: [backup("ONE", 470)], memory: [remembered("ONE", ["n3"], { counters })] }).atLeast;
+    };
+    assert.deepEqual([holding(2, 499), holding(20, 1), holding(0, 501)], [2, undefined, undefined]);
+  });
+
+  it("has all of a released stream in no backup", () => {
+    const { hasNoBackup, atLeast } = gapOf({});
+    assert.deepEqual([hasNoBackup, atLeast], [true, 500]);
+  });
+
+  it("claims nothing of a stream whose run was killed, and calls a missing one not restored", () => {
+    const notes = noted({ backups: [backup("ONE", 500)] });
+    const killed = recoveryLossReport(notes, [], null);
+    assert.deepEqual([killed.back, killed.onlyInBackup[0]?.reason, killed.inNoBackup.length], [[], "unchecked", 1]);
+    const view = viewOf(sketchRequest({ servers: withSpare }));
+    assert.equal(recoveryLossReport(notes, ["APP/ONE"], view).onlyInBackup[0]?.reason, "failed");
+  });
+
+  it("narrows the gap of a restore, and drops it only if the restore knows that there is none", () => {
+    const seen = gapOf({ backups: [backup("ONE", 470)] });
+    const report = { ...emptyReport, inNoBackup: [{ stream: "ONE", from: seen.from, until: now, messages: null }] };
+    const [gap] = lossAfter({ report, isRefilled: false, knowsGap: false }, seen).inNoBackup;
+    assert.deepEqual([gap?.account, gap?.until, gap?.atLeast], ["APP", seen.until, 30]);
+    assert.equal(lossAfter({ report, isRefilled: true, knowsGap: false }, seen).inNoBackup[0]?.atLeast, undefined);
+    const without = (knowsGap: boolean) => lossAfter({ report: emptyReport, isRefilled: true, knowsGap }, seen);
+    assert.deepEqual([isWhole(without(false)), isWhole(without(true))], [false, true]);
+  });
+});

@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import type { DataGap, PlainDataInBackup, PlainLossReport } from "../plan/loss-report.ts";
+import { lossReportLines } from "./loss-report-text.ts";
+
+const [backup, until] = ["2026-12-18T03:05:00.000Z", "2026-12-18T03:10:00.000Z"];
+const window = "between 2026-12-18 03:05:00 UTC and 2026-12-18 03:10:00 UTC";
+
+const linesOf = (report: Partial<PlainLossReport>): readonly string[] =>
+  lossReportLines({ back: [], onlyInBackup: [], inNoBackup: [], ...report });
+
+const inBackup = (changes: Partial<PlainDataInBackup>): PlainDataInBackup => ({
+  ...{ stream: "ORDERS", reason: "missing", count: 1_800, unit: "message" },
+  ...{ backup, isOpen: false, command: "relight undo ORDERS" },
+  ...changes,
+});
+
+const gap = (changes: Partial<DataGap>): DataGap => ({ stream: "ORDERS", from: backup, until, messages: null, ...changes });
+const streams = (count: number): string[] => Array.from({ length: count }, (_, at) => `S${at}`);
+const gapLines = (...gaps: readonly DataGap[]): readonly string[] => linesOf({ inNoBackup: gaps }).slice(3);
+
+describe("the summary of a restore", () => {
+  it("has all three parts, also if they are empty", () => {
+    const lines = linesOf({ back: [{ stream: "ORDERS", count: 0, unit: "message" }] });
+    assert.deepEqual(lines, ["Back: nothing.", "Only in a backup: nothing.", "In no backup: nothing."]);
+  });
+
+  it("says what is back, what is open with its command, and what is gone", () => {
+    const back = [{ account: "SHOP", stream: "ORDERS", count: 200, unit: "message" }] as const;
+    assert.deepEqual(linesOf({ back, onlyInBackup: [inBackup({ isOpen: true })], inNoBackup: [gap({ messages: 1 })] }), [
+      "Back:",
+      "  SHOP/ORDERS: 200 messages.",
+      "Only in a backup:",
+      "  ORDERS: 1,800 messages in the backup of 2026-12-18 03:05:00 UTC. This loss stays open until you restore or release it. To get the messages:",
+      "    relight undo ORDERS",
+      "In no backup:",
+      `  ORDERS: 1 message, written ${window}.`,
+    ]);
+  });
+
+  it("names the first keys that were written again, without their control characters", () => {
+    const names = ["a\x1b", "b", "c", "d", "e", "f"];
+    const [, , line = ""] = linesOf({ onlyInBackup: [inBackup({ reason: "rewritten", unit: "key", count: 20, names })] });
+    assert.match(line, /the old values of 20 keys \(a\\x1b, b, c, d, e and 15 more\) that were written or deleted/);
+  });
+
+  it("never cuts off an open loss or a failed stream", () => {
+    const others = streams(7).map((stream) => inBackup({ stream, reason: "later" }));
+    const last = [inBackup({ isOpen: true }), inBackup({ stream: "BAD", reason: "failed", command: null })];
+    const text = linesOf({ onlyInBackup: [...others, ...last] }).join("\n");
+    assert.match(text, /backup:\n {2}BAD: not restored; see above\.\n {2}ORDERS: 1,800 .*There is more in S4, S5 and S6/s);
+  });
+
+  it("gives a number only where it is known", () => {
+    assert.deepEqual(gapLines(gap({}), gap({ atLeast: 30 }), gap({ from: null, atLeast: 5, hasNoBackup: true })), [
+      "  ORDERS: all messages (at least 5). Relight knows of no backup.",
+      `  ORDERS: anything written ${window} (after the backup, before the loss). The amount is unknown, and may be zero.`,
+      `  ORDERS: at least 30 messages, written ${window}.`,
+    ]);
+  });
+
+  it("sums many streams up, with a window that covers them all", () => {
+    const back = streams(6).map((stream, at) => ({ stream, count: 2, unit: at === 0 ? "key" : "message" }) as const);
+    assert.equal(linesOf({ back })[1], "  6 streams: 2 keys and 10 messages.");
+    const inner = { from: "2026-12-18T03:06:00Z", until: "2026-12-18T03:07:00Z", messages: 2 };
+    const counted = streams(5).map((stream) => gap({ stream, ...inner }));
+    assert.deepEqual(gapLines(...counted, gap({ messages: 1 })), [`  6 streams: 11 messages, written ${window}.`]);
+    assert.deepEqual(gapLines(...counted, gap({})), [`  6 streams: at least 10 messages, written ${window}.`]);
+  });
+});
