@@ -14,6 +14,7 @@ import type { ChangeOutcomeJson, PlanStepJson, RecoveryOutcomeJson } from "../..
 import type { Documents, EventJson } from "../../src/results/documents.ts";
 import type { ConvertedStreamJson, ExtractedStreamJson } from "../../src/results/edit-result-json.ts";
 import type { ErrorJson } from "../../src/results/error-json.ts";
+import type { LossReportJson } from "../../src/results/loss-report-json.ts";
 import type { UnreleasedLossJson } from "../../src/results/repository-json.ts";
 import type { RefusalJson, RestorePlanJson, ShownRestoreEvent } from "../../src/results/restore-plan-json.ts";
 import type {
@@ -55,6 +56,7 @@ export interface SchemaParts {
     salvage: SalvageJson;
     streamWarnings: WarningsJson;
     lostMessages: LostJson;
+    lossReport: LossReportJson;
   };
   "account-backup": { result: BackupResultJson };
   "account-restore": {
