@@ -242,7 +242,7 @@ describe("the surroundings of an undo", () => {
     const said = await stage.expect(0, "undo", "TIGHT", "--yes");
     assert.match(
       said,
-      /raise max_msgs first.*Only the backup has the 5 messages that did not fit \(sequences 1 to 5\)/s,
+      /raise max_msgs first.*Only in a backup:\n {2}TIGHT: 5 messages for which the stream's limits leave no room/s,
     );
   });
 
