@@ -188,7 +188,10 @@ describe("the guide", { concurrency: true }, () => {
     await site.servers[1]?.kill();
     assert.match(await follow("lost-server", "See what is lost", 3), /AUDIT.*GONE/s);
     assert.match(await follow("lost-server", "Read the plan"), /peer-remove n2/);
-    assert.match(await follow("lost-server", "Recover"), /works again.*Back:\n {2}SHOP\/AUDIT: 11 messages.*Only in a backup: nothing.*In no backup:\n {2}SHOP\/AUDIT: anything/s);
+    assert.match(
+      await follow("lost-server", "Recover"),
+      /works again.*Back:\n {2}SHOP\/AUDIT: 11 messages.*Only in a backup: nothing.*In no backup:\n {2}SHOP\/AUDIT: anything/s,
+    );
     await isWhole();
 
     await cp(site.systemCreds, join(home, "sys.creds"));

@@ -24,7 +24,10 @@ it("a partial restore ends with the command that gets the rest, also with --quie
   assert.equal(await restore("--quiet"), "");
 
   const cut = ["--subject", "ORDERS.none"];
-  assert.match(await restore(...cut, "--quiet"), /\nOnly in a backup:\n {2}ORDERS: 30 messages .*\nIn no backup:\n.*\n$/s);
+  assert.match(
+    await restore(...cut, "--quiet"),
+    /\nOnly in a backup:\n {2}ORDERS: 30 messages .*\nIn no backup:\n.*\n$/s,
+  );
   const summary: Summary<"restore"> = JSON.parse((await restore(...cut, "--json")).trim().split("\n").at(-1) ?? "");
   new ShippedSchemas().check("stream-restore", summary);
   const [rest] = summary.loss_report?.only_in_backup ?? [];

@@ -15,7 +15,13 @@ const inBackup = (changes: Partial<PlainDataInBackup>): PlainDataInBackup => ({
   ...changes,
 });
 
-const gap = (changes: Partial<DataGap>): DataGap => ({ stream: "ORDERS", from: backup, until, messages: null, ...changes });
+const gap = (changes: Partial<DataGap>): DataGap => ({
+  stream: "ORDERS",
+  from: backup,
+  until,
+  messages: null,
+  ...changes,
+});
 const streams = (count: number): string[] => Array.from({ length: count }, (_, at) => `S${at}`);
 const gapLines = (...gaps: readonly DataGap[]): readonly string[] => linesOf({ inNoBackup: gaps }).slice(3);
 
@@ -27,20 +33,25 @@ describe("the summary of a restore", () => {
 
   it("says what is back, what is open with its command, and what is gone", () => {
     const back = [{ account: "SHOP", stream: "ORDERS", count: 200, unit: "message" }] as const;
-    assert.deepEqual(linesOf({ back, onlyInBackup: [inBackup({ isOpen: true })], inNoBackup: [gap({ messages: 1 })] }), [
-      "Back:",
-      "  SHOP/ORDERS: 200 messages.",
-      "Only in a backup:",
-      "  ORDERS: 1,800 messages in the backup of 2026-12-18 03:05:00 UTC. This loss stays open until you restore or release it. To get the messages:",
-      "    relight undo ORDERS",
-      "In no backup:",
-      `  ORDERS: 1 message, written ${window}.`,
-    ]);
+    assert.deepEqual(
+      linesOf({ back, onlyInBackup: [inBackup({ isOpen: true })], inNoBackup: [gap({ messages: 1 })] }),
+      [
+        "Back:",
+        "  SHOP/ORDERS: 200 messages.",
+        "Only in a backup:",
+        "  ORDERS: 1,800 messages in the backup of 2026-12-18 03:05:00 UTC. This loss stays open until you restore or release it. To get the messages:",
+        "    relight undo ORDERS",
+        "In no backup:",
+        `  ORDERS: 1 message, written ${window}.`,
+      ],
+    );
   });
 
   it("names the first keys that were written again, without their control characters", () => {
     const names = ["a\x1b", "b", "c", "d", "e", "f"];
-    const [, , line = ""] = linesOf({ onlyInBackup: [inBackup({ reason: "rewritten", unit: "key", count: 20, names })] });
+    const [, , line = ""] = linesOf({
+      onlyInBackup: [inBackup({ reason: "rewritten", unit: "key", count: 20, names })],
+    });
     assert.match(line, /the old values of 20 keys \(a\\x1b, b, c, d, e and 15 more\) that were written or deleted/);
   });
 
@@ -48,7 +59,10 @@ describe("the summary of a restore", () => {
     const others = streams(7).map((stream) => inBackup({ stream, reason: "later" }));
     const last = [inBackup({ isOpen: true }), inBackup({ stream: "BAD", reason: "failed", command: null })];
     const text = linesOf({ onlyInBackup: [...others, ...last] }).join("\n");
-    assert.match(text, /backup:\n {2}BAD: not restored; see above\.\n {2}ORDERS: 1,800 .*There is more in S4, S5 and S6/s);
+    assert.match(
+      text,
+      /backup:\n {2}BAD: not restored; see above\.\n {2}ORDERS: 1,800 .*There is more in S4, S5 and S6/s,
+    );
   });
 
   it("gives a number only where it is known", () => {

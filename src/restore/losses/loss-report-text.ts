@@ -102,10 +102,7 @@ function inBackupSentences({ reason, count, unit, names = [], backup }: PlainDat
 function gapItems(all: readonly DataGap[]): readonly ReportItem[] {
   const unsaved = all.filter(({ hasNoBackup }) => hasNoBackup);
   const gaps = all.filter(({ hasNoBackup }) => !hasNoBackup);
-  return [
-    ...perStream(unsaved, unsavedText),
-    ...perStream(gaps, gapText),
-  ];
+  return [...perStream(unsaved, unsavedText), ...perStream(gaps, gapText)];
 }
 
 /** A few streams get a line each. Many share one, with the window that covers them all. */

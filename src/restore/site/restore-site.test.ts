@@ -41,6 +41,9 @@ it("brings a wiped site back with one command, and changes nothing when that is 
   await jsRequest(await site.connect("SHOP"), "STREAM.PURGE.ORDERS");
   const purged = await story.restore(3, "--yes", "--verbose");
   assert.match(purged.stdout, /ORDERS: it lacks the messages of its backup before sequence 8/);
-  assert.match(purged.stdout, /Only in a backup:\n {2}SHOP\/ORDERS: .*\n +relight restore \S+ SHOP\/ORDERS --if-exists merge/);
+  assert.match(
+    purged.stdout,
+    /Only in a backup:\n {2}SHOP\/ORDERS: .*\n +relight restore \S+ SHOP\/ORDERS --if-exists merge/,
+  );
   assert.match(purged.stderr, /\$SYS\.REQ\.SERVER\.PING: 1 answer$/m);
 });

@@ -23,7 +23,9 @@ it("the report of a site has every stream, also those whose backups were not sen
     ["A/SENT 5", "A/BACK 7"],
   );
   assert.deepEqual(
-    onlyInBackup.map(({ account, stream, reason, command }) => `${account}/${stream} ${command ? commandText(command) : reason}`),
+    onlyInBackup.map(
+      ({ account, stream, reason, command }) => `${account}/${stream} ${command ? commandText(command) : reason}`,
+    ),
     [
       `A/PURGED relight restore ${asOf} A/PURGED --if-exists merge`,
       `A/OTHER relight restore ${asOf} A/OTHER --if-exists merge`,

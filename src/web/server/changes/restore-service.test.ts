@@ -73,7 +73,10 @@ describe("a restore on the page", () => {
 
     const [back, inBackup] = replaced.summary ?? [];
     assert.deepEqual(back, { title: "Back", items: [{ text: "ORDERS: 30 messages." }] });
-    assert.ok(inBackup?.items[0]?.command?.endsWith(`side-by-side -r ${story.store.address}`), JSON.stringify(inBackup));
+    assert.ok(
+      inBackup?.items[0]?.command?.endsWith(`side-by-side -r ${story.store.address}`),
+      JSON.stringify(inBackup),
+    );
 
     const [first, second] = ["Restore of ORDERS as ORDERS_COPY", "Restore of ORDERS"];
     // The end is written down a moment after the page shows it.
