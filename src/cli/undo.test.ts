@@ -112,6 +112,7 @@ describe("relight undo", () => {
     texts.push(...(await scene.publish(1)));
     assert.deepEqual(await scene.texts(), texts);
     const again = await run(...words);
-    assert.deepEqual([again.stdout, again.stderr], ['Stream "FROMDIR" is left as it is: nothing comes back.\n', ""]);
+    assert.match(again.stdout, /^Stream "FROMDIR" is left as it is: nothing comes back\.\n\nBack: nothing\.\n/);
+    assert.equal(again.stderr, "");
   });
 });

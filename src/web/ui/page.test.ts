@@ -136,8 +136,8 @@ describe("the page in a browser", () => {
     server.events.send("job", { ...shop["GET jobs/7"], state: "done", text: "48,211 messages are back", summary });
     await page.getByText("48,211 messages are back").waitFor();
     assert.match(
-      await page.locator(".job dl").innerText(),
-      /^Only in a backup.*relight undo ORDERS.*no backup\s+Nothing/s,
+      (await page.locator(".job dl").textContent()) ?? "",
+      /^Only in a backup.*relight undo ORDERS.*no backupNothing/s,
     );
   });
 
