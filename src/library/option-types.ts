@@ -36,7 +36,7 @@ export const optionsOf = {
     signal: any,
   },
   read: { at: moment, onWarning: any, signal: any },
-  restore: { streams: strings, as: streamName, at: moment, onWarning: any, signal: any },
+  restore: { streams: strings, as: streamName, at: moment, onWarning: any, onLossReport: any, signal: any },
   verify: { readData: boolean, signal: any },
   deletion: { dryRun: boolean },
 };

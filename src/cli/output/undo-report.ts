@@ -3,7 +3,7 @@ import type { ExitCode, RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
-import { type Accident, accidentText } from "../../restore/choose/accident.ts";
+import { type Accident, accidentText, isLaterLimit } from "../../restore/choose/accident.ts";
 import type { Route } from "../../restore/choose/choose-sites.ts";
 import { lossReportOf } from "../../restore/job/restore-result.ts";
 import type { CancelledUndo } from "../../restore/merge/cancel-undo.ts";
@@ -136,8 +136,9 @@ function printNextTry(name: string, { why, to }: NextTry): void {
 
 function printEarlier({ name, accidents }: StreamAccidents): void {
   for (const one of accidents.slice(1)) {
-    printText(
-      suggest(hintWith`Earlier, ${accidentText(one)}.\n  ${suggested`relight undo ${name} --at ${one.backup}`}\n`),
-    );
+    const hint = isLaterLimit(one, accidents)
+      ? hintWith`Later, ${accidentText(one)}. If that was not meant, undo again:\n  ${suggested`relight undo ${name}`}\n`
+      : hintWith`Earlier, ${accidentText(one)}.\n  ${suggested`relight undo ${name} --at ${one.backup}`}\n`;
+    printText(suggest(hint));
   }
 }

@@ -46,6 +46,10 @@ export interface FoundAccident extends Accident {
   readonly limits?: Limits | undefined;
 }
 
+/** Open losses are undone first, also if a limit was lowered after them. `all`: those of the stream. Pure. */
+export const isLaterLimit = ({ lowered, backup }: Accident, [first]: readonly Accident[]): boolean =>
+  lowered !== undefined && backup > (first?.backup ?? backup);
+
 /** The accident without what only its undo needs. Pure. */
 export const toldAccident = ({ states: _states, limits: _limits, ...told }: FoundAccident): Accident => told;
 

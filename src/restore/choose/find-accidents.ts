@@ -75,7 +75,7 @@ export class Accidents {
     const found = readAhead(own, 8, async (entry) => {
       const info = infos.get(entry.stream);
       const losses = await this.#of(entry, info, followed);
-      return losses.length > 0 ? losses : ((await limitAccident(this.#search, entry, info, { isListed: true })) ?? []);
+      return losses.concat((await limitAccident(this.#search, entry, info, { isListed: true })) ?? []);
     });
     return (await Array.fromAsync(found)).flat();
   }
@@ -87,7 +87,9 @@ export class Accidents {
   async of(last: StreamEntry): Promise<readonly FoundAccident[]> {
     const info = await findLed(this.#search.session, last.stream);
     const found = await this.#of(last, info);
-    if (found.length > 0) return found;
+    // The command in an alarm must undo that loss, and not a limit that may be meant.
+    if (found.length > 0)
+      return found.concat((await limitAccident(this.#search, last, info, { isListed: true })) ?? []);
     const small =
       (await accidentSinceBackup(this.#search, last, info, true)) ??
       (await unreportedAccident(this.#search, last, info));

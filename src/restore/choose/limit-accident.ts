@@ -4,6 +4,7 @@ import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { limitNames } from "../../jetstream/limit-of.ts";
 import { placeOf } from "../../repository/packs/pack-writer.ts";
 import type { Repository } from "../../repository/repository.ts";
+import type { RestoreRecord } from "../../repository/restores/restore-records.ts";
 import { keyOf, readableSnapshots } from "../../repository/snapshots/latest-entries.ts";
 import { isInShard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
@@ -14,8 +15,8 @@ import { lookAtLive, type Search, snapshotOf } from "./accident-since-backup.ts"
 import { backupsBetween } from "./deleted-keys.ts";
 
 /**
- * A limit that was lowered and has removed messages. No backup reports that, because it is often meant. A later restore
- * ends it, so that a repeated undo of something else raises no limit. `isListed`: nobody needs its states.
+ * A limit that was lowered and has removed messages. No backup reports that, because it is often meant. It ends with its
+ * undo, and with that of a later loss, so that a repeated undo raises no limit. `isListed`: nobody needs its states.
  */
 export async function limitAccident(
   search: Search,
@@ -27,8 +28,7 @@ export async function limitAccident(
   const { repository } = search;
   const base = await snapshotOf(search, last);
   const lowered = limitsLowered(base, info.config, currentDate().toISOString());
-  if (!lowered || search.restores.some((one) => keyOf(one) === keyOf(last) && one.at > lowered.backup))
-    return undefined;
+  if (!lowered) return undefined;
   // Retention may have deleted that backup, and kept an older one.
   const start =
     lowered.backup === base.entry.takenAt
@@ -36,6 +36,10 @@ export async function limitAccident(
       : (await statesAt(repository, new Date(lowered.backup), { withSafety: true })).get(keyOf(last))?.entry;
   if (!start || start.takenAt > lowered.backup) return undefined;
   const record = await repository.readRecord(start.record);
+  const isEndedBy = ({ at, action, backups }: RestoreRecord): boolean =>
+    at > lowered.backup &&
+    (action === "create" || action === "replace" || backups.some((time) => time >= record.takenAt));
+  if (search.restores.some((one) => keyOf(one) === keyOf(last) && isEndedBy(one))) return undefined;
   const later = await lookAtLive(search, last, base.record, info);
   const { live } = later;
   if (!live || !hasRemovedMessages(lowered, record, { info: later.info, live }, { now: () => later.at }))

@@ -49,12 +49,18 @@ export async function countMissing(
   const leaveOut: MergeOptions["leaveOut"] = async (history, lacking) => [
     { why: "gone", sequences: await inParts(context, history, lacking, parts) },
   ];
-  const { returning } = await findMerge(older, await liveHistory(session, info, signal), {
+  const live = await liveHistory(session, info, signal);
+  const { returning, removed, alignment } = await findMerge(older, live, {
     select,
     leaveOut,
     signal,
     limits: { config, now: Date.parse(info.ts ?? "") || clockOf(context).now() },
     mayHaveNewTimes: config.storage === "memory" && !versionRules(session.api.serverVersion).memorySnapshots,
   });
-  return { count: returning.count, unit: "message" };
+  // A full stream drops its oldest messages. So a message is missing if only older ones take its room.
+  const staying = alignment.newer.placeAll(live.sequences);
+  const displaced = removed
+    .filter(({ limit }) => limit === "max_msgs" || limit === "max_bytes")
+    .reduce((sum, { messages, lastSequence }) => sum + Math.min(messages, staying.countUpTo(lastSequence)), 0);
+  return { count: returning.count + displaced, unit: "message" };
 }

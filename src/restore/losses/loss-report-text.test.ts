@@ -52,7 +52,7 @@ describe("the summary of a restore", () => {
     const [, , line = ""] = linesOf({
       onlyInBackup: [inBackup({ reason: "rewritten", unit: "key", count: 20, names })],
     });
-    assert.match(line, /the old values of 20 keys \(a\\x1b, b, c, d, e and 15 more\) that were written or deleted/);
+    assert.match(line, /the old values of 20 keys \(a\\x1b, b, c, d, e and 15 more\), in the backup of/);
   });
 
   it("never cuts off an open loss or a failed stream", () => {

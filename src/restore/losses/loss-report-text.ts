@@ -65,7 +65,14 @@ function inBackupItems(all: readonly PlainDataInBackup[]): readonly ReportItem[]
 }
 
 /** What the server lacks, and the words before the command. */
-function inBackupSentences({ reason, count, unit, names = [], backup }: PlainDataInBackup): readonly [string, string] {
+function inBackupSentences({
+  reason,
+  count,
+  unit,
+  names = [],
+  backup,
+  isOfWholeBucket,
+}: PlainDataInBackup): readonly [string, string] {
   const amount = count === null ? `${unit}s` : countText(count, unit);
   const place = backup === null ? "the backup" : `the backup of ${timeText(backup)}`;
   const toGet = `To get the ${unit}${count === 1 ? "" : "s"}`;
@@ -81,10 +88,12 @@ function inBackupSentences({ reason, count, unit, names = [], backup }: PlainDat
       const shown = names.slice(0, 5).map(visibleText);
       const rest = (count ?? 0) - shown.length;
       const list = shown.length > 0 ? ` (${nameList(rest > 0 ? [...shown, `${groupDigits(rest)} more`] : shown)})` : "";
-      const [values, were] = count === 1 ? ["value", "was"] : ["values", "were"];
+      const values = count === 1 ? "value" : "values";
       return [
-        `the old ${values} of ${amount}${list} that ${were} written or deleted after ${place}`,
-        `To put the old ${values} back`,
+        `the old ${values} of ${amount}${list}, in ${place}. The bucket keeps what it has now`,
+        isOfWholeBucket
+          ? `To take all ${unit}s back to that backup, and delete newer ones`
+          : `To put the old ${values} back`,
       ];
     }
     case "replaced":

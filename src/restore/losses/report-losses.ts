@@ -114,7 +114,7 @@ function rewritten(facts: StreamFacts): Part[] {
   const command = source.canUndo
     ? suggested`relight undo ${typedName} --at ${backup} ${keys}`
     : restoreCommand(facts, backup, "replace");
-  return [{ reason: "rewritten", count, names, backup, command }];
+  return [{ reason: "rewritten", count, names, backup, command, isOfWholeBucket: !isNamed || !source.canUndo }];
 }
 
 function replaced({ plan: { leaving }, done, typedName }: StreamFacts): Part[] {

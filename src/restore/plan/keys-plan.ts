@@ -26,8 +26,10 @@ export interface KeysPlan {
   readonly keys: readonly PlannedKey[];
   /** How many selected keys have the old value already. */
   readonly unchanged: number;
-  /** How many selected keys stay as they are, because they were written or deleted after the backup. */
+  /** How many selected keys stay as they are, because the bucket has another entry for them. */
   readonly newer: number;
+  /** The backups are of another installation, so the bucket's entries may be older than theirs. */
+  readonly isForeign?: true | undefined;
   /** Those of them that had another value in the last backup before the loss. `names` has the first 100. */
   readonly rewritten?: { readonly count: number; readonly names: readonly string[] } | undefined;
   /** Set if the bucket may have had writes that no backup has: the time of the backup before them, if that is known. */

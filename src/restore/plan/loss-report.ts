@@ -34,6 +34,8 @@ export interface DataInBackup extends OfStream {
   readonly unit: DataUnit;
   /** With `rewritten`: the first names. */
   readonly names?: readonly string[] | undefined;
+  /** With `rewritten`: the command selects no keys, so the others go back too. */
+  readonly isOfWholeBucket?: boolean | undefined;
   /** The time of that backup; RFC 3339. Null for a directory. */
   readonly backup: string | null;
   /** It keeps a loss open: `status` shows that, and retention keeps the backup. */

@@ -110,6 +110,7 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
     keys: all.map(({ planned }) => planned).sort(byKey),
     ...kept,
     ...rewritten.field,
+    ...(situation.isForeign && { isForeign: true }),
     ...((to ? gap : hasUnknownWrites(beforeLoss.at(-1), live)) && { unknownWrites: { since: gap?.since ?? null } }),
   };
   const refusals = keysRefusals(checked);

@@ -38,11 +38,14 @@ export function keysPlanText({ changes, warnings }: RestorePlan, plan: KeysPlan,
     if (!isShort || action === "impossible") return [title, ...keyLines(some, detailOf)];
     return [`${title} ${shortNameList(some.map(({ key }) => visibleText(key)))}.`];
   });
+  const whyKept = plan.isForeign
+    ? "this bucket has other entries, which may be older than those of the backup"
+    : "written or deleted since";
   const head = hasWrites ? (to ? ` goes back to ${timeText(to)}:` : ":") : " is left as it is.";
   return block(nameOf(plan) + head, [
     ...groups,
     ...(unchanged > 0 ? [`${said(plan, unchanged, ["is", "are"])} as ${to ? "at that time" : "in the backup"}.`] : []),
-    ...(newer > 0 ? [`${said(plan, newer, ["stays as it is", "stay as they are"])}: written or deleted since.`] : []),
+    ...(newer > 0 ? [`${said(plan, newer, ["stays as it is", "stay as they are"])}: ${whyKept}.`] : []),
     ...(hasWrites ? ["Nobody is blocked. Watchers see each write as a new revision."] : []),
     ...changes.map((change) => `change: ${change}`),
     ...warnings.map((warning) => `warning: ${warning}`),

@@ -6,7 +6,7 @@ import type { Session } from "../../../jetstream/session.ts";
 import { lostStreams } from "../../../maintenance/overview/lost-streams.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import { readSites } from "../../../repository/sites/site-list.ts";
-import { accidentText } from "../../../restore/choose/accident.ts";
+import { accidentText, isLaterLimit } from "../../../restore/choose/accident.ts";
 import {
   type BackupRequest,
   type ChosenBackups,
@@ -282,7 +282,9 @@ const backupRequestOf = (request: Request): BackupRequest => ({
 
 const foundTexts = ({ accidents }: ChosenBackups): readonly string[] =>
   accidents.map((one, at) =>
-    at === 0 ? `${accidentText(one)}.` : `Earlier, ${accidentText(one)}. Undo again for that.`,
+    at === 0
+      ? `${accidentText(one)}.`
+      : `${isLaterLimit(one, accidents) ? "Later" : "Earlier"}, ${accidentText(one)}. Undo again for that.`,
   );
 
 /** What a dry run has found. Throws its error if the only stream has no plan. */
