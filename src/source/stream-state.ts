@@ -35,6 +35,8 @@ export interface StreamState {
   readonly restoredParts?: readonly RestoredPart[] | undefined;
   /** An earlier backup of this queue has jobs that were purged or finished, and nothing tells which. */
   readonly unclear?: { readonly backup: string; readonly messages: number } | undefined;
+  /** A limit was lowered after the loss that follows this state, and has removed messages: the last backup before that. */
+  readonly beforeLowerLimit?: string | undefined;
   /** It was asked for as the newest one, and not as an earlier one. */
   readonly isLatest?: true | undefined;
   /** Use this configuration instead of the backup's. */

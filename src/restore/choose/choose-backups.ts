@@ -19,7 +19,7 @@ import type { RunOptions } from "../job/run-options.ts";
 import type { Choices } from "../plan/choices.ts";
 import type { RestorePlan } from "../plan/restore-plan.ts";
 import { settleSubjects } from "../plan/settle-subjects.ts";
-import { type Accident, inTimeOrder, isBetweenBackups, toldAccident } from "./accident.ts";
+import { type Accident, inTimeOrder, isBetweenBackups, isLaterLimit, toldAccident } from "./accident.ts";
 import { Accidents, withLosses } from "./find-accidents.ts";
 
 /** What somebody wants back from a repository, in one account. */
@@ -132,8 +132,11 @@ async function chooseForUndo(repository: Repository, session: Session, plain: Ch
   const finder = await Accidents.open(repository, session);
   const found = await finder.of(newest.entry);
   const [last] = found;
+  const beforeLowerLimit = found.find((one) => isLaterLimit(one, found))?.backup;
   // States do not show every loss, so the messages have the last word.
-  const states = last?.states.map((one) => ({ ...one, isBeforeLoss: true })) ?? (await finder.latestStates(newest));
+  const states =
+    last?.states.map((one) => ({ ...one, isBeforeLoss: true, beforeLowerLimit })) ??
+    (await finder.latestStates(newest));
   // Of a key, the newest entry counts, also if it is a deletion after the loss.
   const isNewestWanted =
     isBucketName(newest.entry.stream) && states.every(({ entry }) => entry.takenAt < newest.entry.takenAt);

@@ -84,6 +84,8 @@ function inBackupSentences({
       return [`${amount} from after the point in time that you chose`, toGet];
     case "limits":
       return [`${amount} for which the stream's limits leave no room`, `${toGet} in a separate stream`];
+    case "lowered":
+      return [`${amount} in ${place} that a lower limit has removed since`, "If that was not meant, run"];
     case "rewritten": {
       const shown = names.slice(0, 5).map(visibleText);
       const rest = (count ?? 0) - shown.length;

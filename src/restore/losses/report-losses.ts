@@ -52,7 +52,7 @@ export function reportLosses(facts: StreamFacts): LossReport {
   const { plan, returned: count } = facts;
   const { stream, keys } = plan;
   const unit = keys ? entryWord(keys.kind) : "message";
-  const parts = [lacking, withoutRoom, rewritten, replaced, unclear, unchecked].flatMap((find) => find(facts));
+  const parts = [lacking, withoutRoom, lowered, rewritten, replaced, unclear, unchecked].flatMap((find) => find(facts));
   return {
     back: [{ stream, count, unit }],
     onlyInBackup: parts.map((one) => ({ stream, count: null, unit, backup: null, isOpen: false, ...one })),
@@ -98,6 +98,11 @@ function withoutRoom(facts: StreamFacts): Part[] {
   if (count === 0 || !hadLoss(facts)) return [];
   const backup = backupTime(facts);
   return [{ reason: "limits", count, backup, command: restoreCommand(facts, backup, "side-by-side") }];
+}
+
+function lowered({ source: { state }, typedName }: StreamFacts): Part[] {
+  const backup = state?.beforeLowerLimit;
+  return backup ? [{ reason: "lowered", backup, command: suggested`relight undo ${typedName}` }] : [];
 }
 
 /** A command with more keys than this is not worth reading. */

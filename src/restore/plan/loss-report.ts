@@ -24,11 +24,21 @@ export interface DataBack extends OfStream {
 export interface DataInBackup extends OfStream {
   /**
    * `missing`: the restore has not brought it back. `later`: it is newer than the chosen point in time. `limits`: the
-   * stream has no room for it. `rewritten`: old values of keys that were written or deleted after the backup.
+   * stream has no room for it. `lowered`: a limit that was lowered after the loss has removed it.
+   * `rewritten`: old values of keys that were written or deleted after the backup.
    * `replaced`: it was in the stream that was replaced. `unclear`: jobs that workers may have finished. `failed`: the
    * restore of the stream has failed. `unchecked`: the repository could not be read for the comparison.
    */
-  readonly reason: "missing" | "later" | "limits" | "rewritten" | "replaced" | "unclear" | "failed" | "unchecked";
+  readonly reason:
+    | "missing"
+    | "later"
+    | "limits"
+    | "lowered"
+    | "rewritten"
+    | "replaced"
+    | "unclear"
+    | "failed"
+    | "unchecked";
   /** Null: unknown. */
   readonly count: number | null;
   readonly unit: DataUnit;

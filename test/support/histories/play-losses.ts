@@ -29,6 +29,7 @@ interface Summary {
   readonly exit_code: number;
   readonly error?: { readonly code: string; readonly message: string };
   readonly snapshot?: string;
+  readonly loss_report?: { readonly only_in_backup: readonly { readonly reason: string }[] };
   readonly unreleased_losses?: readonly { readonly stream: string; readonly backups_before: readonly string[] }[];
   readonly alarms?: readonly { readonly kind: string; readonly stream: string | null }[];
 }
@@ -170,7 +171,11 @@ export class LossPlayer {
     const cut = part ? [`--${part}`, this.#app.part[part]] : [];
     // An undo may refuse if there is nothing to bring back. It ends with 3 if the stream has filled up.
     const mayRefuse = how === "undo" && !ofLimit && this.#ledger.missing.length === 0;
-    await this.#relight([...command, ...cut, ...this.#connection()], mayRefuse ? [0, 1, 3] : [0, 3]);
+    const run = () => this.#relight([...command, ...cut, ...this.#connection()], mayRefuse ? [0, 1, 3] : [0, 3]);
+    // Open losses are undone first. The summary then names the limit, and the same command for it.
+    const namesLimit = (summary: Summary): boolean =>
+      summary.loss_report?.only_in_backup.some(({ reason }) => reason === "lowered") === true;
+    for (let runs = 1; namesLimit(await run()) && ofLimit && runs < 5; runs++);
     await this.#look(how === "replace" ? "given-up" : "lost");
     if (chosen) this.#ledger.chose(chosen.number);
     if (ofLimit) this.#ledger.wantedBack(this.#removedByLimit);
