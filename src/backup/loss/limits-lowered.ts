@@ -38,10 +38,13 @@ export function hasRemovedMessages(
   { info, live }: CurrentStream,
   clock: RunClock,
 ): boolean {
+  const gone = before.live.difference(live);
+  // The undo of an earlier loss may have brought back messages that are older than those.
+  const newer = live.above(gone.last);
   const removedUnder = (limits: Limits): number =>
-    evicted(changeOf(before, { live, info: { ...info, config: { ...info.config, ...limits } } }), clock);
-  const removed = "max_msgs_per_subject" in to ? before.live.difference(live).count : removedUnder(to);
-  return removed > removedUnder(from);
+    evicted(changeOf(before, { live: newer, info: { ...info, config: { ...info.config, ...limits } } }), clock);
+  const removed = "max_msgs_per_subject" in to ? gone.count : removedUnder(to);
+  return gone.count > 0 && removed > removedUnder(from);
 }
 
 /** The old values of the limits that are still lower than they were. Pure. */

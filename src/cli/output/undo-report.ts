@@ -123,7 +123,8 @@ function printListed({ streams }: ListedAccidents): void {
 }
 
 function printUndone(undone: UndoneStream): void {
-  printEarlier(undone);
+  // The summary names a later limit.
+  printEarlier({ ...undone, accidents: undone.accidents.filter((one) => !isLaterLimit(one, undone.accidents)) });
   if (undone.nextTry) printNextTry(undone.name, undone.nextTry);
   if (undone.refusal) reportError(undone.refusal);
   printLossSummary(lossReportOf(undone.results));

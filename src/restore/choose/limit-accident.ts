@@ -38,7 +38,7 @@ export async function limitAccident(
   const record = await repository.readRecord(start.record);
   const isEndedBy = ({ at, action, backups }: RestoreRecord): boolean =>
     at > lowered.backup &&
-    (action === "create" || action === "replace" || backups.some((time) => time >= record.takenAt));
+    (action === "create" || action === "replace" || (backups.toSorted()[0] ?? "") >= record.takenAt);
   if (search.restores.some((one) => keyOf(one) === keyOf(last) && isEndedBy(one))) return undefined;
   const later = await lookAtLive(search, last, base.record, info);
   const { live } = later;

@@ -199,7 +199,10 @@ async function readOlder(
   }: { readonly holder: Holder; readonly live: LiveHistory | undefined } & Pick<RestoreTarget, "version">,
   { signal, cut }: PlanMergeOptions,
 ): Promise<Older> {
-  const noted = unfinished?.backups ?? [];
+  // A note names a backup, but does not say why that was chosen.
+  const noted = (unfinished?.backups ?? []).map(
+    (one) => given.find(({ location }) => location === one.location) ?? one,
+  );
   const backups = [...noted, ...given.filter(({ location }) => !noted.some((one) => one.location === location))];
   const lastBackup = backups.at(-1);
   const moment = lastBackup instanceof RepositorySource ? lastBackup.state.until : undefined;
