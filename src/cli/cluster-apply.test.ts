@@ -169,6 +169,9 @@ describe("relight cluster apply", () => {
     const released = await scene.run("apply", ...gone, "--release", "APP/ONE");
     assert.equal(released.code, 0, released.stderr + released.stdout);
     const outcome = scene.outcome(released);
+    const gaps = outcome.lossReport.inNoBackup.map(({ stream, hasNoBackup }) => [stream, hasNoBackup]);
+    assert.deepEqual(gaps, [["ONE", true]]);
+    assert.doesNotMatch(outcome.summary, /whole/);
     assert.equal(done(outcome).at(-1), "scale-up:APP/ORDERS done", JSON.stringify(done(outcome)));
     assert.deepEqual(
       await scene.members(),
