@@ -13,7 +13,9 @@ export interface LossReportJson {
 }
 
 /** Data that a backup has, and the server has not. */
-export interface DataInBackupJson extends Omit<PlainDataInBackup, "isOpen"> {
+export interface DataInBackupJson extends Omit<PlainDataInBackup, "isOpen" | "isOfWholeBucket"> {
+  /** With `rewritten`: the command selects no keys, so the others go back too. */
+  readonly whole_bucket?: boolean | undefined;
   /** It keeps a loss open: `status` shows that, and retention keeps the backup. */
   readonly open: boolean;
 }
@@ -28,7 +30,11 @@ export interface DataGapJson extends Omit<DataGap, "atLeast" | "hasNoBackup"> {
 
 export const lossReportJson = ({ back, onlyInBackup, inNoBackup }: PlainLossReport): LossReportJson => ({
   back,
-  only_in_backup: onlyInBackup.map(({ isOpen, ...one }) => ({ ...one, open: isOpen })),
+  only_in_backup: onlyInBackup.map(({ isOpen, isOfWholeBucket, ...one }) => ({
+    ...one,
+    open: isOpen,
+    whole_bucket: isOfWholeBucket,
+  })),
   in_no_backup: inNoBackup.map(({ atLeast, hasNoBackup, ...one }) => ({
     ...one,
     at_least: atLeast,
