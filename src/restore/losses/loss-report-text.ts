@@ -106,7 +106,7 @@ function inBackupSentences({
         "If the jobs were lost, run",
       ];
     case "unchecked":
-      return ["unknown, because Relight has not compared the stream with its backups", "To see which losses are open"];
+      return ["unknown, because Relight has not compared the stream with its backups", "To find out"];
   }
 }
 

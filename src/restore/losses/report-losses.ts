@@ -1,3 +1,4 @@
+import { Flag } from "../../hints/flag.ts";
 import { type SuggestedCommand, suggested } from "../../hints/shell-command.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import type { StreamState } from "../../source/stream-state.ts";
@@ -115,7 +116,7 @@ function rewritten(facts: StreamFacts): Part[] {
   const backup = backupTime(facts);
   // A star in the name of an object would select others too.
   const isNamed = count <= typedKeys && !names.some((name) => name.includes("*"));
-  const keys = { typed: isNamed ? names.flatMap((name) => ["--key", name]) : [] };
+  const keys = { typed: isNamed ? names.flatMap((name) => [Flag.key, name]) : [] };
   const command = source.canUndo
     ? suggested`relight undo ${typedName} --at ${backup} ${keys}`
     : restoreCommand(facts, backup, "replace");
@@ -140,8 +141,14 @@ function unclear({ plan: { merge }, source: { state }, typedName }: StreamFacts)
   );
 }
 
-const unchecked = ({ isChecked }: StreamFacts): Part[] =>
-  isChecked ? [] : [{ reason: "unchecked", command: suggested`relight status` }];
+function unchecked(facts: StreamFacts): Part[] {
+  const { isChecked, plan, done, source } = facts;
+  if (!isChecked) return [{ reason: "unchecked", command: suggested`relight status` }];
+  // Only the backups of its own site tell whether a stream that exists has lost something.
+  const isSkipped = !(done ?? plan.merge ?? plan.keys) && !source.canUndo;
+  const { words, behind } = restoreCommand(facts, backupTime(facts), "merge");
+  return isSkipped ? [{ reason: "unchecked", command: { words: [...words, Flag.dryRun], behind } }] : [];
+}
 
 function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
   const { plan, losses, source } = facts;

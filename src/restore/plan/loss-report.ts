@@ -27,7 +27,7 @@ export interface DataInBackup extends OfStream {
    * stream has no room for it. `lowered`: a limit that was lowered after the loss has removed it.
    * `rewritten`: old values of keys that were written or deleted after the backup.
    * `replaced`: it was in the stream that was replaced. `unclear`: jobs that workers may have finished. `failed`: the
-   * restore of the stream has failed. `unchecked`: the repository could not be read for the comparison.
+   * restore of the stream has failed. `unchecked`: nothing was compared, as for a skipped stream or after a kill.
    */
   readonly reason:
     | "missing"
