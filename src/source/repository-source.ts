@@ -156,7 +156,7 @@ export class RepositorySource implements BackupSource {
         {
           context: { ...error.context, stream, first, last },
           cause: error,
-          hint: hintWith`Pass ${Flag.salvage} to get all messages that can be read. See which snapshots are affected with: ${suggested`relight verify --read-data`}`,
+          hint: hintWith`A restore with ${Flag.salvage} gets all messages that can be read; an undo cannot. See which snapshots are affected with: ${suggested`relight verify --read-data`}`,
         },
       );
     }

@@ -237,6 +237,50 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
       }
     });
 
+    it("RP-87: loses nothing of the last backup while publishers go on, and names what no backup saw", async () => {
+      await stage.create("S");
+      const saved = await stage.publish("S.a", "old", 200);
+      await stage.expect(0, "backup");
+      await update("S", { max_msgs: 100 });
+      saved.push(...(await stage.publish("S.a", "new", 200)).slice(100));
+      await stage.expect(0, "backup");
+      const publisher = setInterval(() => stage.nc.publish("S.b", "live"), 20);
+      const report = await reportOf("undo", "S").finally(() => clearInterval(publisher));
+      assert.deepEqual(
+        (await stage.texts("S")).filter((text) => text !== "live"),
+        saved,
+      );
+      assert.equal(report.in_no_backup.length, 1);
+    });
+
+    it("lists the purge of a queue that a backup has followed, and names the time before it", async () => {
+      await stage.create("JOBS", { retention: "workqueue" });
+      await createConsumer(stage.nc, "JOBS", { durable_name: "worker" });
+      const jobs = await stage.publish("JOBS.a", "job", 30);
+      await stage.expect(0, "backup");
+      await stage.publish("JOBS.a", "unseen", 5);
+      const purgedAt = await moment();
+      await purgeStream(stage.nc, "JOBS");
+      await stage.expect(0, "backup");
+      assert.match(await stage.expect(0, "undo"), /JOBS lost messages/);
+      const { in_no_backup: gaps } = await reportOf("restore", "latest", "--if-exists", "merge");
+      assert.deepEqual(
+        [await stage.texts("JOBS"), gaps.map(({ from, until }) => from < purgedAt && purgedAt < until)],
+        [jobs, [true]],
+      );
+      assert.doesNotMatch(await stage.expect(0, "undo"), /JOBS/);
+    });
+
+    it("RP-87: sets the limit back also if the undo is killed", async () => {
+      await stage.create("S");
+      const texts = await stage.publish("S.a", "old", 50);
+      await stage.expect(0, "backup");
+      await update("S", { max_msgs: 5 });
+      await stage.kill(({ subject }) => subject === "$JS.API.STREAM.UPDATE.S", "undo", "S", "--yes");
+      await reportOf("undo", "S");
+      assert.deepEqual(await stage.texts("S"), texts);
+    });
+
     it("RP-87: gives a bucket its TTL and its keys back", async () => {
       const bucket = await RawBucket.create(stage.nc, "conf");
       await bucket.putAll({ a: "one", b: "two" });

@@ -75,7 +75,9 @@ export class Accidents {
     const found = readAhead(own, 8, async (entry) => {
       const info = infos.get(entry.stream);
       const losses = await this.#of(entry, info, followed);
-      return losses.concat((await limitAccident(this.#search, entry, info, { isListed: true })) ?? []);
+      const purge = info && losses.length === 0 ? await this.#queuePurge(entry) : undefined;
+      const lowered = await limitAccident(this.#search, entry, info, { isListed: true });
+      return withLimit(purge && !purge.isUnclear ? [purge] : losses, lowered);
     });
     return (await Array.fromAsync(found)).flat();
   }
@@ -88,8 +90,7 @@ export class Accidents {
     const info = await findLed(this.#search.session, last.stream);
     const found = await this.#of(last, info);
     // The command in an alarm must undo that loss, and not a limit that may be meant.
-    if (found.length > 0)
-      return found.concat((await limitAccident(this.#search, last, info, { isListed: true })) ?? []);
+    if (found.length > 0) return withLimit(found, await limitAccident(this.#search, last, info, { isListed: true }));
     const small =
       (await accidentSinceBackup(this.#search, last, info, true)) ??
       (await unreportedAccident(this.#search, last, info));
@@ -182,6 +183,14 @@ export class Accidents {
     const states = inTimeOrder(found.slice(0, count).flatMap((one) => one.states));
     return [{ ...(found[0] as FoundAccident), states }, ...found.slice(count)];
   }
+}
+
+/** A lowered limit comes after the others, unless it is what a killed undo was about. */
+function withLimit(found: readonly FoundAccident[], lowered: FoundAccident | undefined): readonly FoundAccident[] {
+  const [first, ...others] = found;
+  if (!lowered) return found;
+  const isContinued = first?.kind === "unfinished" && isSameStart(first, lowered);
+  return isContinued ? [{ ...first, limits: lowered.limits }, ...others] : [...found, lowered];
 }
 
 /**

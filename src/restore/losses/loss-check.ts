@@ -58,9 +58,12 @@ export class LossCheck implements LossReview {
       leftInSource,
       isChecked: losses !== undefined && this.#known.kind !== "unreadable",
       startedAt: this.#startedAt,
+      endedAt: currentDate(this.#job.context).toISOString(),
+      isSalvaged: isSalvaged(sources),
       source: {
         location: source.location,
         state: newest?.state,
+        oldest: sources[0] instanceof RepositorySource ? sources[0].state.entry.takenAt : undefined,
         lastTime: newest ? null : ((await source.describe().catch(ignoring()))?.facts.lastTime ?? null),
         canUndo: own !== undefined,
       },
@@ -118,9 +121,8 @@ export class LossCheck implements LossReview {
   #isPart({ hasFailures, sources }: EndedStream): boolean {
     const { cut, bucket } = this.#job.choices;
     const { before: _time, lastSequence: _sequence, ...others } = cut?.select ?? {};
-    const isSalvaged = sources.some((one) => one instanceof RepositorySource && one.hasLostMessages);
     const isSelective = Object.values(others).some((value) => value !== undefined) || Boolean(bucket?.keys?.length);
-    return isSelective || isSalvaged || hasFailures === true;
+    return isSelective || isSalvaged(sources) || hasFailures === true;
   }
 
   /** A backup that came back whole is named by the record anyway. */
@@ -145,6 +147,9 @@ function isBackupOf({ backup, states }: Loss, source: BackupSource): boolean {
   const entry = source instanceof RepositorySource && !source.state.seenUntil ? source.state.entry : undefined;
   return entry !== undefined && (entry.takenAt === backup || isDeepStrictEqual(entry.record, last?.record));
 }
+
+const isSalvaged = (sources: readonly BackupSource[]): boolean =>
+  sources.some((one) => one instanceof RepositorySource && one.hasLostMessages);
 
 function chosenAtOf(sources: readonly BackupSource[]): string | undefined {
   return sources.map((one) => (one instanceof RepositorySource ? one.state.chosenAt : undefined)).find(Boolean);

@@ -68,8 +68,8 @@ describe("the summary of a restore", () => {
   it("gives a number only where it is known", () => {
     assert.deepEqual(gapLines(gap({}), gap({ atLeast: 30 }), gap({ from: null, atLeast: 5, hasNoBackup: true })), [
       "  ORDERS: all messages (at least 5). Relight knows of no backup.",
-      `  ORDERS: anything written ${window} (after the backup, before the loss). The amount is unknown, and may be zero.`,
       `  ORDERS: at least 30 messages, written ${window}.`,
+      `  ORDERS: anything written ${window} (after the backup, before the loss). The amount is unknown, and may be zero.`,
     ]);
   });
 
@@ -79,6 +79,16 @@ describe("the summary of a restore", () => {
     const inner = { from: "2026-12-18T03:06:00Z", until: "2026-12-18T03:07:00Z", messages: 2 };
     const counted = streams(5).map((stream) => gap({ stream, ...inner }));
     assert.deepEqual(gapLines(...counted, gap({ messages: 1 })), [`  6 streams: 11 messages, written ${window}.`]);
-    assert.deepEqual(gapLines(...counted, gap({})), [`  6 streams: at least 10 messages, written ${window}.`]);
+    assert.deepEqual(gapLines(...counted, gap({ atLeast: 1 })), [
+      `  6 streams: at least 11 messages, written ${window}.`,
+    ]);
+  });
+
+  it("names a stream that is known to have lost messages beside many that only may have", () => {
+    const lines = gapLines(...streams(6).map((stream) => gap({ stream })), gap({ atLeast: 15 }));
+    assert.deepEqual(
+      lines.map((line) => line.split(":")[0]?.trim()),
+      ["ORDERS", "6 streams"],
+    );
   });
 });

@@ -80,6 +80,11 @@ function inBackupSentences({
     case "missing":
     case "failed":
       return [`${amount} in ${place}`, toGet];
+    case "damaged":
+      return [
+        `${amount} in ${place} that cannot be read. Only a copy of the repository can have ${count === 1 ? "it" : "them"}`,
+        toGet,
+      ];
     case "later":
       return [`${amount} from after the point in time that you chose`, toGet];
     case "limits":
@@ -112,8 +117,12 @@ function inBackupSentences({
 
 function gapItems(all: readonly DataGap[]): readonly ReportItem[] {
   const unsaved = all.filter(({ hasNoBackup }) => hasNoBackup);
-  const gaps = all.filter(({ hasNoBackup }) => !hasNoBackup);
-  return [...perStream(unsaved, unsavedText), ...perStream(gaps, gapText)];
+  // A stream that is known to have lost messages must not vanish among those that only may have.
+  const { certain = [], possible = [] } = Object.groupBy(
+    all.filter(({ hasNoBackup }) => !hasNoBackup),
+    (gap) => (amountOf(gap) ? "certain" : "possible"),
+  );
+  return [...perStream(unsaved, unsavedText), ...perStream(certain, gapText), ...perStream(possible, gapText)];
 }
 
 /** A few streams get a line each. Many share one, with the window that covers them all. */

@@ -33,12 +33,17 @@ export interface StreamFacts extends Pick<EndedStream, "plan" | "returned" | "do
   readonly leftInSource: Missing | undefined;
   /** False: the repository could not be read. */
   readonly isChecked: boolean;
+  /** Damaged messages were left out. */
+  readonly isSalvaged: boolean;
   readonly startedAt: string;
+  readonly endedAt: string;
   /** The newest backup that was read. */
   readonly source: {
     readonly location: string;
     /** Undefined for a directory. */
     readonly state: StreamState | undefined;
+    /** The time of the oldest backup that was read. */
+    readonly oldest: string | undefined;
     /** Of a directory: the time of its last message. */
     readonly lastTime: string | null;
     /** It is a backup of these very servers and this account. */
@@ -73,14 +78,21 @@ const backupTime = ({ losses, source }: StreamFacts): string | null =>
 
 function lacking(facts: StreamFacts): Part[] {
   const { losses, leftInSource, source, typedName } = facts;
-  const parts = losses.flatMap(({ backup, verdict, missing }): Part | [] => {
+  const asRead = (part: Part, isRead = true): Part =>
+    isRead && facts.isSalvaged ? { ...part, reason: "damaged", command: null } : part;
+  const parts = losses.flatMap(({ backup, verdict, missing, isRead }): Part | [] => {
     const command = suggested`relight undo ${typedName} --at ${verdict === "given-up" ? backup : undefined}`;
     if (verdict === "given-up") return { reason: "later", backup, command };
-    return missing && missing.count !== 0 ? { reason: "missing", ...missing, backup, isOpen: true, command } : [];
+    return missing && missing.count !== 0
+      ? asRead({ reason: "missing", ...missing, backup, isOpen: true, command }, isRead)
+      : [];
   });
   if (!leftInSource || leftInSource.count === 0) return parts;
   const backup = source.state?.entry.takenAt ?? null;
-  return [...parts, { reason: "missing", ...leftInSource, backup, command: restoreCommand(facts, backup, "merge") }];
+  return [
+    ...parts,
+    asRead({ reason: "missing", ...leftInSource, backup, command: restoreCommand(facts, backup, "merge") }),
+  ];
 }
 
 /** `how`: the value of `--if-exists`. */
@@ -158,16 +170,20 @@ function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
   const unknownWrites = keys?.to &&
     keys.unknownWrites && { from: keys.unknownWrites.since, until: keys.to, messages: null };
   if (!hadLoss(facts)) return unknownWrites ? [unknownWrites] : [];
-  const starts: readonly (Omit<JudgedLoss, "backup" | "verdict"> & { readonly backup: string | null })[] =
-    losses.length > 0
-      ? losses
-      : [{ backup: source.state?.entry.takenAt ?? source.lastTime, seenAt: undefined, isRead: true }];
-  return starts.flatMap(({ backup: from, seenAt, isRead, isPartlyRestored }) => {
-    // A plan counts what came after its backup. With several losses, a later backup has some of that.
-    const isCounted = isRead && starts.length === 1 && !isPartlyRestored;
-    const messages = isCounted ? (merge?.inNoBackup ?? null) : null;
-    const isNone = isCounted && (keys ? !keys.to && !keys.unknownWrites : messages === 0);
-    return isNone ? [] : { from, until: lostBy(facts, from, seenAt), messages };
+  const hasNone = keys ? !keys.to && !keys.unknownWrites : merge?.inNoBackup === 0;
+  const counted = merge?.inNoBackup ?? null;
+  if (losses.length === 0) {
+    const from = source.oldest ?? source.lastTime;
+    // No backup has reported this loss. If later ones were read too, it may have gone on until the end.
+    const until = from === (source.state?.entry.takenAt ?? from) ? lostBy(facts, from, undefined) : facts.endedAt;
+    return hasNone ? [] : [{ from, until, messages: counted }];
+  }
+  return losses.flatMap(({ backup: from, seenAt, isRead, isPartlyRestored }) => {
+    // A plan counts for all backups together, and from the sequences of the live stream.
+    const isCounted = isRead && losses.length === 1 && !isPartlyRestored;
+    return isCounted && hasNone
+      ? []
+      : { from, until: lostBy(facts, from, seenAt), messages: isCounted ? counted : null };
   });
 }
 

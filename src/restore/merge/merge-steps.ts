@@ -41,13 +41,13 @@ export class MergeSteps {
   /** Set if the live stream's messages get other sequences. */
   renumbering: Renumbering | undefined;
   readonly taken: Extended["taken"][number][] = [];
+  /** The last sequence of the first backup that has messages which the next one lacks. */
+  endBeforeLoss: number | undefined;
   /** The creation time in the first backup. */
   firstCreated: string | undefined;
   readonly warnings: string[] = [];
   /** False: the stream is still copying what its backup has, so the plan is outdated once it has copied more. */
   isSettled = true;
-  /** A backup has messages that the next one lacks. */
-  spansLoss = false;
   /** Twins have the sequences of before a step that moved messages. */
   #hasMoved = false;
   #movesBackup = false;
@@ -98,7 +98,7 @@ export class MergeSteps {
       step === "last" && !live ? this.#movesBackup : step !== "backup" && newer.sequences.count > 0 && shift > 0;
     if (config.mirror && moves) throw cannotMove(config, merge);
     this.#movesBackup = step === "backup" && (this.#movesBackup || (newer.sequences.count > 0 && shift > 0));
-    this.spansLoss ||= step === "backup" && merge.returning.count > 0;
+    if (step === "backup" && merge.returning.count > 0) this.endBeforeLoss ??= older.lastSequence;
     this.#hasMoved ||= shift + olderShift > 0;
     if (shift > 0 && (step === "saved" || (step === "last" && live)))
       this.renumbering ??= await renumberingOf(merge, newer);

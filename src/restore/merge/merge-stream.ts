@@ -1,4 +1,4 @@
-import { limitOf } from "../../jetstream/limit-of.ts";
+import { limitNames, limitOf } from "../../jetstream/limit-of.ts";
 import { followsLiveMessages, verifyMerge } from "../../source/merge/merge-histories.ts";
 import { clockOf, type EventContext } from "../../system/context.ts";
 import { placeFields } from "../journal/safety/saved-stream.ts";
@@ -108,6 +108,8 @@ export async function mergeStream(
 function roomOf(planned: PlannedMerge, hasCopies: boolean): number | undefined {
   const { live, isSettled, renumbering } = planned;
   if (!isSettled) return live?.lastSequence;
+  // Until it is blocked, its lower limits go on removing messages that the plan takes to stay.
+  if (live && limitNames.some((name) => limitOf(live.info.config[name]) < limitOf(planned.config[name]))) return 0;
   const withinLimits = live ? live.lastSequence + messagesThatFit(planned) : Number.POSITIVE_INFINITY;
   const last = Math.min(withinLimits, (hasCopies ? renumbering?.last : undefined) ?? withinLimits);
   return Number.isFinite(last) ? last : undefined;

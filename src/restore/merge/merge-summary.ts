@@ -77,21 +77,22 @@ export function summaryOf(
 }
 
 /**
- * How many messages came after the backup's last sequence, and went with the purge. Null where they may have gone in
- * another way: overwritten, acknowledged, expired, or deleted one by one. Pure.
+ * How many messages came after the backup, and went with the purge. Null where they may have gone in another way:
+ * overwritten, acknowledged, expired, or deleted one by one. `endBeforeLoss`: set if later backups are merged too. Pure.
  */
-export function purgedUnseen({ older, alignment, returning }: Merge, live: LiveHistory | undefined): number | null {
+export function purgedUnseen(
+  { older, alignment, returning }: Merge,
+  live: LiveHistory | undefined,
+  endBeforeLoss: number | undefined,
+): number | null {
   const isPurged = alignment.relation === "continued" && alignment.newer.last === 0 && returning.count > 0;
   if (!live || !isPurged) return null;
-  const {
-    sequences,
-    lastSequence,
-    info: { config },
-  } = live;
-  const end = alignment.older.place(older.lastSequence);
-  const unseen = unseenAfter(end, sequences, lastSequence);
+  const { config } = live.info;
+  const known = live.sequences.union(alignment.older.placeAll(older.sequences));
+  const end = alignment.older.place(endBeforeLoss ?? older.lastSequence);
+  const unseen = unseenAfter(end, known, live.lastSequence);
   if (unseen === 0) return 0;
-  const beforeFirstNew = (sequences.above(end).first || lastSequence + 1) - 1 - end;
+  const beforeFirstNew = (known.above(end).first || live.lastSequence + 1) - 1 - end;
   const removesSingly = removesAcknowledged(config) || overwritesMessages(config) || config.allow_msg_ttl === true;
   return removesSingly || unseen !== beforeFirstNew ? null : unseen;
 }

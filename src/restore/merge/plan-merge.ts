@@ -67,7 +67,7 @@ function planSwap(
   );
   const fromCopies = countTaken(steps.taken, merge.returning);
   const consumed = outcome === "consumed" ? found.returning.count : 0;
-  const inNoBackup = facts.showsUnseen ? purgedUnseen(merge, live) : null;
+  const inNoBackup = facts.showsUnseen ? purgedUnseen(merge, live, steps.endBeforeLoss) : null;
   const told = summaryOf({ merge, merged, live, fromCopies, consumed, inNoBackup }, target);
   const summary = facts.isPartlyRestored ? { ...told, deletedSingly: spanOf(new SequenceRanges()) } : told;
   const plan: RestorePlan =

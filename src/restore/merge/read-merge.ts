@@ -62,7 +62,10 @@ export interface MergeFacts {
   readonly ownConfig: StreamConfig;
   /** The same with those choices that decide how many messages fit. */
   readonly config: StreamConfig;
-  readonly steps: Pick<MergeSteps, "renumbering" | "taken" | "warnings" | "isSettled" | "firstCreated">;
+  readonly steps: Pick<
+    MergeSteps,
+    "renumbering" | "taken" | "warnings" | "isSettled" | "firstCreated" | "endBeforeLoss"
+  >;
   /** The server restores the stream by publishing, which gives its messages new times. */
   readonly isPublished: boolean;
   /** The stream is a queue, and nothing tells whether the jobs that it lacks were finished. */
@@ -134,7 +137,7 @@ export async function readMerge(
     isLive: live !== undefined,
     note: unfinished && { hasSaved, hasProven: unfinished.isFinishedElsewhere === true || isProven },
     isRestored,
-    backupsShowLoss: steps.spansLoss,
+    backupsShowLoss: steps.endBeforeLoss !== undefined,
     isLossTold: Boolean(options.evenIfConsumed) || isAppendBegun || isPartlyRestored,
     lacking: { messages: found.returning.count, consumers: found.comingBack.size },
     reachesBackups: (live?.lastSequence ?? 0) >= older.lastSequence,

@@ -25,13 +25,14 @@ export interface DataInBackup extends OfStream {
   /**
    * `missing`: the restore has not brought it back. `later`: it is newer than the chosen point in time. `limits`: the
    * stream has no room for it. `lowered`: a limit that was lowered after the loss has removed it.
-   * `rewritten`: old values of keys that were written or deleted after the backup.
+   * `damaged`: the backup cannot be read there. `rewritten`: old values of keys that were written or deleted after the backup.
    * `replaced`: it was in the stream that was replaced. `unclear`: jobs that workers may have finished. `failed`: the
    * restore of the stream has failed. `unchecked`: nothing was compared, as for a skipped stream or after a kill.
    */
   readonly reason:
     | "missing"
     | "later"
+    | "damaged"
     | "limits"
     | "lowered"
     | "rewritten"

@@ -170,6 +170,7 @@ function outcomeOf(flags: number, isMoment: boolean): "differs" | "unchanged" | 
   if (has(Has.doubt) || has(Has.laterBackup)) return "differs";
   if (!isMoment && has(Has.valueBeforeLoss) && has(Has.live) && !has(Has.sameAsBeforeLoss)) return "rewritten";
   if (!has(Has.oldValue) && !has(Has.liveValue)) return undefined;
-  if (has(Has.oldValue) && has(Has.liveValue) && has(Has.sameValue)) return "unchanged";
+  if (has(Has.oldValue) && has(Has.liveValue) && has(Has.sameValue))
+    return isMoment || has(Has.valueBeforeLoss) ? "unchanged" : "newer";
   return has(Has.live) && !isMoment ? "newer" : "differs";
 }

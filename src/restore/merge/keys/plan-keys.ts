@@ -93,7 +93,7 @@ export function planKeys(situation: KeysSituation): PlannedKeys {
       if (now && lostValue !== undefined && now.fingerprint !== lostValue) {
         rewritten.add(key);
         kept.newer++;
-      } else if (action) kept[action]++;
+      } else if (action) kept[!to && lostValue === undefined ? "newer" : action]++;
       continue;
     }
     const value = old && { writtenAt: isoTime(old.entry.time), bytes: old.entry.bytes };
