@@ -198,8 +198,11 @@ describe("the guide", { concurrency: true }, () => {
     await cp(site.signingKeys, join(home, "keys"), { recursive: true });
     await cp(join(home, ".config/relight/password"), join(home, "password.txt"));
     const reader = { home, repository: join(home, "backups/nats"), url: site.url };
+    // As the guide says, the reader puts the name of the site in the place of `prod`.
     const stepsOf = (...steps: readonly string[]) =>
-      steps.flatMap(runbookBlocks).filter((one) => one.startsWith("relight "));
+      steps
+        .flatMap(runbookBlocks)
+        .flatMap((one) => (one.startsWith("relight ") ? one.replace("--site prod", "--site hub") : []));
     await paste(reader, 0, ...stepsOf("6."));
     await agent.stop();
     await site.wipeHub();
