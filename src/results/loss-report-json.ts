@@ -21,7 +21,9 @@ export interface DataInBackupJson extends Omit<PlainDataInBackup, "isOpen" | "is
 }
 
 /** The time between a stream's last backup and its loss. What the stream received then may be gone. */
-export interface DataGapJson extends Omit<DataGap, "atLeast" | "hasNoBackup"> {
+export interface DataGapJson extends Omit<DataGap, "atLeast" | "hasNoBackup" | "isOfDirectory"> {
+  /** Only a backup directory was looked at. A repository may have more. */
+  readonly of_directory?: boolean | undefined;
   /** If the number is unknown: so many were seen in the stream. */
   readonly at_least?: number | undefined;
   /** The stream has no backup at all, so the gap is all that it had. */
@@ -35,9 +37,10 @@ export const lossReportJson = ({ back, onlyInBackup, inNoBackup }: PlainLossRepo
     open: isOpen,
     whole_bucket: isOfWholeBucket,
   })),
-  in_no_backup: inNoBackup.map(({ atLeast, hasNoBackup, ...one }) => ({
+  in_no_backup: inNoBackup.map(({ atLeast, hasNoBackup, isOfDirectory, ...one }) => ({
     ...one,
     at_least: atLeast,
     has_no_backup: hasNoBackup,
+    of_directory: isOfDirectory,
   })),
 });

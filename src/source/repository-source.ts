@@ -7,7 +7,7 @@ import { consumerFacts, factsOfSequences } from "../formats/directory/archive-fa
 import type { StreamEnd } from "../formats/edit/stream-editor.ts";
 import { decodeConsumerState } from "../formats/filestore/consumer-state.ts";
 import { parseRfc3339 } from "../formats/rfc3339.ts";
-import type { SequenceRanges } from "../formats/sequence-ranges.ts";
+import { SequenceRanges } from "../formats/sequence-ranges.ts";
 import { Flag } from "../hints/flag.ts";
 import { hintWith } from "../hints/hint.ts";
 import { suggested } from "../hints/shell-command.ts";
@@ -54,6 +54,7 @@ export class RepositorySource implements BackupSource {
   readonly #latest: Latest;
   /** The first sequence of each loss that was reported. */
   readonly #lost: number[] = [];
+  #unreadable = new SequenceRanges();
   #opened: StreamReader | undefined;
 
   constructor(
@@ -78,6 +79,11 @@ export class RepositorySource implements BackupSource {
   /** Whether a reading has left out damaged messages. */
   get hasLostMessages(): boolean {
     return this.#lost.length > 0;
+  }
+
+  /** How many those are. */
+  async countLostMessages(): Promise<number> {
+    return this.hasLostMessages ? (await this.#open()).record.live.intersection(this.#unreadable).count : 0;
   }
 
   async describe(): Promise<BackupDescription> {
@@ -160,6 +166,7 @@ export class RepositorySource implements BackupSource {
         },
       );
     }
+    this.#unreadable = this.#unreadable.union(SequenceRanges.from(lost.messages > 0 ? [[first, last]] : []));
     if (this.#lost.includes(first)) return;
     this.#lost.push(first);
     this.#onLost(lost);

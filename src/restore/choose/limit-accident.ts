@@ -1,5 +1,6 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import { hasRemovedMessages, limitsLowered, limitsToSetBack } from "../../backup/loss/limits-lowered.ts";
+import { Flag } from "../../hints/flag.ts";
 import type { StreamInfo } from "../../jetstream/api-types.ts";
 import { limitNames } from "../../jetstream/limit-of.ts";
 import { placeOf } from "../../repository/packs/pack-writer.ts";
@@ -10,9 +11,11 @@ import { isInShard } from "../../repository/snapshots/shard.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
 import { type StreamState, statesAt } from "../../source/choose-state.ts";
 import { currentDate } from "../../system/context.ts";
+import { timeText } from "../../text/text.ts";
 import { accident, type FoundAccident, inTimeOrder } from "./accident.ts";
 import { lookAtLive, type Search, snapshotOf } from "./accident-since-backup.ts";
 import { backupsBetween } from "./deleted-keys.ts";
+import type { Span } from "./losses-in-log.ts";
 
 /**
  * A limit that was lowered and has removed messages. No backup reports that, because it is often meant. It ends with its
@@ -44,17 +47,29 @@ export async function limitAccident(
   const { live } = later;
   if (!live || !hasRemovedMessages(lowered, record, { info: later.info, live }, { now: () => later.at }))
     return undefined;
-  const followed = isListed ? [] : await search.log.statesBeforeUpdates({ entry: start, record, later });
-  const between = isListed ? [] : await backupsAfter(repository, start, last);
-  const states = inTimeOrder(
-    [start, ...followed].map((entry): StreamState => ({ entry })).concat(between, { entry: last }),
-  );
+  const states = isListed ? [{ entry: start }] : await statesSince(search, { entry: start, record, later }, last);
   const limits = limitsToSetBack(lowered, info.config);
   return {
     ...accident("messages-lost", start, states),
     lowered: limitNames.filter((name) => name in lowered.to),
     limits,
   };
+}
+
+/** The backup before the change, and all later backups and followed states that have other messages. Oldest first. */
+async function statesSince(
+  { repository, log }: Search,
+  span: Span,
+  last: StreamEntry,
+): Promise<readonly StreamState[]> {
+  const { entries, isCut } = await log.statesWithRemoved(span);
+  const warning = `the follower's log has further messages from after ${timeText(entries.at(-1)?.takenAt ?? "")} that the limit has removed; an undo with ${Flag.at} gets those of one moment`;
+  return inTimeOrder([
+    { entry: span.entry, ...(isCut && { warnings: [warning] }) },
+    ...entries.map((entry) => ({ entry })),
+    ...(await backupsAfter(repository, span.entry, last)),
+    { entry: last },
+  ]);
 }
 
 /** The backups between two others that alone have some messages, oldest first. Under a low limit that may be each. */

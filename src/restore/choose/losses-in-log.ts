@@ -1,3 +1,4 @@
+import { isBucketName } from "../../archive/read/bucket-content.ts";
 import { removesAcknowledged } from "../../jetstream/limit-of.ts";
 import { continuation, followedRecord } from "../../repository/log/chains.ts";
 import { type Change, marginMs, type SeenChange } from "../../repository/log/change.ts";
@@ -12,6 +13,8 @@ import { type LaterStream, laterIn, lossBetween } from "./loss-between.ts";
 const searchedMs = 3_600_000;
 /** A program may delete messages all the time, and each state is one more source of a merge. */
 const mostStates = 50;
+/** Under a low limit, each state has other messages. Each state of a bucket is read whole. */
+const mostCovering = { ofStream: 200, ofBucket: 8 };
 
 /** The time between a backup and a later look at its stream. */
 export interface Span {
@@ -36,9 +39,14 @@ export class LossesInLog {
     return this.#find(span, isCertain, (changes, states) => beforeLosses(span, changes, states));
   }
 
-  /** The states just before the stream's configuration was changed, oldest first. Throws the store's errors. */
-  statesBeforeUpdates(span: Span): Promise<readonly StreamEntry[]> {
-    return this.#find(span, true, (_changes, states) => states.filter((_, at) => states[at + 1]?.seen.config));
+  /**
+   * States that together have the messages which limits have removed since, oldest first. `isCut`: there are more than
+   * a merge can read. Throws the store's errors.
+   */
+  async statesWithRemoved(span: Span): Promise<{ readonly entries: readonly StreamEntry[]; readonly isCut: boolean }> {
+    const all = await this.#find(span, true, (_changes, states) => coveringStates(span.record.through, states));
+    const most = isBucketName(span.entry.stream) ? mostCovering.ofBucket : mostCovering.ofStream;
+    return { entries: all.slice(0, most), isCut: all.length > most };
   }
 
   async #find(
@@ -87,4 +95,14 @@ function beforeLosses(span: Span, changes: readonly Change[], states: readonly S
     if (isQueue || !next || lossBetween(known, laterIn(recordAt(next)), true)) found.push(state);
   }
   return found;
+}
+
+/** The last state with each message after the sequence `through`, as far as the next state has lost it. Pure. */
+function coveringStates(through: number, states: readonly SeenChange[]): readonly SeenChange[] {
+  let covered = through;
+  return states.filter(({ seen }, at) => {
+    const isNeeded = (states[at + 1]?.seen.gone.upTo(seen.through).last ?? 0) > covered;
+    if (isNeeded) covered = seen.through;
+    return isNeeded;
+  });
 }

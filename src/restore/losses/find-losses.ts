@@ -11,10 +11,12 @@ import type { BackupSource } from "../../source/backup-source.ts";
 import { RepositorySource } from "../../source/repository-source.ts";
 import type { StreamState } from "../../source/stream-state.ts";
 import { currentDate } from "../../system/context.ts";
+import { newestTime } from "../../time/newest-time.ts";
 import { Accidents } from "../choose/find-accidents.ts";
 import { lossBetween } from "../choose/loss-between.ts";
 import type { RestoreJob } from "../job/restore-job.ts";
 import type { RestoreLog } from "../job/restore-log.ts";
+import { LossTimes } from "./loss-times.ts";
 
 /** What the repository had when a job began. */
 export type KnownBackups =
@@ -26,6 +28,7 @@ interface ReadBackups {
   readonly account: string;
   readonly entries: ReadonlyMap<string, StreamEntry>;
   readonly accidents: Accidents;
+  readonly times: LossTimes;
 }
 
 /** The calls of one recovery share a log, and so read the repository once. */
@@ -47,7 +50,7 @@ export async function readKnownBackups(
       newestEntries(repository),
       Accidents.open(repository, session),
     ]);
-    return { repository, account, entries, accidents };
+    return { repository, account, entries, accidents, times: new LossTimes(repository) };
   };
   const known = alreadyRead.get(log) ?? (await read().catch(ignoring()));
   if (known) alreadyRead.set(log, known);
@@ -61,6 +64,8 @@ export interface Loss {
   readonly backup: string;
   /** It, and the followed states that belong to it, oldest first. */
   readonly states: readonly StreamState[];
+  /** When a backup last saw the stream without the loss. An idle stream's backup is older than that. */
+  readonly notBefore: string;
   /** When a backup had seen the loss at the latest. Undefined: none has. */
   readonly seenAt: string | undefined;
   readonly isPartlyRestored?: boolean | undefined;
@@ -84,16 +89,22 @@ export async function findLosses(known: KnownBackups, search: LossSearch): Promi
   const last = read ? read.entries.get(keyOf({ account: read.account, stream })) : own?.state.entry;
   if (!repository || !last) return [];
   const open = (await read?.accidents.stillOpen(last, { isRebuilt })) ?? [];
-  const losses = open.map(({ backup, states, isPartlyRestored }, at): Loss => {
-    const seenAt = backup === last.takenAt ? (last.vanishedAt ?? undefined) : (open[at - 1]?.backup ?? last.takenAt);
-    return { repository, backup, states, seenAt, isPartlyRestored };
+  const losses = await Array.fromAsync(open, async ({ backup, states, isPartlyRestored }): Promise<Loss> => {
+    const seen =
+      backup === last.takenAt || !read
+        ? { notBefore: backup, seenAt: last.vanishedAt ?? undefined }
+        : await read.times.around(last, states[0]?.entry.takenAt ?? backup);
+    return { repository, backup, states, isPartlyRestored, ...seen, notBefore: newestTime([backup, seen.notBefore]) };
   });
   // A merge keeps all that a killed one has saved.
   if (losses[0]?.backup === last.takenAt || (last.isSafety && !isRebuilt)) return losses;
   const isExplained = read?.accidents.wasRestoredAfter(last);
   const isLost = !before || (!isExplained && showsLoss(await repository.readRecord(last.record), before));
   return isLost
-    ? [{ repository, backup: last.takenAt, states: [{ entry: last }], seenAt: undefined }, ...losses]
+    ? [
+        { repository, backup: last.takenAt, states: [{ entry: last }], notBefore: last.takenAt, seenAt: undefined },
+        ...losses,
+      ]
     : losses;
 }
 

@@ -51,21 +51,26 @@ export class LossCheck implements LossReview {
     // Without a loss, a cut still leaves messages in the backup that was read.
     const isCutUnjudged = this.#isPart(ended) && !judged.some(({ isRead }) => isRead);
     const leftInSource = isCutUnjudged ? await this.#count(this.#comparison(ended, sources, true)) : undefined;
+    const counts = sources.map((one) => (one instanceof RepositorySource ? one.countLostMessages().catch(() => 0) : 0));
+    const unreadable = Math.max(0, ...(await Promise.all(counts)));
     const report = reportLosses({
       ...ended,
+      // A merge has counted before it met the damage.
+      returned: plan.merge ? Math.max(0, ended.returned - unreadable) : ended.returned,
       before,
       losses: judged,
       leftInSource,
       isChecked: losses !== undefined && this.#known.kind !== "unreadable",
       startedAt: this.#startedAt,
       endedAt: currentDate(this.#job.context).toISOString(),
-      isSalvaged: isSalvaged(sources),
+      unreadable,
       source: {
         location: source.location,
         state: newest?.state,
         oldest: sources[0] instanceof RepositorySource ? sources[0].state.entry.takenAt : undefined,
         lastTime: newest ? null : ((await source.describe().catch(ignoring()))?.facts.lastTime ?? null),
         canUndo: own !== undefined,
+        isAlone: !newest && this.#known.kind !== "read",
       },
       // The flags of a site lead to every account, so a command has to name it.
       typedName: newest && session.api.account !== undefined ? `${newest.state.entry.account}/${stream}` : stream,

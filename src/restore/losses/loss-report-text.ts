@@ -86,7 +86,7 @@ function inBackupSentences({
         toGet,
       ];
     case "later":
-      return [`${amount} from after the point in time that you chose`, toGet];
+      return [`${amount} from after the point in time that you chose. That choice has ended the loss`, toGet];
     case "limits":
       return [`${amount} for which the stream's limits leave no room`, `${toGet} in a separate stream`];
     case "lowered":
@@ -117,12 +117,20 @@ function inBackupSentences({
 
 function gapItems(all: readonly DataGap[]): readonly ReportItem[] {
   const unsaved = all.filter(({ hasNoBackup }) => hasNoBackup);
+  const remark = all.some(({ isOfDirectory }) => isOfDirectory)
+    ? [{ text: "Relight has looked only at this directory. If you back up into a repository too, that may have more." }]
+    : [];
   // A stream that is known to have lost messages must not vanish among those that only may have.
   const { certain = [], possible = [] } = Object.groupBy(
     all.filter(({ hasNoBackup }) => !hasNoBackup),
     (gap) => (amountOf(gap) ? "certain" : "possible"),
   );
-  return [...perStream(unsaved, unsavedText), ...perStream(certain, gapText), ...perStream(possible, gapText)];
+  return [
+    ...perStream(unsaved, unsavedText),
+    ...perStream(certain, gapText),
+    ...perStream(possible, gapText),
+    ...remark,
+  ];
 }
 
 /** A few streams get a line each. Many share one, with the window that covers them all. */

@@ -12,7 +12,8 @@ export type Missing = Pick<DataInBackup, "count" | "unit">;
 export interface JudgedLoss {
   /** The time of the last backup before it; RFC 3339. */
   readonly backup: string;
-  /** When a backup had seen it at the latest. */
+  /** When a backup last saw the stream without it, and when one first saw it. */
+  readonly notBefore: string;
   readonly seenAt: string | undefined;
   /** An earlier restore has brought back a part, and so has covered the traces of the loss. */
   readonly isPartlyRestored?: boolean | undefined;
@@ -33,8 +34,8 @@ export interface StreamFacts extends Pick<EndedStream, "plan" | "returned" | "do
   readonly leftInSource: Missing | undefined;
   /** False: the repository could not be read. */
   readonly isChecked: boolean;
-  /** Damaged messages were left out. */
-  readonly isSalvaged: boolean;
+  /** How many damaged messages were left out. */
+  readonly unreadable: number;
   readonly startedAt: string;
   readonly endedAt: string;
   /** The newest backup that was read. */
@@ -48,6 +49,8 @@ export interface StreamFacts extends Pick<EndedStream, "plan" | "returned" | "do
     readonly lastTime: string | null;
     /** It is a backup of these very servers and this account. */
     readonly canUndo: boolean;
+    /** It is a directory, and no repository was looked at. */
+    readonly isAlone: boolean;
   };
   /** What a command has to call the stream. */
   readonly typedName: string;
@@ -62,7 +65,7 @@ export function reportLosses(facts: StreamFacts): LossReport {
   return {
     back: [{ stream, count, unit }],
     onlyInBackup: parts.map((one) => ({ stream, count: null, unit, backup: null, isOpen: false, ...one })),
-    inNoBackup: gaps(facts).map((one) => ({ stream, ...one })),
+    inNoBackup: gaps(facts).map((one) => ({ stream, ...one, ...(facts.source.isAlone && { isOfDirectory: true }) })),
   };
 }
 
@@ -79,7 +82,9 @@ const backupTime = ({ losses, source }: StreamFacts): string | null =>
 function lacking(facts: StreamFacts): Part[] {
   const { losses, leftInSource, source, typedName } = facts;
   const asRead = (part: Part, isRead = true): Part =>
-    isRead && facts.isSalvaged ? { ...part, reason: "damaged", command: null } : part;
+    isRead && facts.unreadable > 0
+      ? { ...part, reason: "damaged", count: facts.unreadable, unit: "message", command: null }
+      : part;
   const parts = losses.flatMap(({ backup, verdict, missing, isRead }): Part | [] => {
     const command = suggested`relight undo ${typedName} --at ${verdict === "given-up" ? backup : undefined}`;
     if (verdict === "given-up") return { reason: "later", backup, command };
@@ -178,7 +183,7 @@ function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
     const until = from === (source.state?.entry.takenAt ?? from) ? lostBy(facts, from, undefined) : facts.endedAt;
     return hasNone ? [] : [{ from, until, messages: counted }];
   }
-  return losses.flatMap(({ backup: from, seenAt, isRead, isPartlyRestored }) => {
+  return losses.flatMap(({ notBefore: from, seenAt, isRead, isPartlyRestored }) => {
     // A plan counts for all backups together, and from the sequences of the live stream.
     const isCounted = isRead && losses.length === 1 && !isPartlyRestored;
     return isCounted && hasNone

@@ -59,6 +59,8 @@ export interface DataInBackup extends OfStream {
 export interface DataGap extends OfStream {
   /** RFC 3339. Null: a directory without messages does not tell. */
   readonly from: string | null;
+  /** Only a backup directory was looked at. A repository may have more. */
+  readonly isOfDirectory?: true | undefined;
   /** The loss was no later than this. */
   readonly until: string;
   /** Null: unknown, and perhaps none. */

@@ -102,7 +102,7 @@ export function mergeResultText(done: ExecutedRestore, merge: MergePlan, isPlanS
   // A killed run may have brought the messages back already.
   const result =
     messages > 0
-      ? `: ${back}, of ${groupDigits(info.state.messages)} in all`
+      ? `: ${back}${info.state.messages >= messages ? `, of ${groupDigits(info.state.messages)} in all` : ""}`
       : ` has ${countText(info.state.messages, "message")}`;
   return block(`Done in ${formatSeconds(seconds)}. Stream "${plan.stream}"${result}.`, [
     ...takenLines(merge),
