@@ -193,10 +193,12 @@ function gaps(facts: StreamFacts): Omit<DataGap, "stream">[] {
 }
 
 /** The earliest time at which the loss is known to have happened. */
-function lostBy({ before, startedAt }: StreamFacts, from: string | null, seenAt: string | undefined): string {
+function lostBy({ before, plan, startedAt }: StreamFacts, from: string | null, seenAt: string | undefined): string {
   const firstLive = before && before.state.messages > 0 ? before.state.first_ts : undefined;
   const wasPurged = firstLive !== undefined && Date.parse(firstLive) > Date.parse(from ?? "");
-  const signs = [seenAt, before?.created, wasPurged ? firstLive : undefined].map((time) => Date.parse(time ?? ""));
+  // On older servers an update changes the time of creation too.
+  const createdAnew = plan.merge?.found === "continued" ? undefined : before?.created;
+  const signs = [seenAt, createdAnew, wasPurged ? firstLive : undefined].map((time) => Date.parse(time ?? ""));
   const later = signs.filter((ms) => ms > Date.parse(from ?? ""));
   return new Date(Math.max(Math.min(Date.parse(startedAt), ...later), Date.parse(from ?? "") || 0)).toISOString();
 }
