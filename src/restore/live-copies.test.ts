@@ -133,6 +133,9 @@ describe("a restore into a running system", () => {
     const { plan } = await site.restored("KV_conf", { cut: { select: { subjects: ["$KV.conf.db.>"] } } });
     const keys = { live: 4, leaving: 3, notBackedUp: 1, names: ["lang", "new", "theme"] };
     assert.deepEqual(plan.leaving, { messages: 8, notBackedUp: 1, keys });
-    assert.match(plan.warnings.join("\n"), /3 of 4 live keys .*no backup has 1 of them; --if-exists merge keeps them/);
+    assert.match(
+      plan.warnings.join("\n"),
+      /3 of 4 live keys .*the newest backup lacks 1 of them; --if-exists merge keeps them/,
+    );
   });
 });

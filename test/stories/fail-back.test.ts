@@ -60,7 +60,9 @@ describe("the recipe for a fail-back", () => {
         const yes = words.startsWith("relight backup") ? "" : " --yes";
         const safety = words.startsWith("relight restore") ? ` --safety-dir ${shared.directory}` : "";
         const code = at === 0 && before === "a claim" ? 16 : 0;
-        await shared.ends(code, undefined, words.replace("relight ", "") + yes + safety);
+        const said = await shared.ends(code, undefined, words.replace("relight ", "") + yes + safety);
+        // West has given the sequence of east's last message to another one.
+        if (safety) assert.match(said, /ORDERS: 1 message of the stream that was replaced/);
       }
 
       assert.deepEqual(await read(east.url), [...real, ...later]);

@@ -11,6 +11,7 @@ import { readOutlines } from "../../jetstream/capture/read-outlines.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
 import { streamWithDeleted } from "../../jetstream/stream-with-deleted.ts";
 import type { BackupDescription, BackupSource } from "../../source/backup-source.ts";
+import { firstFrom } from "../../source/merge/history.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 
 /** What a stream holds that is to be replaced, in terms of sequences. */
@@ -28,7 +29,7 @@ export interface LiveContent {
 export const sequencesOf = ({ live, facts }: Pick<BackupDescription, "live" | "facts">): SequenceRanges =>
   live ?? SequenceRanges.from(facts.messages > 0 ? [[facts.firstSequence, facts.lastSequence]] : []);
 
-/** Compares a live stream with its backups, and reads no message of those. Throws what the API and the source throw. */
+/** Compares a live stream with its backups, and reads few messages of those. Throws what the API and the source throw. */
 export async function liveContent(
   api: JetStreamApi,
   info: StreamInfo,
@@ -38,7 +39,8 @@ export async function liveContent(
   if (info.state.messages === 0)
     return { sequences: new SequenceRanges(), sameThrough: 0, backedUp: new SequenceRanges() };
   const { sequences, keys } = await listStream(api, info, signal);
-  const sameThrough = await lastInCommon(api, info, backup.facts);
+  const both = sequences.intersection(sequencesOf(backup)).upTo(await lastInCommon(api, info, backup.facts));
+  const sameThrough = await lastConfirmed(api, info, { source, backup }, both);
   let backedUp = sequencesOf(backup).upTo(sameThrough);
   const newest = sequences.difference(backedUp).count > 0 ? await source.newest?.(signal) : undefined;
   if (newest) backedUp = backedUp.union(sequencesOf(newest).upTo(await lastInCommon(api, info, newest.facts)));
@@ -54,6 +56,35 @@ async function lastInCommon(api: JetStreamApi, info: StreamInfo, facts: ArchiveF
   const [begins, ends] = [Date.parse(facts.firstTime ?? ""), Date.parse(facts.lastTime ?? "")];
   const isOlder = state.first_seq >= facts.firstSequence && Date.parse(state.first_ts) < begins;
   return facts.messages === 0 || isOlder ? 0 : await lastStoredBy(api, info, ends, facts.lastSequence);
+}
+
+/**
+ * The last of some sequences under which the stream and the backup have the same message. After a failover both sides
+ * have messages of their own, and those of the old side are older than the backup's last one.
+ */
+async function lastConfirmed(
+  api: JetStreamApi,
+  info: StreamInfo,
+  { source, backup }: { readonly source: BackupSource; readonly backup: BackupDescription },
+  both: SequenceRanges,
+): Promise<number> {
+  const isSame = async (seq: number): Promise<boolean> => {
+    const live = await findMessage(api, info, { seq });
+    // A message that has left meanwhile shows no difference.
+    if (!live || (seq === backup.facts.lastSequence && live.timeMs === Date.parse(backup.facts.lastTime ?? "")))
+      return true;
+    const stored = await firstFrom({ source, sequences: both }, seq);
+    return stored?.sequence !== seq || Number(stored.time / 1_000_000n) === live.timeMs;
+  };
+  if (both.count === 0 || (await isSame(both.last))) return both.last;
+  let confirmed = 0;
+  for (let [low, high] = [both.first, both.last - 1]; low <= high; ) {
+    const middle = Math.floor((low + high) / 2);
+    const { first: sequence } = both.above(middle - 1);
+    if (sequence <= high && (await isSame(sequence))) [confirmed, low] = [sequence, sequence + 1];
+    else high = middle - 1;
+  }
+  return confirmed;
 }
 
 async function listStream(

@@ -31,7 +31,7 @@ export function planLeaving(
 export function leavingWarnings({ messages, notBackedUp, keys }: Leaving, stream: string): string[] {
   if (messages === 0) return [];
   const backups = (count: number): string =>
-    `${count === 0 ? "a backup has them all" : `no backup has ${groupDigits(count)} of them`}; ${Flag.ifExists} merge keeps them`;
+    `${count === 0 ? "a backup has them all" : `the newest backup lacks ${groupDigits(count)} of them`}; ${Flag.ifExists} merge keeps them`;
   const leave = `${countText(messages, "live message")} ${messages === 1 ? "leaves" : "leave"} the stream`;
   if (!keys || keys.leaving === 0) return [`${leave}, and ${backups(notBackedUp)}`];
   const names = keys.leaving > 5 ? `${shortNameList(keys.names.slice(0, 5))} and others` : shortNameList(keys.names);

@@ -74,7 +74,10 @@ export async function* readOnly(
 }
 
 /** The first message from a sequence on. */
-export function firstFrom({ source, sequences }: History, sequence: number): Promise<Stamp | undefined> {
+export function firstFrom(
+  { source, sequences }: Pick<History, "source" | "sequences">,
+  sequence: number,
+): Promise<Stamp | undefined> {
   return firstOf((take, kernels) => readOnly(source, sequences.above(sequence - 1), take, { kernels }));
 }
 
