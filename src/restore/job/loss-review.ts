@@ -25,5 +25,6 @@ export interface ReviewedStream {
 
 /** Compares the server with the last backups before a stream's losses. No method throws. */
 export interface LossReview {
-  of(ended: EndedStream): Promise<ReviewedStream>;
+  /** `isRecorded`: the repository gets the result. */
+  of(ended: EndedStream, isRecorded: boolean): Promise<ReviewedStream>;
 }

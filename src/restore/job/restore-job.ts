@@ -117,7 +117,7 @@ export class RestoreJob implements AsyncDisposable {
    * `restored`, if that is given.
    */
   async conclude(ended: EndedStream, restored?: LoggedStream): Promise<void> {
-    const { report, compared } = (await this.review?.of(ended)) ?? {};
+    const { report, compared } = (await this.review?.of(ended, restored !== undefined)) ?? {};
     this.#reports.set(ended.plan.stream, report);
     if (restored) this.log.add({ ...restored, compared: compared?.length ? compared : undefined });
   }

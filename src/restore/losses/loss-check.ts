@@ -32,7 +32,7 @@ export class LossCheck implements LossReview {
     this.#startedAt = currentDate(job.context).toISOString();
   }
 
-  async of(ended: EndedStream): Promise<ReviewedStream> {
+  async of(ended: EndedStream, isRecorded: boolean): Promise<ReviewedStream> {
     const { plan, sources } = ended;
     const { stream } = plan;
     const { log, session } = this.#job;
@@ -59,6 +59,7 @@ export class LossCheck implements LossReview {
       returned: plan.merge ? Math.max(0, ended.returned - unreadable) : ended.returned,
       before,
       losses: judged,
+      isRecorded,
       leftInSource,
       isChecked: losses !== undefined && this.#known.kind !== "unreadable",
       startedAt: this.#startedAt,

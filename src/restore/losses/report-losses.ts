@@ -32,6 +32,8 @@ export interface StreamFacts extends Pick<EndedStream, "plan" | "returned" | "do
   readonly losses: readonly JudgedLoss[];
   /** What a cut has left in a backup that precedes no loss. */
   readonly leftInSource: Missing | undefined;
+  /** The repository gets the result. Otherwise a loss that no backup has seen is open only from the next backup on. */
+  readonly isRecorded: boolean;
   /** False: the repository could not be read. */
   readonly isChecked: boolean;
   /** How many damaged messages were left out. */
@@ -85,11 +87,12 @@ function lacking(facts: StreamFacts): Part[] {
     isRead && facts.unreadable > 0
       ? { ...part, reason: "damaged", count: facts.unreadable, unit: "message", command: null }
       : part;
-  const parts = losses.flatMap(({ backup, verdict, missing, isRead }): Part | [] => {
+  const parts = losses.flatMap(({ backup, verdict, missing, isRead, seenAt, isPartlyRestored }): Part | [] => {
     const command = suggested`relight undo ${typedName} --at ${verdict === "given-up" ? backup : undefined}`;
     if (verdict === "given-up") return { reason: "later", backup, command };
+    const isOpen = facts.isRecorded || seenAt !== undefined || isPartlyRestored === true;
     return missing && missing.count !== 0
-      ? asRead({ reason: "missing", ...missing, backup, isOpen: true, command }, isRead)
+      ? asRead({ reason: "missing", ...missing, backup, isOpen, command }, isRead)
       : [];
   });
   if (!leftInSource || leftInSource.count === 0) return parts;
