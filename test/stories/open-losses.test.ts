@@ -281,6 +281,19 @@ for (const version of testedVersions(["2.12"], "2.10", "2.15")) {
       assert.deepEqual(await stage.texts("S"), texts);
     });
 
+    it("takes no message of an earlier stream for a lost one with the same sequence", async () => {
+      await lose("S");
+      await stage.create("S");
+      await stage.publish("S.a", "second", 100);
+      await stage.expect(16, "backup");
+      await purgeStream(stage.nc, "S", { keep: 10 });
+      await stage.expect(16, "backup");
+      const [, earlier = ""] = /--at (\S+)/.exec(await stage.expect(0, "undo")) ?? [];
+      await reportOf("undo", "S", "--at", earlier);
+      assert.match(await stage.expect(1, "undo", "S", "--yes"), /side-by-side/);
+      assert.deepEqual(await alarms(), ["S"]);
+    });
+
     it("RP-87: gives a bucket its TTL and its keys back", async () => {
       const bucket = await RawBucket.create(stage.nc, "conf");
       await bucket.putAll({ a: "one", b: "two" });

@@ -25,7 +25,15 @@ import type { StreamState } from "../../source/choose-state.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { stateOfNote } from "../journal/repository-journal.ts";
 import { findLed } from "../swap/find-led.ts";
-import { accident, type FoundAccident, inTimeOrder, isBetweenBackups, isNoted, isSameStart } from "./accident.ts";
+import {
+  accident,
+  type FoundAccident,
+  inTimeOrder,
+  isBetweenBackups,
+  isLaterLimit,
+  isNoted,
+  isSameStart,
+} from "./accident.ts";
 import { accidentSinceBackup, lastStates, type Search } from "./accident-since-backup.ts";
 import { type Followed, reportedAccidents, unreportedAccident } from "./earlier-accidents.ts";
 import { limitAccident } from "./limit-accident.ts";
@@ -90,7 +98,7 @@ export class Accidents {
     const info = await findLed(this.#search.session, last.stream);
     const found = await this.#of(last, info);
     // The command in an alarm must undo that loss, and not a limit that may be meant.
-    if (found.length > 0) return withLimit(found, await limitAccident(this.#search, last, info, { isListed: true }));
+    if (found.length > 0) return withLimit(found, await limitAccident(this.#search, last, info));
     const small =
       (await accidentSinceBackup(this.#search, last, info, true)) ??
       (await unreportedAccident(this.#search, last, info));
@@ -185,12 +193,19 @@ export class Accidents {
   }
 }
 
-/** A lowered limit comes after the others, unless it is what a killed undo was about. */
+/**
+ * A lowered limit comes after the others, unless it is what a killed undo was about. One that a person has raised again
+ * is undone together with the loss before it, whose messages could otherwise take its sequences.
+ */
 function withLimit(found: readonly FoundAccident[], lowered: FoundAccident | undefined): readonly FoundAccident[] {
   const [first, ...others] = found;
   if (!lowered) return found;
   const isContinued = first?.kind === "unfinished" && isSameStart(first, lowered);
-  return isContinued ? [{ ...first, limits: lowered.limits }, ...others] : [...found, lowered];
+  if (isContinued) return [{ ...first, limits: lowered.limits }, ...others];
+  const isRaisedAgain = Object.keys(lowered.limits ?? {}).length === 0;
+  if (!first || first.kind === "unfinished" || !isRaisedAgain || !isLaterLimit(lowered, found))
+    return [...found, lowered];
+  return [{ ...first, states: inTimeOrder([...lowered.states, ...first.states]) }, ...others];
 }
 
 /**

@@ -1,4 +1,5 @@
 import { RelightError } from "../../errors.ts";
+import { SequenceRanges } from "../../formats/sequence-ranges.ts";
 import { Flag } from "../../hints/flag.ts";
 import { around, firstFrom, firstSince, type History, type Stamp } from "./history.ts";
 import { Shifts } from "./shifts.ts";
@@ -48,6 +49,7 @@ const upTo = (last: number): Shared => ({ last, older: new Shifts(), newer: new 
 export async function align(older: History, newer: History, options: AlignOptions = {}): Promise<Alignment> {
   const shared =
     (options.mayHaveNewTimes && (await sharedByContent(older, newer))) || (await sharedByTime(older, newer));
+  if (shared.last > 0 && !options.mayHaveNewTimes) await requireOwnSequences(older, newer, shared);
   const isSameStream = shared.last > 0 || options.isRestored || isSameTime(older, newer);
   const listed = newer.sequences.above(shared.last).first || newer.lastSequence + 1;
   // Messages that consumers take from a live queue meanwhile are listed, but show no rollback.
@@ -68,6 +70,24 @@ export async function align(older: History, newer: History, options: AlignOption
     newer: shared.newer.with(fork, further),
     overlapsInTime: shared.overlapsInTime ?? false,
   };
+}
+
+/**
+ * A merge can give the messages of an earlier stream the sequences that this one has lost. They would pass for the lost
+ * ones, and no room is left between them and the newer ones.
+ */
+async function requireOwnSequences(older: History, newer: History, shared: Shared): Promise<void> {
+  const [own, first] = [await firstFrom(older, 1), await firstFrom(newer, 1)];
+  if (!own || !first || first.time >= own.time) return;
+  const { first: place } = shared.older.placeAll(older.sequences).intersection(shared.newer.placeAll(newer.sequences));
+  if (place === 0) return;
+  const at = (shifts: Shifts, { sequences }: History): number =>
+    shifts.placedIn(SequenceRanges.from([[place, place]]), sequences).first;
+  const [saved, live] = [
+    await firstFrom(older, at(shared.older, older)),
+    await firstFrom(newer, at(shared.newer, newer)),
+  ];
+  if (saved && live && live.time < own.time && live.time !== saved.time) throw outOfOrder(newer.source.stream);
 }
 
 const isSameTime = ({ description: one }: History, { description: other }: History): boolean =>

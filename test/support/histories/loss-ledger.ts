@@ -71,7 +71,11 @@ export class LossLedger {
   /** Takes a read of the server. `why` is the fate of the messages that have gone since the last read. */
   saw(server: OnServer, why: Absence): void {
     const current = new Set(this.current);
-    for (const id of this.present) this.#absent.set(id, current.has(id) ? why : "removed");
+    // A restore of an earlier time can bring back a value that the application had overwritten, and an undo the later one.
+    const isOverwritten = (id: number): boolean =>
+      this.#isBucket &&
+      server.messages.some((one) => (one.id ?? 0) > id && one.subject === this.#published.get(id)?.subject);
+    for (const id of this.present) this.#absent.set(id, current.has(id) && !isOverwritten(id) ? why : "removed");
     this.#server = server;
     for (const id of this.present) this.#absent.delete(id);
     this.#applyLimits();
