@@ -200,7 +200,7 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
       assert.match(cut.stdout, /^Left for a person to decide or repair:\n {2}step \d+, peer-remove /m);
       assert.match(
         cut.stdout,
-        /--backups <dir> +restore from this backup\n +--release ACCOUNT\/STREAM +accept the loss/,
+        /--backups <dir> +restore from this backup\n +--allow-loss ACCOUNT\/STREAM +accept the loss/,
       );
     });
   });

@@ -12,7 +12,7 @@ import { tool } from "../version.ts";
 import { addChangeOutputOptions, type ChangeFlags, performChange } from "./cluster-change.ts";
 
 interface RemoveFlags extends ChangeFlags, BackupSourceFlags {
-  readonly release?: readonly string[];
+  readonly allowLoss?: readonly string[];
   readonly withoutSpare?: boolean;
 }
 
@@ -33,7 +33,7 @@ export function registerServerRaft(parent: Command): void {
         "recover everything that was lost with a server, use relight cluster apply.",
     )
     .addOption(flagOption("backups"))
-    .addOption(flagOption("release"))
+    .addOption(flagOption("allowLoss"))
     .addOption(flagOption("withoutSpare", "remove the server even if streams have fewer replicas then"))
     .addOption(flagOption("forceServer", "remove the server in spite of all reasons against it; repeat its name"))
     .addOption(yesOption())
@@ -55,7 +55,7 @@ export function registerServerRaft(parent: Command): void {
       change: async ({ connection, session, request, confirm, options }) => {
         const { removeServer } = await import("../../cluster/change/remove-server.ts");
         const sources = await openBackupSources(options, flags, () => session);
-        const { release: released = [], withoutSpare = false } = flags;
+        const { allowLoss: released = [], withoutSpare = false } = flags;
         const words = { released, restore: [], drain: [], withoutSpare };
         const { session: account, others, unopened, jwts } = session;
         return removeServer(

@@ -22,7 +22,7 @@ const sources: Readonly<Record<string, Source>> = {
   "--backups": "backups",
   "--repository": "directories",
   // These are written ACCOUNT/STREAM.
-  "--release": "nothing",
+  "--allow-loss": "nothing",
   "--restore": "nothing",
   "--accept": "nothing",
   "stream restore dir": "backups",

@@ -6,7 +6,7 @@ import { connectionFlags } from "./connection-options.ts";
 /** Flags that say how one run shows itself or how far it goes. They are no part of the next command. */
 const ofOneRun = ["json", "progress", "all", "once", "yes", "dryRun", "deep", "stream", "sample", "rate"];
 /** What a person has decided about a recovery. Only a plan passes that on, to the command that carries it out. */
-const decisions = ["gone", "backups", "release", "restore", "accept", "drain", "ifExists", "withoutSpare"];
+const decisions = ["gone", "backups", "allowLoss", "restore", "accept", "drain", "ifExists", "withoutSpare"];
 
 /**
  * The typed flags of a cluster command with `--all-accounts` that each of the other cluster commands takes too, by that

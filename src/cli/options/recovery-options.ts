@@ -80,7 +80,7 @@ function isRepository(path: string): boolean {
 /** The flags of `cluster plan` and `cluster apply`: what only the operator knows or decides. */
 export interface RecoveryFlags extends BackupSourceFlags {
   readonly gone?: readonly string[];
-  readonly release?: readonly string[];
+  readonly allowLoss?: readonly string[];
   readonly restore?: readonly string[];
   readonly accept?: readonly string[];
   readonly drain?: readonly string[];
@@ -95,7 +95,7 @@ export function addRecoveryOptions(command: Command): Command {
     addFlags(command, [
       "gone",
       "backups",
-      "release",
+      "allowLoss",
       "restore",
       "accept",
       "drain",
@@ -108,7 +108,7 @@ export function addRecoveryOptions(command: Command): Command {
 export function operatorWords(flags: RecoveryFlags): OperatorWords {
   return {
     gone: flags.gone ?? [],
-    released: flags.release ?? [],
+    released: flags.allowLoss ?? [],
     restore: flags.restore ?? [],
     ifExists: flags.ifExists,
     drain: flags.drain ?? [],

@@ -1,7 +1,7 @@
 import { type RecoveryOutcome, warningMark } from "../../cluster/apply/recovery-request.ts";
 import { recoveryPlaces } from "../../cluster/ledger/find-ledger-path.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
-import { Flag } from "../../hints/flag.ts";
+import { Flag, flagDeclarations } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { timeText } from "../../text/text.ts";
 import { paint } from "./print-text.ts";
@@ -69,8 +69,10 @@ function blockerCodes({ left, plan }: RecoveryOutcome): ReadonlySet<string> {
   );
 }
 
+const lossFlags: readonly string[] = [Flag.allowLoss, ...(flagDeclarations.allowLoss.otherNames ?? [])];
+
 /**
- * The command that was typed (`words`, without "relight") with credentials of further accounts added. A `--release
+ * The command that was typed (`words`, without "relight") with credentials of further accounts added. A `--allow-loss
  * ACCOUNT/*` of those accounts is removed, as their streams can be seen now.
  */
 export function withAccounts(words: readonly string[], accounts: readonly string[]): string {
@@ -78,7 +80,7 @@ export function withAccounts(words: readonly string[], accounts: readonly string
   const kept = words.filter((word, index) => {
     if (released.has(word)) return false;
     const next = words.slice(index + 1).find((one) => !released.has(one));
-    return word !== Flag.release || (next !== undefined && !next.startsWith("--"));
+    return !lossFlags.includes(word) || (next !== undefined && !next.startsWith("--"));
   });
   const added = accounts.map((account) => `${Flag.accountContext} <context of account ${account}>`);
   return [shellCommand`relight ${{ typed: kept }}`, ...added].join(" ");

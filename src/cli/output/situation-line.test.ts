@@ -60,7 +60,7 @@ describe("the situation in one line", () => {
     );
   });
 
-  it("names what is lost without a backup, with an old one, and after --release", () => {
+  it("names what is lost without a backup, with an old one, and after --allow-loss", () => {
     assert.match(lineOf(lost) ?? "", /Without a backup or their disks these are lost: APP\/ONE\.$/);
     const words = { gone: ["n3"], released: ["APP/ONE"] };
     assert.match(lineOf({ ...lost, words }) ?? "", /Lost for good, as released: APP\/ONE\.$/);

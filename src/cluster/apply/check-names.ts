@@ -52,7 +52,7 @@ function checkStreams({ released, restore }: OperatorWords, { probe, ledger, inB
     // If an account could not list its streams, the stream may be there.
     return accounts.some(({ name, inventory }) => name === account && !isKnown(inventory));
   };
-  refuseUnknown({ [Flag.release]: released, [Flag.restore]: restore }, exists, {
+  refuseUnknown({ [Flag.allowLoss]: released, [Flag.restore]: restore }, exists, {
     message: (unknown) => `no stream ${unknown} is known here, nor in a backup`,
     hint: `Name streams as the plan does: ACCOUNT/STREAM. The accounts are ${nameList([...names].sort())}.`,
   });

@@ -140,7 +140,7 @@ export async function removeServer(
   // A lost stream with a backup is still to be restored. One without was released.
   const released = stepsLeft.length === 0 && removal.lost.length > 0;
   const given = released
-    ? `; the data of ${shortNameList(removal.lost)} is lost, as you accepted with ${Flag.release}`
+    ? `; the data of ${shortNameList(removal.lost)} is lost, as you accepted with ${Flag.allowLoss}`
     : "";
   const summary = `${server.name} was removed, and ${whole} are whole${given}; verified after ${record.seconds.toFixed(1)} s.`;
   return outcome("done", summary, { record, left, audit });

@@ -34,6 +34,34 @@ const gone = (memory: Partial<LedgerStream>, ...backups: readonly UsableBackup[]
 const removal = (situation: Situation): readonly string[] =>
   stepOf(situation, "peer-remove:n3").blockers.map(({ code }) => code);
 
+describe("a backup that lacks the last messages that were seen", () => {
+  const short = backup("ONE", 480, { created: old });
+  const memory = [remembered("ONE", ["n3"], { created: old, counters: counters(500) })];
+  const emptied = (lastSeq: number, one = short): Situation => ({
+    servers: ["n1", "n2", "n3"],
+    words: { ifExists: "merge" },
+    streams: [replicated("ONE", ["+n3"], "n3", { lastSeq, created: old })],
+    memory,
+    backups: [one],
+  });
+  const blockers = (situation: Situation, id: string): readonly string[] =>
+    stepOf(situation, id).blockers.map(({ code }) => code);
+
+  it("is restored if the server has returned empty, also after new messages, but not without a question", () => {
+    for (const situation of [emptied(0), emptied(5)]) {
+      assert.deepEqual(blockers(situation, "restore:APP/ONE"), []);
+      assert.equal(stepOf(situation, "restore:APP/ONE").safe, false);
+    }
+    assert.deepEqual(blockers(emptied(0), "delete-stub:APP/ONE"), []);
+  });
+
+  it("gives up no disk that may come back, and is not taken for another stream's", () => {
+    assert.deepEqual(blockers(gone({ counters: counters(500) }, short), "delete-stub:APP/ONE"), ["r1-uncovered"]);
+    const other = backup("ONE", 480, { created: "2025-06-01T00:00:00Z" });
+    assert.deepEqual(blockers(emptied(0, other), "restore:APP/ONE"), ["r1-uncovered"]);
+  });
+});
+
 describe("which backup counts", () => {
   it("CP-100: a backup of another stream with the same name does not count, however far it reaches", () => {
     const other = gone({}, backup("ONE", 9_000, { created: "2025-06-01T00:00:00Z" }));

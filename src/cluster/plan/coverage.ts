@@ -21,12 +21,14 @@ export interface Coverage {
   readonly baseline: StreamCounters | null;
   /** The backup holds all that the ledger knows of. */
   readonly covered: boolean;
+  /** It is a backup of this very stream, and not of another one with its name. */
+  readonly isOwn: boolean;
   /**
    * The backup lacks nothing that is known, but Relight never saw the stream, or not since it was moved: it may have
    * had more.
    */
   readonly unsure: boolean;
-  /** The operator accepts the loss (`--release`). */
+  /** The operator accepts the loss (`--allow-loss`). */
   readonly released: boolean;
   /** Durable consumers that the backup lacks, or has at an earlier position than they were seen at. */
   readonly consumersBehind: readonly ConsumerBehind[];
@@ -95,6 +97,7 @@ export function coverageOf(view: View, account: string, name: string, which: "la
     backup,
     baseline,
     covered,
+    isOwn: own && backup !== null,
     unsure,
     consumersBehind,
     released: words.released.includes(key) || words.released.includes(`${account}/*`),
@@ -190,7 +193,7 @@ export function lossBlocker(view: View, account: string, name: string): Blocker 
     text: `every replica would be lost: ${coverage.text}`,
     hint:
       `Bring the server back with its disk, or give a backup that reaches that far (${Flag.backups}, -r). If you can lose what is missing, ` +
-      `release the stream by its name (${shellCommand`--release ${key}`}).${mirror}`,
+      `add ${shellCommand`--allow-loss ${key}`} to this command.${mirror}`,
   };
 }
 
@@ -216,17 +219,29 @@ export const blockersOf = (view: View, loss: LostStream, coverage: Coverage): re
 export const placed = ({ health }: LostStream, { backup }: Coverage): StreamHealth | null =>
   health && { ...health, settings: health.settings ?? backup?.settings ?? null };
 
-function lackBlockers(view: View, coverage: Coverage, { key, health, cutOff }: LostStream): readonly Blocker[] {
+/**
+ * Whether every server that had the stream answers, and has lost it. What its backup lacks is then gone already: a
+ * restore destroys nothing, and waiting protects nothing.
+ */
+function isLostInPlace(view: View, { key, health }: LostStream): boolean {
+  const homes = view.memory.get(key)?.servers ?? [];
+  const isAnswering = health === null || (health.leader !== null && health.movedFrom.length === 0);
+  return isAnswering && homes.length > 0 && homes.every((name) => view.servers.get(name)?.kind === "alive");
+}
+
+function lackBlockers(view: View, coverage: Coverage, loss: LostStream): readonly Blocker[] {
+  const { key, health, cutOff } = loss;
   // If neither the cluster nor the ledger knows the stream, the backup is all there is, even after a restore that was
   // cut off.
   const known = view.memory.get(key);
   const unknown = known === undefined ? health === null : known.counters === null && cutOff !== undefined;
   if (coverage.covered || coverage.unsure || coverage.released || unknown) return [];
+  if (coverage.isOwn && isLostInPlace(view, loss)) return [];
   return [
     {
       code: "r1-uncovered",
       text: coverage.text,
-      hint: `Give a backup that reaches further, or release ${key} if you can lose what is missing.`,
+      hint: `Give a backup that reaches further. If you can lose what the backup lacks, add ${shellCommand`--allow-loss ${key}`} to this command.`,
     },
   ];
 }

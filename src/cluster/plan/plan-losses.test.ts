@@ -208,9 +208,10 @@ describe("the plan for lost streams", () => {
   });
 
   it("CA-08: a stream that waits for a person does not hold up its copies or origins", () => {
+    const ofAnotherStream = { created: "2025-06-01T00:00:00Z" };
     const behind = (name: string): Situation => ({
       ...lost,
-      backups: ["COPY", "ONE", "TWO"].map((one) => backup(one, one === name ? 400 : 500)),
+      backups: ["COPY", "ONE", "TWO"].map((one) => backup(one, 500, one === name ? ofAnotherStream : {})),
     });
     assert.deepEqual(waits(behind("ONE")).slice(0, 2), [
       "restore:APP/ONE: delete-stub:APP/ONE, delete-stub:APP/COPY",

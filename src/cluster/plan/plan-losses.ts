@@ -59,7 +59,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
       const pending = view.memory.get(key)?.owed ?? null;
       const hint =
         pending === null
-          ? `Bring back a disk that has it, give a backup (${Flag.backups}, -r), or release it by its name (${Flag.release}). If it is gone on purpose, accept that (${Flag.accept}).`
+          ? `Bring back a disk that has it, give a backup (${Flag.backups}, -r), or give the stream up (${Flag.allowLoss}). If it is gone on purpose, accept that (${Flag.accept}).`
           : `Give the backup again that was in ${pending.backup} (${Flag.backups}). If you do not want it any more, accept what is there (${Flag.accept}).`;
       // A release gives up only what no backup has, never the backup itself.
       const blocked =

@@ -65,6 +65,18 @@ function coveredOrReleased(request: PlanRequest, account: string, name: string):
   );
 }
 
+/** Every server that had it answers, so no disk can come back with what the backup lacks. */
+function isBackedUpAndLostInPlace(
+  { ledger, backups, clusterState }: PlanRequest,
+  account: string,
+  name: string,
+): boolean {
+  const homes = ledger.streams.find((stream) => stream.account === account && stream.name === name)?.servers ?? [];
+  const answering = clusterState.later.servers.filter(({ answers }) => answers === true).map((server) => server.name);
+  const isBackedUp = backups.some((backup) => backup.proven && backup.stream === name);
+  return isBackedUp && homes.length > 0 && homes.every((home) => answering.includes(home));
+}
+
 /** Where a stream lives: what the servers say, else what is remembered; null: nobody knows. */
 function homeOf(request: PlanRequest, account: string, name: string): readonly string[] | null {
   const stream = streamsOf(request.clusterState.later).find((one) => one.account === account && one.name === name);
@@ -186,7 +198,8 @@ describe("for every cluster state, no plan", () => {
       for (const { kind, target, blockers } of plan.steps) {
         if (kind !== "delete-stub" || blockers.length > 0) continue;
         deletions++;
-        assert.ok(coveredOrReleased(request, target.account ?? "", target.stream ?? ""));
+        const named = [request, target.account ?? "", target.stream ?? ""] as const;
+        assert.ok(coveredOrReleased(...named) || isBackedUpAndLostInPlace(...named));
       }
     });
     assert.ok(deletions > numRuns / 1000, `only ${deletions} deletions were seen`);

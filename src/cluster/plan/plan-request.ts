@@ -57,7 +57,7 @@ export interface BackedUpConsumer {
 export interface OperatorWords {
   /** Servers that will never come back, not even after a restart of their machine (`--gone`). */
   readonly gone: readonly string[];
-  /** Streams that may lose what no backup has (`--release`); "ACCOUNT/*" means all streams of an account. */
+  /** Streams that may lose what no backup has (`--allow-loss`); "ACCOUNT/*" means all streams of an account. */
   readonly released: readonly string[];
   /** Streams to restore even if a person may have deleted them (`--restore`). */
   readonly restore: readonly string[];

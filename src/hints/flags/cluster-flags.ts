@@ -41,11 +41,12 @@ export const clusterFlags = {
     help: "with --deep: read no more than this per second from all replicas, e.g. 20M",
   },
   gone: { name: "--gone", value: "<server...>", help: "these servers will not come back: names or peer ids" },
-  release: {
-    name: "--release",
+  allowLoss: {
+    name: "--allow-loss",
+    otherNames: ["--release"],
     value: "<stream...>",
     type: "streams",
-    help: "accept the loss of these streams: ACCOUNT/STREAM, or ACCOUNT/* for all",
+    help: "accept the loss of what no backup has of these streams: ACCOUNT/STREAM, or ACCOUNT/* for all",
   },
   restore: {
     name: "--restore",
