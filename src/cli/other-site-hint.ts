@@ -14,8 +14,8 @@ interface Flags {
 }
 
 /**
- * Says how the restore or the undo that runs gets the backups of another site. `to`: the site of the servers. The command
- * never gains `--to-site`, so pasting it changes no stream that exists.
+ * Suggests the command that restores from another site. `to`: the site of the servers.
+ * The command never gains `--to-site`, so pasting it changes no existing stream.
  */
 export function otherSiteHint(command: Command, site: string, to: string): string {
   const { at, dryRun, ifExists } = command.opts<Flags>();

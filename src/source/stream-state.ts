@@ -34,7 +34,7 @@ export interface StreamState {
   /** Set if earlier restores have brought back only a part of it: the cuts that they had. */
   readonly restoredParts?: readonly RestoredPart[] | undefined;
   /** An earlier backup of this queue has jobs that were purged or finished, and nothing tells which. */
-  readonly unclear?: { readonly backup: string; readonly messages: number } | undefined;
+  readonly unclear?: { readonly backup: string } | undefined;
   /** A limit was lowered after the loss that follows this state, and has removed messages: the last backup before that. */
   readonly beforeLowerLimit?: string | undefined;
   /** It was asked for as the newest one, and not as an earlier one. */

@@ -31,7 +31,7 @@ export function limitsLowered(
   return lowered && Date.parse(now) - Date.parse(lowered.backup) < rememberedMs ? lowered : undefined;
 }
 
-/** Whether the lower limits have removed messages of the backup before them, which the old ones would have kept. Pure. */
+/** Whether the new limits have removed messages of the backup `before` that the old limits would have kept. Pure. */
 export function hasRemovedMessages(
   { from, to }: LoweredLimits,
   before: StreamRecord,

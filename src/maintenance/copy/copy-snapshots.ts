@@ -191,7 +191,10 @@ async function chooseSnapshots(
   return { missing, there, near: both.filter((one) => near.has(one)), leftOut: lacking.length - missing.length };
 }
 
-/** Accepted damage must not fail every copy. The `newest` snapshots are still tried: a copy without them is no success. */
+/**
+ * Leaves out the snapshots with accepted damage, which would fail every copy.
+ * The `newest` snapshots stay in, because a copy that lacks the last backup is no success.
+ */
 async function withoutAcceptedDamage(
   source: Repository,
   names: readonly SnapshotName[],

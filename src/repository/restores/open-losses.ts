@@ -10,7 +10,7 @@ type LastBackup = Pick<StreamEntry, "account" | "stream" | "takenAt" | "vanished
  * a backup finds it, or when a restore finds that the server lacks data of the last backup. It ends when a restore finds
  * that nothing is missing. Backups, restores and the status all ask here.
  *
- * `restores`: those since `last`, oldest first. The readers of entries and of restores leave out what was released. Pure.
+ * `restores`: the restores since `last`, oldest first. Released losses are removed when both are read. Pure.
  */
 export function openLosses(last: LastBackup, restores: readonly RestoreRecord[]): readonly string[] {
   const { takenAt, vanishedAt, isRestart, beforeLosses = [] } = last;

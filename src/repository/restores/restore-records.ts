@@ -162,12 +162,12 @@ export async function readRestores(
       if (!isUnreadable(error)) throw error;
     }
   });
-  await withoutReleased(repository, read, wanted);
+  await dropReleased(repository, read, wanted);
   return wanted.flatMap(({ name }) => read.get(name) ?? []);
 }
 
 /** Drops the comparisons whose backups a person has released. Other records stay the same objects. */
-async function withoutReleased(
+async function dropReleased(
   repository: Reports,
   read: Map<string, readonly RestoreRecord[]>,
   reports: readonly ReportName[],

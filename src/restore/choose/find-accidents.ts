@@ -132,7 +132,7 @@ export class Accidents {
     const own = open.find(({ entry }) => entry === last);
     const isLost = own !== undefined || (last.vanishedAt !== null && !isUndone(this.#search.since(last), last));
     const purge = await this.#queuePurge(last);
-    const unclear = purge?.isUnclear && { backup: purge.backup, messages: purge.messages };
+    const unclear = purge?.isUnclear && { backup: purge.backup };
     const states = [
       ...open.flatMap((one) => (one === own ? [] : { ...one, isBeforeLoss: true })),
       ...(purge && !unclear ? purge.states : []),

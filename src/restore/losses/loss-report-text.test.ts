@@ -10,8 +10,13 @@ const linesOf = (report: Partial<PlainLossReport>): readonly string[] =>
   lossReportLines({ back: [], onlyInBackup: [], inNoBackup: [], ...report });
 
 const inBackup = (changes: Partial<PlainDataInBackup>): PlainDataInBackup => ({
-  ...{ stream: "ORDERS", reason: "missing", count: 1_800, unit: "message" },
-  ...{ backup, isOpen: false, command: "relight undo ORDERS" },
+  stream: "ORDERS",
+  reason: "missing",
+  count: 1_800,
+  unit: "message",
+  backup,
+  isOpen: false,
+  command: "relight undo ORDERS",
   ...changes,
 });
 
