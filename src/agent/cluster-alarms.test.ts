@@ -5,7 +5,7 @@ import { clusterStatus } from "../cluster/diagnose/cluster-status.ts";
 import { acceptStream, type Ledger } from "../cluster/state/ledger.ts";
 import { commandsIn } from "../hints/read-hint.ts";
 import { noFacts } from "../maintenance/overview/facts.ts";
-import { ClusterAlarms } from "./cluster-watch.ts";
+import { ClusterAlarms } from "./cluster-alarms.ts";
 import { settledLosses, thingsWithDisks } from "./emptied-servers.ts";
 
 const dead = { subject: "server", name: "n2", light: "red", reason: "it does not answer" } as const;
