@@ -16,7 +16,7 @@ const order: Readonly<Record<string, string>> = {
   archive: "edit read salvage check",
   backup: "follow import site repository loss account stream",
   cli: "correction completion commands setup options output",
-  cluster: "status watch change apply doctor verify plan diagnose observe ledger state",
+  cluster: "status watch advice change apply doctor verify plan diagnose observe ledger state",
   "cluster/apply": "steps",
   drill: "site restore cluster servers",
   formats: "salvage edit directory archive natsarc filestore tar s2 subjects json kernels",

@@ -1,51 +1,135 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { remembered, replicated, sketchRequest, three } from "../../test/support/sketch-situation.ts";
+import { sketchServer } from "../../test/support/sketch-cluster.ts";
+import {
+  backup,
+  remembered,
+  replicated,
+  type Situation,
+  sketchRequest,
+  three,
+  unanswered,
+} from "../../test/support/sketch-situation.ts";
+import { advise } from "../cluster/advice/advise.ts";
 import { clusterStatus } from "../cluster/diagnose/cluster-status.ts";
-import { acceptStream, type Ledger } from "../cluster/state/ledger.ts";
+import { knownOr } from "../cluster/state/known.ts";
+import type { ObservedJetStream } from "../cluster/state/observed-server.ts";
 import { commandsIn } from "../hints/read-hint.ts";
-import { noFacts } from "../maintenance/overview/facts.ts";
+import type { Alarm } from "../maintenance/overview/alarm.ts";
+import { alarmChanges, withoutExplained } from "../maintenance/overview/alarms.ts";
 import { ClusterAlarms } from "./cluster-alarms.ts";
-import { settledLosses, thingsWithDisks } from "./emptied-servers.ts";
+import { type ClusterSight, clusterSight } from "./cluster-faults.ts";
 
-const dead = { subject: "server", name: "n2", light: "red", reason: "it does not answer" } as const;
+function sightOf(situation: Situation): ClusterSight {
+  const request = sketchRequest({ memory, backups: [backup("ONE", 480), backup("TWO")], ...situation });
+  return clusterSight(clusterStatus(request.clusterState, request.ledger), advise(request));
+}
+
+const memory = [remembered("ONE", ["n3"]), remembered("TWO", ["n3"]), remembered("ORDERS", three)];
+const orders = replicated("ORDERS", ["+n1", "+n2", "+n3"], "n1");
+const onN3 = (name: string, lastSeq: number) => replicated(name, ["+n3"], "n3", { lastSeq });
+const withoutN3 = [unanswered("ONE"), unanswered("TWO"), replicated("ORDERS", ["+n1", "+n2", "-n3"], "n1")];
+const down = sightOf({ servers: ["n1", "n2", "!n3"], streams: withoutN3 });
+const well = sightOf({ servers: three, streams: [onN3("ONE", 500), onN3("TWO", 500), orders] });
+const emptied = sightOf({ servers: three, streams: [onN3("ONE", 3), onN3("TWO", 0), orders] });
+const idsOf = (alarms: readonly Alarm[]): readonly string[] => alarms.map(({ id }) => id);
 
 describe("an alarm about the cluster", () => {
   it("begins after a minute, survives a change of agents, and ends only when the cause is seen to be gone", () => {
     const first = new ClusterAlarms();
-    first.see([dead], 0);
+    first.see(down, 0);
     assert.deepEqual(first.open([], 59_000), []);
     const raised = first.open([], 60_000);
-    assert.equal(raised[0]?.text, "server n2: it does not answer");
+    assert.deepEqual(idsOf(raised), ["cluster server n3"]);
 
     const second = new ClusterAlarms();
     assert.deepEqual(second.open(raised, 0), raised);
-    second.see([dead], 0);
+    second.see(down, 0);
     assert.deepEqual(second.open(raised, 1), raised);
     second.loseSight("no connection", 2);
     assert.deepEqual(second.open(raised, 3), raised);
-    second.see([{ ...dead, light: "unknown" }], 4);
+    second.see({ ...well, unknown: [{ subject: "server", name: "n3" }] }, 4);
     assert.deepEqual(second.open(raised, 5), raised);
-    second.see([{ ...dead, light: "green" }], 6);
+    second.see(well, 6);
     assert.deepEqual(second.open(raised, 7), []);
   });
 
-  it("ends for an emptied stream without a backup when this host's ledger has accepted the loss", () => {
-    const streams = [replicated("ONE", ["+n1"], "n1", { lastSeq: 0 })];
-    const { clusterState, ledger } = sketchRequest({ servers: three, streams, memory: [remembered("ONE", ["n1"])] });
-    const disks = (inFile: Ledger | undefined): number =>
-      thingsWithDisks(clusterStatus(clusterState, ledger), settledLosses(noFacts, clusterState, inFile)).filter(
-        ({ subject }) => subject === "disk",
-      ).length;
-    assert.deepEqual([undefined, ledger, acceptStream(ledger, "APP/ONE")].map(disks), [1, 1, 0]);
+  it("is one for two lost servers, with all their streams", () => {
+    const alarms = new ClusterAlarms();
+    const streams = [unanswered("ONE"), unanswered("TWO"), replicated("ORDERS", ["+n1", "-n2", "-n3"], null)];
+    alarms.see(sightOf({ servers: ["n1", "!n2", "!n3"], streams }), 0);
+    const [alarm, ...others] = alarms.open([], 60_000);
+    assert.deepEqual([alarm?.id, others], ["cluster meta meta", []]);
+    assert.deepEqual(alarm?.streams?.toSorted(), ["APP/ONE", "APP/ORDERS", "APP/TWO"]);
   });
 
-  it("begins at once for a server with an empty disk, and has the command that recovers it", () => {
+  it("follows the state of its server, and is not raised again for that", () => {
+    const alarms = new ClusterAlarms();
+    alarms.see(down, 0);
+    const { lasting } = alarmChanges([], alarms.open([], 60_000), "2026-01-01T12:00:00Z");
+    assert.match(lasting[0]?.text ?? "", /n3 does not answer/);
+    const full = {
+      n3: { jetstream: { ...knownOr(sketchServer("n3").jetstream, null), enabled: false } as ObservedJetStream },
+    };
+    alarms.see(sightOf({ servers: three, streams: withoutN3, server: full }), 80_000);
+    const changes = alarmChanges(lasting, alarms.open(lasting, 80_000), "2026-01-01T12:01:00Z");
+    assert.deepEqual([changes.began, changes.ended], [[], []]);
+    assert.match(changes.lasting[0]?.text ?? "", /^JetStream is off on n3/);
+    assert.match(changes.lasting[0]?.hint ?? "", /^Free or repair/);
+  });
+
+  it("begins at once for a server with an empty disk, has one command, and lasts while its streams are restored", () => {
     const alarms = new ClusterAlarms(["-r", "my backups"]);
-    alarms.see([dead, { ...dead, subject: "disk" }], 0);
+    alarms.see(emptied, 0);
+    const raised = alarms.open([], 0);
     assert.deepEqual(
-      alarms.open([], 0).flatMap(({ hint }) => commandsIn(hint)),
+      raised.flatMap(({ hint }) => commandsIn(hint)),
       ["relight cluster apply --if-exists merge --yes -r 'my backups'"],
     );
+    const restoring = { servers: three, streams: [unanswered("ONE"), onN3("TWO", 500), orders] };
+    alarms.see(sightOf(restoring), 1_000);
+    assert.deepEqual(idsOf(alarms.open(raised, 100_000)), idsOf(raised));
+    alarms.see(well, 101_000);
+    assert.deepEqual(alarms.open(raised, 101_000), []);
+  });
+
+  const wentBack: Alarm = {
+    id: "went-back APP/ONE 2026-01-01T12:00:00Z",
+    kind: "history",
+    account: "APP",
+    stream: "ONE",
+    text: "",
+    hint: "",
+    until: null,
+  };
+
+  it("stands for the alarm of a backup that sees the same loss, unless that one was raised first", () => {
+    const alarms = new ClusterAlarms();
+    alarms.see(emptied, 0);
+    const both = [wentBack, { ...wentBack, id: "other", stream: "ORDERS" }, ...alarms.open([], 0)];
+    assert.deepEqual(idsOf(withoutExplained(both, new Set())), ["other", "cluster disk n3"]);
+    assert.equal(withoutExplained(both, new Set([wentBack.id])).length, 3);
+  });
+
+  it("makes that alarm wait for the next probe, and for no more than a minute", () => {
+    const alarms = new ClusterAlarms();
+    alarms.see(well, 0);
+    assert.equal(alarms.mayExplainSoon(wentBack, 1_000), true);
+    assert.equal(alarms.mayExplainSoon({ ...wentBack, id: "messages-lost APP/ONE" }, 1_000), false);
+    alarms.see({ ...well, unsettled: ["APP/ONE"] }, 20_000);
+    assert.deepEqual(
+      [21_000, 61_000].map((now) => alarms.mayExplainSoon(wentBack, now)),
+      [true, false],
+    );
+    alarms.see(well, 40_000);
+    assert.equal(alarms.mayExplainSoon(wentBack, 41_000), false);
+  });
+
+  it("makes the alarm of a late backup wait while the stream's server is down", () => {
+    const alarms = new ClusterAlarms();
+    const late = (stream: string): boolean =>
+      alarms.mayExplainSoon({ ...wentBack, kind: "stream-not-backed-up", stream });
+    alarms.see(down, 0);
+    assert.deepEqual(["ONE", "ORDERS"].map(late), [true, false]);
   });
 });

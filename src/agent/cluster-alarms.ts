@@ -1,20 +1,28 @@
-import { Flag } from "../hints/flag.ts";
-import { shellCommand } from "../hints/shell-command.ts";
+import { type Advice, stepsText } from "../cluster/advice/advice.ts";
+import { shellCommand, suggested } from "../hints/shell-command.ts";
 import type { Alarm } from "../maintenance/overview/alarm.ts";
 import type { Clock } from "../system/clock.ts";
 import { type Context, clockOf } from "../system/context.ts";
-import type { AlarmedThing } from "./emptied-servers.ts";
+import type { ClusterFault, ClusterSight } from "./cluster-faults.ts";
 
 /** A restart or an election takes less time than this, and raises no alarm. */
 const passingMs = 60_000;
+/** A stream that works again has this long to be backed up. */
+const catchUpMs = 120_000;
 
-const idOf = ({ subject, name }: AlarmedThing): string => `cluster ${subject} ${name}`;
+const idOf = ({ subject, name }: Pick<ClusterFault, "subject" | "name">): string => `cluster ${subject} ${name}`;
+const isOfLoss = ({ id }: Pick<Alarm, "id">): boolean => id.startsWith(idOf({ subject: "disk", name: "" }));
 
 /** Turns probes of a cluster into alarms. Times are those of `clock.monotonic()`. */
 export class ClusterAlarms {
-  #red: ReadonlyMap<string, { readonly thing: AlarmedThing; readonly since: number }> = new Map();
-  #unknown: ReadonlySet<string> = new Set();
-  #isSeen = false;
+  #red: ReadonlyMap<string, { readonly fault: ClusterFault; readonly since: number }> = new Map();
+  /** Undefined: the cluster is not seen. */
+  #sight: ClusterSight | undefined;
+  #seenAt = Number.NEGATIVE_INFINITY;
+  /** By key: when a probe last showed that a stream does not work. */
+  readonly #failedAt = new Map<string, number>();
+  /** By id: when an alarm of the backups began to wait for a probe. */
+  readonly #waiting = new Map<string, number>();
   readonly #clock: Clock;
   readonly #typed: readonly string[];
 
@@ -24,51 +32,87 @@ export class ClusterAlarms {
     this.#typed = typed;
   }
 
-  see(things: readonly AlarmedThing[], now = this.#clock.monotonic()): void {
-    const red = things.filter(({ light }) => light === "red");
-    this.#red = new Map(red.map((thing) => [idOf(thing), this.#red.get(idOf(thing)) ?? { thing, since: now }]));
-    this.#unknown = new Set(things.filter(({ light }) => light === "unknown").map(idOf));
-    this.#isSeen = true;
+  see(sight: ClusterSight, now = this.#clock.monotonic()): void {
+    const sinceOf = (fault: ClusterFault): number => this.#red.get(idOf(fault))?.since ?? now;
+    this.#red = new Map(sight.faults.map((fault) => [idOf(fault), { fault, since: sinceOf(fault) }]));
+    this.#sight = sight;
+    this.#seenAt = now;
+    for (const key of sight.faults.flatMap(({ streams = [] }) => streams)) this.#failedAt.set(key, now);
   }
 
   loseSight(reason: string, now = this.#clock.monotonic()): void {
-    this.see([{ subject: "meta", name: "unseen", light: "red", reason: `it cannot be seen: ${reason}` }], now);
-    this.#isSeen = false;
+    const fault: ClusterFault = { subject: "meta", name: "unseen", reason: `it cannot be seen: ${reason}` };
+    this.see({ faults: [fault], unknown: [], unsettled: [], isCluster: false }, now);
+    this.#sight = undefined;
   }
 
-  /** An alarm in `raised`, which another agent may have raised, ends only when a probe shows that its cause is gone. */
+  /**
+   * The open alarms, in the words of the last probe. An alarm in `raised`, which another agent may have raised, ends only
+   * when a probe shows that its cause is gone.
+   */
   open(raised: readonly Alarm[], now = this.#clock.monotonic()): readonly Alarm[] {
-    const kept = raised.filter(({ id }) => !this.#isSeen || this.#red.has(id) || this.#unknown.has(id));
-    const known = new Set(kept.map(({ id }) => id));
+    const kept = raised.flatMap((alarm) => this.#continued(alarm));
+    const explained = new Set(kept.flatMap(({ streams = [] }) => streams));
+    const isNew = ({ subject, name, isConsequence }: ClusterFault): boolean =>
+      subject === "disk" ? !kept.some(isOfLoss) : !isConsequence && !(subject === "stream" && explained.has(name));
     const added = [...this.#red]
+      .filter(([id, { fault }]) => isNew(fault) && !kept.some((alarm) => alarm.id === id))
       // Lost messages do not come back by themselves.
-      .filter(([id, { thing, since }]) => !known.has(id) && (thing.subject === "disk" || now - since >= passingMs))
+      .filter(([, { fault, since }]) => fault.subject === "disk" || now - since >= passingMs)
       .map(
-        ([id, { thing, since }]): Alarm => ({
+        ([id, { fault, since }]): Alarm => ({
           id,
           kind: "cluster",
           account: null,
           stream: null,
           until: null,
           since: new Date(this.#clock.now() - (now - since)).toISOString(),
-          ...wordsOf(thing, this.#typed),
+          ...this.#wordsOf(fault),
         }),
       );
     return [...kept, ...added];
   }
+
+  /** Whether a backup has seen a stream fail or go back, and the cluster's alarm for the same cause may still come. */
+  mayExplainSoon({ id, kind, account, stream }: Alarm, now = this.#clock.monotonic()): boolean {
+    if (this.#sight?.isCluster !== true) return false;
+    const key = `${account}/${stream}`;
+    if (kind === "stream-not-backed-up") return now - (this.#failedAt.get(key) ?? Number.NEGATIVE_INFINITY) < catchUpMs;
+    if (!id.startsWith("went-back ")) return false;
+    const since = this.#waiting.get(id) ?? now;
+    this.#waiting.set(id, since);
+    const isUnclear = this.#seenAt <= since || this.#sight.unsettled.includes(key);
+    return isUnclear && now - since < passingMs;
+  }
+
+  #continued(alarm: Alarm): readonly Alarm[] {
+    if (this.#sight === undefined) return [alarm];
+    const { faults, unknown, unsettled } = this.#sight;
+    // The servers of a loss change while its streams are restored one by one.
+    const fault = isOfLoss(alarm) ? faults.find(({ subject }) => subject === "disk") : this.#red.get(alarm.id)?.fault;
+    if (fault !== undefined) {
+      const words = this.#wordsOf(fault);
+      const earlier = isOfLoss(alarm) ? (alarm.streams ?? []) : [];
+      return [{ ...alarm, ...words, streams: [...new Set([...earlier, ...(words.streams ?? [])])] }];
+    }
+    // A server that is back may have lost messages, and a stream that is being restored shows no loss.
+    const isUnsettled =
+      (isOfLoss(alarm) || faults.length === 0) && alarm.streams?.some((key) => unsettled.includes(key));
+    return isUnsettled || unknown.some((thing) => idOf(thing) === alarm.id) ? [alarm] : [];
+  }
+
+  #wordsOf({ subject, name, reason, advice, streams = [] }: ClusterFault): Pick<Alarm, "text" | "hint" | "streams"> {
+    if (advice === undefined) {
+      const plan = shellCommand`relight cluster plan ${{ typed: this.#typed }}`;
+      const text = `${subject === "meta" ? "the cluster" : `${subject} ${name}`}: ${reason}`;
+      return { text, hint: `See what can be done with: ${plan}`, streams };
+    }
+    // The second way gives something up, so a person should read about it first.
+    const otherWay = advice.otherwise
+      ? [{ text: "See the other way with", command: suggested`relight cluster plan` }]
+      : [];
+    return { text: textOf(advice), hint: stepsText([...advice.steps, ...otherWay], this.#typed), streams };
+  }
 }
 
-function wordsOf({ subject, name, reason }: AlarmedThing, typed: readonly string[]): Pick<Alarm, "text" | "hint"> {
-  if (subject === "disk") {
-    const apply = shellCommand`relight cluster apply --if-exists merge --yes ${{ typed }}`;
-    const withoutBackup = `A stream without a backup needs ${Flag.accept} on the agent's host.`;
-    return {
-      text: `server ${name}: ${reason}`,
-      hint: `${withoutBackup} Bring the others back, and keep the newer messages, with: ${apply}`,
-    };
-  }
-  return {
-    text: `${subject === "meta" ? "the cluster" : `${subject} ${name}`}: ${reason}`,
-    hint: `See what can be done with: ${shellCommand`relight cluster plan ${{ typed }}`}`,
-  };
-}
+const textOf = ({ cause, losses }: Advice): string => [`${cause}.`, ...losses].join(" ").slice(0, -1);

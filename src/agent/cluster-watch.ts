@@ -1,22 +1,32 @@
+import { advise } from "../cluster/advice/advise.ts";
 import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
 import { openCluster } from "../cluster/apply/open-cluster.ts";
+import { clusterStatus } from "../cluster/diagnose/cluster-status.ts";
 import { findLedgerPath } from "../cluster/ledger/find-ledger-path.ts";
 import { mergeLedgerFile } from "../cluster/ledger/ledger-file.ts";
 import { shareLedger, takeOverLedger } from "../cluster/ledger/open-ledger.ts";
+import { defaultThresholds, noWords } from "../cluster/plan/plan-request.ts";
 import type { ClusterState } from "../cluster/state/cluster-state.ts";
-import type { Ledger } from "../cluster/state/ledger.ts";
+import { acceptStream, emptyLedger, type Ledger } from "../cluster/state/ledger.ts";
 import { watchCluster } from "../cluster/watch/watch-cluster.ts";
+import { WatchedBackups } from "../cluster/watch/watched-backups.ts";
 import { asRelightError } from "../errors.ts";
 import type { Alarm } from "../maintenance/overview/alarm.ts";
+import { keyOf } from "../repository/snapshots/latest-entries.ts";
+import { endsWithin } from "../system/ends-within.ts";
+import { timestamp } from "../system/timestamp.ts";
 import { agentLogins } from "./agent-logins.ts";
 import { clusterWords } from "./agent-whereabouts.ts";
 import { ClusterAlarms } from "./cluster-alarms.ts";
-import { settledLosses, thingsWithDisks } from "./emptied-servers.ts";
+import { clusterSight } from "./cluster-faults.ts";
+import { settledLosses } from "./emptied-servers.ts";
 import type { JobContext } from "./job-context.ts";
 
 /** Every probe asks every server for every stream. */
 const probeEveryMs = 20_000;
 const retryMs = 30_000;
+/** An alarm waits this long for the backups that its advice depends on. */
+const backupsMs = 10_000;
 /** How often the repository gets what is remembered of the cluster. */
 const shareEveryMs = 5 * 60_000;
 
@@ -33,10 +43,14 @@ export class ClusterWatch {
   /** When the repository got it last; undefined: not yet. */
   #sharedAt: number | undefined;
   readonly #alarms: ClusterAlarms;
+  /** Read only while something is wrong. */
+  readonly #backups: WatchedBackups;
 
   constructor(context: WatchContext) {
     this.#context = context;
     this.#alarms = new ClusterAlarms(clusterWords(context.settings), context);
+    // A repository that cannot be read has an alarm of its own.
+    this.#backups = new WatchedBackups(context, [], () => {}, context.repository);
   }
 
   /** What has been wrong for a while. `raised`: the cluster's alarms so far. */
@@ -69,12 +83,14 @@ export class ClusterWatch {
           clock,
           onEvent: (event) => {
             if (event.kind === "probed") {
-              this.#alarms.see(
-                thingsWithDisks(
-                  event.status,
-                  settledLosses(this.#context.view.facts, event.clusterState, this.#ledger),
-                ),
+              const isSettled = settledLosses(this.#context.view.facts, event.clusterState, this.#ledger);
+              const settled = event.status.streams.filter((stream) => stream.emptied && isSettled(stream));
+              // The losses of a single server have the alarms of its backups.
+              const ledger = settled.reduce(
+                (known, stream) => acceptStream(known, keyOf(stream), event.clusterState.later.takenAt),
+                (cluster && event.ledger) || emptyLedger,
               );
+              this.#remembering = this.#remembering.then(() => this.#see(event.clusterState, ledger));
               if (cluster)
                 this.#remembering = this.#remembering.then(() => this.#remember(cluster, event.clusterState));
             }
@@ -87,6 +103,26 @@ export class ClusterWatch {
       }
     }
     await this.#remembering;
+  }
+
+  /**
+   * Whether a new alarm should wait for the next probes. A backup may see an emptied server first, and its alarm would be
+   * the second one for that failure.
+   */
+  mayExplainSoon(alarm: Alarm): boolean {
+    return this.#alarms.mayExplainSoon(alarm);
+  }
+
+  async #see(clusterState: ClusterState, ledger: Ledger): Promise<void> {
+    const status = clusterStatus(clusterState, ledger);
+    this.#backups.wanted = status.light === "red";
+    if (!this.#backups.wanted) return this.#alarms.see(clusterSight(status, null));
+    // An alarm matters most while the repository does not answer.
+    const reading = this.#backups.backups(clusterState.later).catch(() => []);
+    const backups = (await endsWithin(reading, backupsMs, this.#context)) ? await reading : [];
+    const now = timestamp(this.#context);
+    const advice = advise({ clusterState, ledger, backups, words: noWords, thresholds: defaultThresholds, now });
+    this.#alarms.see(clusterSight(status, advice));
   }
 
   /** Notes what each server has, where `relight cluster status` does, too: a dead server cannot tell. */

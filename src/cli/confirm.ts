@@ -5,9 +5,9 @@ import type { GivenUpStream } from "../cluster/state/pending-restores.ts";
 import { RelightError } from "../errors.ts";
 import { Flag } from "../hints/flag.ts";
 import type { RestorePlan } from "../restore/plan/restore-plan.ts";
-import { countText, timeText } from "../text/text.ts";
+import { countText, readableTimes, timeText } from "../text/text.ts";
 import { printMessage, releaseText } from "./output/print-text.ts";
-import { readableTimes, targetOf } from "./output/step-names.ts";
+import { targetOf } from "./output/step-names.ts";
 
 /** The question names this many streams; the plan has all. */
 const shownStreams = 12;

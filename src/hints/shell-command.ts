@@ -63,6 +63,12 @@ export function suggested(template: TemplateStringsArray, ...values: readonly Co
   return { words: [...head.slice(0, cut).flatMap(shown), ...flags], behind: head.slice(cut).flatMap(shown) };
 }
 
+/** Adds flags as a person types them. */
+export const withFlags = ({ words, behind }: SuggestedCommand, typed: readonly string[]): SuggestedCommand => ({
+  words: [...words, ...shown({ typed })],
+  behind,
+});
+
 type Word = { readonly own: string } | { readonly values: readonly string[] } | { readonly typed: readonly string[] };
 
 const hasDash = (text: string): boolean => text.startsWith("-");

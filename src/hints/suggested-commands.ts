@@ -9,7 +9,7 @@ import { isRepeatable, suggested } from "./shell-command.ts";
 export interface Whereabouts {
   readonly repository: readonly string[];
   readonly connection: readonly string[];
-  /** Only with `--all-accounts`: all flags of "relight cluster plan" and the like, by the command's last word. */
+  /** In a cluster command: all flags of "relight cluster plan" and the like, by the command's last word. */
   readonly cluster?: Readonly<Record<string, readonly string[]>> | undefined;
   /** The flags that open accounts through the system account. */
   readonly site?: readonly string[] | undefined;
@@ -104,7 +104,8 @@ function completeCommand({ words, behind }: SuggestedCommand, whereabouts: Where
   const lacks = (...flags: readonly string[]): boolean => !flags.some((flag) => words.includes(flag));
   const lacksSite = lacks(Flag.signingKeys) && !words.some((word) => word.startsWith("--system-"));
   const typed: string[] = [];
-  if (first === "cluster" && lacks(Flag.allAccounts)) typed.push(...(cluster?.[second] ?? []));
+  if (first === "cluster")
+    typed.push(...flagGroups(cluster?.[second] ?? []).flatMap((group) => (lacks(group[0]) ? group : [])));
   if (file && first === "agent" && second !== "example" && lacks(Flag.agentConfig)) typed.push(Flag.agentConfig, file);
   if (file && first === "cluster" && words.length + typed.length === 3) typed.push(Flag.agentConfig, file);
   if (isOneOf(completed.repository)) {
@@ -129,6 +130,16 @@ function completeCommand({ words, behind }: SuggestedCommand, whereabouts: Where
   }
   if (isOneOf(completed.site) && lacksSite) typed.push(...siteWordsFor(words, site));
   return { words: [...words, ...suggested`${{ typed }}`.words], behind };
+}
+
+/** Each flag with its values. */
+function flagGroups(words: readonly string[]): readonly (readonly [string, ...string[]])[] {
+  const groups: [string, ...string[]][] = [];
+  for (const word of words) {
+    if (word.startsWith("--")) groups.push([word]);
+    else groups.at(-1)?.push(word);
+  }
+  return groups;
 }
 
 /** A command for the streams of one account needs no `--all-accounts`, unless nothing else leads to the site. */

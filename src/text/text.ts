@@ -60,3 +60,8 @@ export function shortTextList(texts: readonly string[], shown: number): string {
 
 /** "2026-12-18 03:10:00 UTC", of an RFC 3339 time in UTC. */
 export const timeText = (time: string): string => `${time.slice(0, 19).replace("T", " ")} UTC`;
+
+/** The text with its times as people read them: "2026-11-26 10:31:12 UTC". */
+export function readableTimes(text: string): string {
+  return text.replace(/(\d{4}-\d\d-\d\d)T(\d\d:\d\d:\d\d)(?:\.\d+)?Z/g, "$1 $2 UTC");
+}

@@ -1,7 +1,7 @@
 /** Follows docs/guide/ as it stands. everything-is-gone.test.ts has the other cases of a lost site. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { cp, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { cp, mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { AgentProcess } from "../support/agent-process.ts";
@@ -10,7 +10,6 @@ import { assertSameStream } from "../support/compare-streams.ts";
 import { readProjectFile } from "../support/documented-rules.ts";
 import { eventually } from "../support/eventually.ts";
 import { startHooks } from "../support/hook-server.ts";
-import { jsRequest } from "../support/js-request.ts";
 import { publishAll, publishOne } from "../support/publish.ts";
 import { readStream } from "../support/read-stream.ts";
 import { pasteIntoShell } from "../support/relight-process.ts";
@@ -134,7 +133,7 @@ describe("the guide", { concurrency: true }, () => {
   it("leads one cluster through all five chapters beside its agent, and each bad day ends green", async () => {
     await using site = await TestSite.start({
       version: "2.15",
-      size: 4,
+      size: 3,
       accounts: ["SHOP"],
       server: (name) => ({ tags: [name] }),
     });
@@ -181,13 +180,16 @@ describe("the guide", { concurrency: true }, () => {
     assert.match(await follow("purge", "Undo it"), /do not restart servers/);
     await isWhole();
 
-    // The stream has to be free to go to another server.
-    const { config } = await jsRequest<{ config: object }>(await site.connect("SHOP"), "STREAM.INFO.AUDIT");
-    await jsRequest(await site.connect("SHOP"), "STREAM.UPDATE.AUDIT", { ...config, placement: undefined });
     await run("relight backup && relight cluster status");
-    await site.servers[1]?.kill();
-    assert.match(await follow("lost-server", "See what is lost", 3), /AUDIT.*GONE/s);
-    assert.match(await follow("lost-server", "Read the plan"), /peer-remove n2/);
+    const n2 = site.servers[1] ?? assert.fail("no n2");
+    await n2.kill();
+    const status = await follow("lost-server", "See what is lost", 3);
+    assert.match(
+      status,
+      /AUDIT is only on n2.*under the same name.*\n +relight cluster apply --if-exists merge --yes\n/s,
+    );
+    await rename(n2.storeDirectory, `${n2.storeDirectory}.aside`);
+    await n2.launch();
     assert.match(
       await follow("lost-server", "Recover"),
       /works again.*Back:\n {2}SHOP\/AUDIT: 11 messages.*Only in a backup: nothing.*In no backup:\n {2}SHOP\/AUDIT: anything/s,

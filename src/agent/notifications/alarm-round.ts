@@ -9,7 +9,7 @@ import {
   overdue,
   type RaisedAlarm,
 } from "../../maintenance/overview/alarm.ts";
-import { alarmChanges, namedAlarm } from "../../maintenance/overview/alarms.ts";
+import { alarmChanges, namedAlarm, withoutExplained } from "../../maintenance/overview/alarms.ts";
 import { type AgentReports, reportOf } from "../../maintenance/overview/facts.ts";
 import { strictestLossMs } from "../../repository/reports/targets.ts";
 import { ageOf } from "../../repository/snapshots/times.ts";
@@ -87,7 +87,12 @@ export class AlarmRound {
     }
     this.#restores.tell(view.facts);
     const seen = this.#changes();
-    if (seen.began.length + seen.ended.length === 0) return this.#service.repeat(foldChanges(seen));
+    if (seen.began.length + seen.ended.length === 0) {
+      // The words of an open alarm follow the state of the cluster.
+      const ofCluster = new Map(seen.lasting.filter(isSeenByAgent).map((alarm) => [alarm.id, alarm]));
+      this.#lasting &&= this.#lasting.map((alarm) => ofCluster.get(alarm.id) ?? alarm);
+      return this.#service.repeat(foldChanges(seen));
+    }
     try {
       // Somebody else may have backed up since the repository was read, or may have the lease.
       await view.tryRefresh(timeoutMs);
@@ -133,7 +138,10 @@ export class AlarmRound {
     const others = view.facts.newest.targets ? view.alarms.filter((alarm) => !isSeenByAgent(alarm)) : this.#unusable();
     const named = ofCluster.map((alarm) => namedAlarm(alarm, view.facts.site?.names));
     const unencrypted = [...(this.#context.unencrypted ?? [])].map(unencryptedAlarm);
-    return markTogether(alarmChanges(before, [...others, ...named, ...unencrypted], view.now.toISOString()));
+    const told = new Set(before.map(({ id }) => id));
+    const alarms = withoutExplained([...others, ...named, ...unencrypted], told);
+    const due = alarms.filter((alarm) => told.has(alarm.id) || !this.#watch?.mayExplainSoon(alarm));
+    return markTogether(alarmChanges(before, due, view.now.toISOString()));
   }
 
   /** Other alarms need the stored targets. This one is for an agent that can neither read nor store them. */

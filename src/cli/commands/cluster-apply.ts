@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { recoveryCommand } from "../../cluster/advice/advice.ts";
 import type { ApplyStart } from "../../cluster/apply/apply-recovery.ts";
 import type { RecoveryEvent, RecoveryOutcome } from "../../cluster/apply/recovery-request.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
@@ -22,7 +23,7 @@ import { addSiteOptions, usesSite } from "../options/site-options.ts";
 import { whereaboutsOfAccounts } from "../options/whereabouts.ts";
 import { printLossSummary } from "../output/loss-summary.ts";
 import { printJson, printMessage, printText, useColor } from "../output/print-text.ts";
-import { suggestForSite } from "../output/suggest.ts";
+import { suggest } from "../output/suggest.ts";
 import { performCommand } from "../perform-command.ts";
 import { redraws } from "../run-command.ts";
 import { tool } from "../version.ts";
@@ -48,7 +49,7 @@ export function registerClusterApply(parent: Command): void {
     );
   addChoiceOptions(addLedgerOptions(addRecoveryOptions(command), { required: true }), flagsOfRecoveries)
     .addOption(yesOption("do not ask before steps that cannot be undone"))
-    .addOption(dryRunOption("show the current plan as `relight cluster plan` does, and do nothing"))
+    .addOption(dryRunOption("show the steps of the current plan, and do nothing"))
     .addOption(flagOption("audit"))
     .addOption(flagOption("wait"))
     .addOption(progressOption("log lines instead of a line that is redrawn"))
@@ -67,7 +68,9 @@ export function registerClusterApply(parent: Command): void {
         "recovery of this cluster is running; 130 cancelled.\n",
     );
   addSiteOptions(addClusterOptions(command)).action((path: string | undefined, flags: ApplyFlags) =>
-    flags.dryRun && path === undefined ? showClusterPlan(command, flags) : apply(command, path, flags),
+    flags.dryRun && path === undefined
+      ? showClusterPlan(command, { ...flags, explain: true })
+      : apply(command, path, flags),
   );
 }
 
@@ -117,9 +120,9 @@ async function apply(command: Command, path: string | undefined, flags: ApplyFla
     renderer: {
       eventText: (event) => {
         if ("plan" in event) printPlan?.(event.plan, event.missing);
-        else printPlan = planPrinter(event, useColor());
+        else printPlan = planPrinter(event, useColor(), flags.explain);
       },
-      text: (outcome) => printOutcome(outcome, usesSite(command), complete),
+      text: (outcome) => printOutcome(outcome, flags, usesSite(command), complete),
       json: (outcome) => printJson(recoveryOutcomeJson(outcome, complete)),
     },
   });
@@ -137,12 +140,21 @@ function validate({ dryRun, yes }: ApplyFlags): void {
   });
 }
 
-async function printOutcome(outcome: RecoveryOutcome, isSite: boolean, complete: CompleteCommand): Promise<void> {
+async function printOutcome(
+  outcome: RecoveryOutcome,
+  flags: ApplyFlags,
+  isSite: boolean,
+  complete: CompleteCommand,
+): Promise<void> {
   const { renderRecovery, withAccounts } = await import("../output/recovery-report.ts");
-  printText(suggestForSite(renderRecovery(outcome, useColor())));
+  printText(suggest(renderRecovery(outcome, useColor())));
   const missing = [...new Set(outcome.left.flatMap(({ account = [] }) => account))];
   // With --all-accounts the plan says what each of them lacks.
   if (missing.length > 0 && !isSite) printText(`Next: ${withAccounts(process.argv.slice(2), missing)}\n`);
+  else if (outcome.status === "left") {
+    const plan = recoveryCommand("plan", { words: operatorWords(flags), accept: [] });
+    printText(`See what to do next: ${suggest([plan])}\n`);
+  }
   if (!isEmptyReport(outcome.lossReport)) printLossSummary(outcome.lossReport, complete);
 }
 

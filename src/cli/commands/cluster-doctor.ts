@@ -10,7 +10,7 @@ import { addRepositorySource, type BackupSourceFlags, openRecoverySources } from
 import { jsonOption } from "../options/shared-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";
 import { printJson, printMessage, printNotice, printText, useColor } from "../output/print-text.ts";
-import { suggestForSite } from "../output/suggest.ts";
+import { suggest } from "../output/suggest.ts";
 import { performCommand } from "../perform-command.ts";
 import { reportReading } from "./cluster-plan.ts";
 
@@ -73,7 +73,7 @@ export function registerClusterDoctor(parent: Command): void {
       renderer: {
         text: async ({ examination, notSeen }) => {
           const { renderFindings } = await import("../output/cluster-findings.ts");
-          printText(suggestForSite(renderFindings(examination, notSeen, useColor())));
+          printText(suggest(renderFindings(examination, notSeen, useColor())));
         },
         json: ({ examination, clusterState, notSeen }) =>
           printJson(examinationJson(examination, notSeen, clusterState)),

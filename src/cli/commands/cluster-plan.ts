@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { PlannedRecovery } from "../../cluster/apply/plan-recovery.ts";
 import { ExitCode } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { clusterPlanJson } from "../../results/cluster-plan-json.ts";
 import { countText, formatBytes } from "../../text/text.ts";
 import { addClusterOptions, addLedgerOptions } from "../options/connection-options.ts";
@@ -13,7 +14,7 @@ import {
 import { jsonOption } from "../options/shared-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";
 import { printJson, printMessage, printNotice, printText, useColor } from "../output/print-text.ts";
-import { suggestForSite } from "../output/suggest.ts";
+import { suggest } from "../output/suggest.ts";
 import { performCommand } from "../perform-command.ts";
 
 export function registerClusterPlan(parent: Command): void {
@@ -21,9 +22,9 @@ export function registerClusterPlan(parent: Command): void {
     .command("plan")
     .summary("show the steps that recover the cluster, and do none of them")
     .description(
-      "Looks at the cluster twice, 12 s apart, and prints the steps of its recovery in order. Each step says why it is needed, its\n" +
-        "risk, what it waits for, and what blocks it, with a hint. The plan changes nothing in the cluster; `relight cluster apply`\n" +
-        "does its steps. Exit code 0: Relight can do all of it, or there is nothing to do; 3: something is left for a person.",
+      "Looks at the cluster twice, 12 s apart, and says what is lost, what you have to do, and what Relight will do. With\n" +
+        `${Flag.explain} it prints the steps in order, each with its reason, its risk and what blocks it. The plan changes nothing in\n` +
+        "the cluster; `relight cluster apply` does its steps. Exit code 0: Relight can do all of it, or there is nothing to do; 3: something is left for a person.",
     );
   addLedgerOptions(addRecoveryOptions(command))
     .addOption(jsonOption("one JSON document on stdout: schemas/cluster-plan.json"))
@@ -61,22 +62,33 @@ export function showClusterPlan(command: Command, flags: RecoveryFlags): Promise
       return planned;
     },
     exitCode: ({ plan }) => (plan.complete ? ExitCode.ok : ExitCode.incomplete),
-    renderer: { text: printPlan, json: ({ plan }) => printJson(clusterPlanJson(plan)) },
+    renderer: {
+      text: (planned) => printPlan(planned, flags.explain ?? false),
+      json: ({ plan }) => printJson(clusterPlanJson(plan)),
+    },
   });
 }
 
-async function printPlan({ plan, clusterState, ledger, file }: PlannedRecovery): Promise<void> {
-  const { renderClusterPlan } = await import("../output/cluster-plan.ts");
+async function printPlan(
+  { plan, facts, clusterState, ledger, file }: PlannedRecovery,
+  explain: boolean,
+): Promise<void> {
+  const { advise } = await import("../../cluster/advice/advise.ts");
+  const { renderBriefPlan, renderClusterPlan } = await import("../output/cluster-plan.ts");
   const { blindSpots } = await import("../../cluster/state/blind-spots.ts");
   const { situationLine } = await import("../output/situation-line.ts");
+  const advice = advise(facts);
+  const notSeen = blindSpots(clusterState.later);
+  if (advice !== null && !explain) return printText(suggest(renderBriefPlan(advice, notSeen)));
   const text = renderClusterPlan(plan, {
+    advice,
     situation: situationLine({ plan, clusterState, ledger }),
-    notSeen: blindSpots(clusterState.later),
+    notSeen,
     ledger: file.path,
     color: useColor(),
     probes: clusterState.earlier === null ? 1 : 2,
   });
-  printText(suggestForSite(text));
+  printText(suggest(text));
 }
 
 /** Says on stderr that backups are read, which can take long. */

@@ -4,26 +4,21 @@ import type { Command } from "commander";
 import type { ClusterSession } from "../../cluster/apply/cluster-session.ts";
 import type { LedgerChoice } from "../../cluster/ledger/open-ledger.ts";
 import type { OperatorWords } from "../../cluster/plan/plan-request.ts";
+import type { BackupSources } from "../../cluster/status/read-cluster-status.ts";
 import { RelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
-import type { Repository } from "../../repository/repository.ts";
 import { addressForms, isStoreUrl } from "../../repository/store/store-kinds.ts";
 import type { Context } from "../../system/context.ts";
 import type { CommandContext } from "../perform-command.ts";
 import { connectCluster } from "../run-command.ts";
 import { addFlags } from "./flag-option.ts";
 import { enterSite } from "./open-sites.ts";
-import { addRepositoryOptions, openWhole, type RepositoryFlags } from "./repository-options.ts";
+import { addRepositoryOptions, type Opening, openWhole, type RepositoryFlags } from "./repository-options.ts";
 import { siteNameOf } from "./site-choice.ts";
 
 /** The flags that give backups to a command for clusters. */
 export interface BackupSourceFlags extends RepositoryFlags {
   readonly backups?: readonly string[];
-}
-
-interface BackupSources {
-  readonly backups: readonly string[];
-  readonly repository: Repository | undefined;
 }
 
 /** Adds `-r`, and the options that open a repository. */
@@ -42,6 +37,7 @@ export async function openBackupSources(
   { signal }: Context,
   flags: BackupSourceFlags,
   session: () => Promise<ClusterSession> | ClusterSession,
+  opening?: Opening,
 ): Promise<BackupSources> {
   const { backups = [], repository: named } = flags;
   const [address, second] = new Set([...(named === undefined ? [] : [named]), ...backups.filter(isRepository)]);
@@ -52,7 +48,7 @@ export async function openBackupSources(
   }
   const directories = backups.filter((path) => path !== address);
   if (address === undefined) return { backups: directories, repository: undefined };
-  const whole = await openWhole({ ...flags, repository: address });
+  const whole = await openWhole({ ...flags, repository: address }, opening);
   const { siteOfCluster } = await import("../../cluster/apply/site-of-cluster.ts");
   const repository = await siteOfCluster({ signal }, whole, await session(), siteNameOf(flags));
   return { backups: directories, repository: await enterSite(repository, false) };
@@ -87,6 +83,7 @@ export interface RecoveryFlags extends BackupSourceFlags {
   readonly ifExists?: "merge";
   readonly withoutSpare?: boolean;
   readonly ledger?: LedgerChoice;
+  readonly explain?: boolean;
   readonly json?: boolean;
 }
 
@@ -101,6 +98,7 @@ export function addRecoveryOptions(command: Command): Command {
       "drain",
       "withoutSpare",
       "ifExistsInCluster",
+      "explain",
     ]),
   );
 }

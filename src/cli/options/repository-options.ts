@@ -102,6 +102,8 @@ export interface Opening extends Pick<Unlock, "meanwhile"> {
   readonly source?: PasswordSource;
   /** Messages will be stored, so a key that a flag or the agent's file gives demands encryption. */
   readonly isForBackups?: boolean | undefined;
+  /** The command can do without the repository, so it asks for no password. */
+  readonly isOptional?: boolean | undefined;
   /** Intercepts all requests to the store. */
   readonly wrap?: ((store: Store) => Store) | undefined;
 }
@@ -109,7 +111,7 @@ export interface Opening extends Pick<Unlock, "meanwhile"> {
 /** Opens the repository with all its sites. Throws REPOSITORY_NOT_FOUND, WRONG_KEY, NOT_ENCRYPTED. */
 export async function openWhole(
   flags: RepositoryFlags,
-  { source = ownPassword, wrap = (store) => store, meanwhile, isForBackups }: Opening = {},
+  { source = ownPassword, wrap = (store) => store, meanwhile, isForBackups, isOptional }: Opening = {},
 ): Promise<Repository> {
   const { Repository } = await import("../../repository/repository.ts");
   const store = wrap(await storeOf(flags));
@@ -120,6 +122,7 @@ export async function openWhole(
       warnOnce(`${store.address} is not encrypted, although a key is given: whoever reads it sees the messages`);
     return await Repository.open(store, {});
   }
+  if (isOptional) return await Repository.open(store, (await givenUnlock(flags, source.variable)) ?? {});
   for (let attempt = 1; ; attempt++) {
     const { isTyped, ...unlock } = await unlockOf(store, flags, source, attempt);
     try {

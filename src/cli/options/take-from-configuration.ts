@@ -53,7 +53,12 @@ export async function takeFromConfiguration(command: Command, path: string): Pro
   }
   if (connection?.isOwnServer) {
     // Only the file says which cluster a repository belongs to, so a recovery of another cluster does not get it.
-    if (opens && isForCluster && !named && !flags.backups) await takeRepository(command, file, undefined);
+    if (opens && isForCluster && !named && !flags.backups) {
+      // The status can do without a repository.
+      await takeRepository(command, file, undefined).catch((error: unknown) => {
+        if (name !== "cluster status") throw error;
+      });
+    }
     if (isOwnRepository && hasOption(command, "exclude")) takeChoice(command, await file(), connection.isWhole);
     if (/^(?:stream|account) restore$/.test(name) && !process.env.RELIGHT_REPOSITORY) {
       // A restore from a directory only records itself there, and must not fail for that.

@@ -1,7 +1,7 @@
 import type { ChangeOutcome } from "../../cluster/change/change-outcome.ts";
 import { ExitCode } from "../../errors.ts";
+import { readableTimes } from "../../text/text.ts";
 import { paint } from "./print-text.ts";
-import { readableTimes } from "./step-names.ts";
 
 const ends = {
   done: ["ok", "green", ExitCode.ok],

@@ -2,9 +2,8 @@ import type { Examination } from "../../cluster/doctor/examine.ts";
 import type { Finding, Severity } from "../../cluster/doctor/finding.ts";
 import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
 import { Flag } from "../../hints/flag.ts";
-import { countText } from "../../text/text.ts";
+import { countText, readableTimes } from "../../text/text.ts";
 import { paint } from "./print-text.ts";
-import { readableTimes } from "./step-names.ts";
 import { suggest } from "./suggest.ts";
 
 /** A finding shows this many lines of evidence; --json has all. */

@@ -1,13 +1,13 @@
+import type { Advice } from "../../cluster/advice/advice.ts";
 import type { ClusterPlan, Outlook, PlanStep, StepState } from "../../cluster/plan/cluster-plan.ts";
 import type { BlindSpot } from "../../cluster/state/blind-spots.ts";
 import { Flag } from "../../hints/flag.ts";
-import { suggested } from "../../hints/shell-command.ts";
-import { shortNameList } from "../../text/text.ts";
+import { readableTimes, shortNameList } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
+import { adviceLines } from "./cluster-advice.ts";
 import { notSeenLines } from "./cluster-findings.ts";
 import { paint } from "./print-text.ts";
-import { decisionLines, readableTimes, stepName, targetOf, verbOf } from "./step-names.ts";
-import { nextClusterCommand } from "./suggest.ts";
+import { decisionLines, stepName, targetOf, verbOf } from "./step-names.ts";
 
 /** A step shows this many blockers and lines of evidence; --json has all. */
 const shownLines = 6;
@@ -34,6 +34,7 @@ export interface RenderPlanOptions {
   readonly color: boolean;
   /** The first line, from `situationLine`. */
   readonly situation?: string | null;
+  readonly advice?: Advice | null;
   /** Whether the plan is about to be carried out. */
   readonly applied?: boolean;
   /** How many probes at the cluster the plan is made from. Default: two. */
@@ -43,7 +44,7 @@ export interface RenderPlanOptions {
 /** A plan as text: the steps in order, then what is left for a person to do. */
 export function renderClusterPlan(
   plan: ClusterPlan,
-  { situation, notSeen, ledger, color, applied, probes = 2 }: RenderPlanOptions,
+  { situation, notSeen, ledger, color, advice, applied, probes = 2 }: RenderPlanOptions,
 ): string {
   const { mark, color: markColor } = outlooks[plan.outlook];
   const lines = [...(situation ? [situation] : []), `${paint(markColor, mark, color)}  ${readableTimes(plan.summary)}`];
@@ -61,18 +62,24 @@ export function renderClusterPlan(
   const versions = plan.versions.length > 0 ? ` nats-server ${plan.versions.join(", ")}.` : "";
   lines.push(`As of ${readableTimes(plan.takenAt)}, ${probes === 1 ? "one probe" : "two probes"}.${versions}`);
   if (!applied) {
-    lines.push(
-      plan.steps.length === 0 ? "Nothing was changed." : `This is a plan only: nothing was done. ${next(plan)}`,
-    );
+    lines.push(plan.steps.length === 0 ? "Nothing was changed." : "This is a plan only: nothing was done.");
     if (ledger !== null) lines.push(`Remembered in ${ledger}.`);
+    if (advice) lines.push("", ...adviceLines(advice));
   }
   return `${lines.join("\n")}\n`;
 }
 
-function next({ outlook }: ClusterPlan): string {
-  if (outlook === "act" || outlook === "wait")
-    return `To do it: ${nextClusterCommand(suggested`relight cluster apply`, "flags")}.`;
-  return "Relight can do nothing until a person has decided.";
+/** A plan without its steps: what is wrong, and what to do. */
+export function renderBriefPlan(advice: Advice, notSeen: readonly BlindSpot[]): string {
+  const lines = [
+    `${advice.cause}.`,
+    "",
+    ...notSeenLines(notSeen),
+    ...adviceLines(advice),
+    "",
+    `Nothing was changed. ${Flag.explain} shows each step with its evidence.`,
+  ];
+  return `${lines.join("\n")}\n`;
 }
 
 function renderStep(step: PlanStep, number: number, plan: ClusterPlan, color: boolean): readonly string[] {

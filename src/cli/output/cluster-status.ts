@@ -1,22 +1,25 @@
+import type { Advice } from "../../cluster/advice/advice.ts";
 import type { ClusterStatus, StreamStatus } from "../../cluster/diagnose/cluster-status.ts";
-import { removedHint } from "../../cluster/diagnose/diagnose-server.ts";
 import type { ClusterState, Probe } from "../../cluster/state/cluster-state.ts";
 import { isKnown, knownOr } from "../../cluster/state/known.ts";
 import type { Light } from "../../cluster/state/light.ts";
 import { Flag } from "../../hints/flag.ts";
 import { suggested } from "../../hints/shell-command.ts";
-import { countText, formatBytes, groupDigits, nameList } from "../../text/text.ts";
+import { countText, formatBytes, groupDigits, nameList, readableTimes, timeText } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
+import { adviceLines } from "./cluster-advice.ts";
 import { notSeenLines } from "./cluster-findings.ts";
 import type { Column } from "./fit-columns.ts";
 import { paint, terminalWidth } from "./print-text.ts";
-import { readableTimes } from "./step-names.ts";
-import { nextClusterCommand, suggest } from "./suggest.ts";
+import { suggest } from "./suggest.ts";
 import { renderTable } from "./table.ts";
 
 export interface StatusView {
   /** Lists healthy streams however many there are. */
   readonly all: boolean;
+  /** Shows the tables beside the advice. */
+  readonly explain?: boolean;
+  readonly advice?: Advice | null;
   readonly color: boolean;
   /** Default: the width of the terminal. */
   readonly width?: number;
@@ -50,15 +53,35 @@ export const lightMarks: Readonly<Record<Light, string>> = { green: "ok", yellow
 const markWidth = 4;
 const colors = { green: "green", yellow: "yellow", red: "red", unknown: "gray" } as const;
 
-/** The state of a cluster as text: problems first, and last what could not be seen. */
+/** The state of a cluster as text: problems first, then what could not be seen, and what to do. */
 export function renderClusterStatus(status: ClusterStatus, clusterState: ClusterState, view: StatusView): string {
-  const parts = [
-    headline(status, clusterState, view),
-    servers(status, clusterState, view),
-    ...streams(status, clusterState, view),
-    notes(status, clusterState),
+  const { advice = null } = view;
+  const isBrief = advice !== null && !view.all && !view.explain;
+  const first = headline(status, clusterState, view);
+  const parts = isBrief
+    ? [`${first}\n${markOf(status.light, view)}  ${advice.cause}\n`, otherStreams(status, clusterState, advice, view)]
+    : [
+        `${first}\n${markOf(status.meta.light, view)}  Meta group: ${status.meta.reason}\n`,
+        servers(status, clusterState, view),
+        ...streams(status, clusterState, view),
+      ];
+  const lines = [
+    ...(advice === null ? warnings(status, clusterState) : []),
+    ...streamNotes(status),
+    ...notSeenLines(status.notSeen),
+    ...(advice === null ? planLines(status, clusterState) : [...adviceLines(advice), ""]),
+    `${asOf(clusterState)}${isBrief ? ` ${Flag.explain} shows more.` : ""}\n`,
   ];
-  return shortIds(parts.filter((part) => part !== "").join("\n"));
+  return shortIds([...parts.filter((part) => part !== ""), lines.join("\n")].join("\n"));
+}
+
+/** The streams in trouble that the advice does not speak of. */
+function otherStreams(status: ClusterStatus, clusterState: ClusterState, advice: Advice, view: StatusView): string {
+  const advised = new Set(advice.streams);
+  const others = status.streams.filter(
+    (one) => one.light !== "green" && (one.hint !== undefined || !advised.has(`${one.account}/${one.stream}`)),
+  );
+  return streams({ ...status, streams: others }, clusterState, view).join("");
 }
 
 function headline(status: ClusterStatus, { later }: ClusterState, view: StatusView): string {
@@ -83,11 +106,7 @@ function headline(status: ClusterStatus, { later }: ClusterState, view: StatusVi
   const incomplete = later.accounts.some(({ inventory }) => !isKnown(inventory));
   const total = `${incomplete ? "at least " : ""}${countText(status.streams.length, "stream")}`;
   const what = counts.length === 0 ? total : `${total}: ${counts.join(", ")}`;
-  return [
-    `${markOf(status.light, view)}  ${clusterNames(later)}, ${what}`,
-    `${markOf(status.meta.light, view)}  Meta group: ${status.meta.reason}`,
-    "",
-  ].join("\n");
+  return `${markOf(status.light, view)}  ${clusterNames(later)}, ${what}`;
 }
 
 /** "Cluster C", "Server n1", or all clusters with JetStream that gateways join: they share the meta group. */
@@ -159,8 +178,8 @@ function sentence({ state, reason, settled }: StreamStatus): string {
   return `${works ? "" : `${words[state].toUpperCase()}: `}${readableTimes(reason)}${isNew}`;
 }
 
-/** Warnings against harmful steps, what was not seen, and what to do next. */
-function notes(status: ClusterStatus, { earlier, later }: ClusterState): string {
+/** Warnings against harmful steps, for a status that has seen too little to give advice. */
+function warnings(status: ClusterStatus, { later }: ClusterState): readonly string[] {
   const lines: string[] = [];
   const silent = later.servers.filter(({ answers }) => answers === false).map(({ name }) => name);
   if (status.streams.some(({ state }) => state === "gone") && silent.length === 0) {
@@ -171,7 +190,7 @@ function notes(status: ClusterStatus, { earlier, later }: ClusterState): string 
   if (status.streams.some(({ state }) => state === "gone") && silent.length > 0) {
     const disks = silent.length === 1 ? `the disk of ${silent[0]}` : `the disks of ${nameList(silent)}`;
     lines.push(
-      `What is gone comes back with ${disks}. Do not remove or wipe ${silent.length === 1 ? "that server" : "those servers"}: the cluster would create its R1 streams again, empty.`,
+      `What is gone comes back with ${disks}. Keep ${silent.length === 1 ? "that disk" : "those disks"}: after a removal or an empty start, only backups have the R1 streams.`,
     );
   }
   if (status.streams.some(({ state }) => state === "no-quorum")) {
@@ -179,7 +198,11 @@ function notes(status: ClusterStatus, { earlier, later }: ClusterState): string 
       `Streams without quorum keep their messages on the servers that are up. Bring back ${silent.length > 0 ? nameList(silent) : "the others"} before you remove a server or scale a stream down.`,
     );
   }
-  if (status.returned.length > 0) lines.push(`${nameList(status.returned)}: ${removedHint}`);
+  return lines;
+}
+
+function streamNotes(status: ClusterStatus): readonly string[] {
+  const lines: string[] = [];
   const consumers = status.streams.filter(
     ({ light, leaderlessConsumers }) => light === "red" && leaderlessConsumers.length > 0,
   );
@@ -199,22 +222,24 @@ function notes(status: ClusterStatus, { earlier, later }: ClusterState): string 
       `  ${hint}`,
     );
   }
-  lines.push(...notSeenLines(status.notSeen));
-  // A plan needs the system account and a cluster.
+  return lines;
+}
+
+/** A plan needs the system account and a cluster. */
+function planLines(status: ClusterStatus, { later }: ClusterState): readonly string[] {
   const isPlanned = [status.meta, ...status.servers, ...status.streams].some(
     (one) => one.light !== "green" && !("hint" in one) && !("state" in one && one.state === "leftover"),
   );
-  if (status.light !== "green" && isPlanned && isKnown(later.sight.system) && !later.sight.standalone) {
-    lines.push(
-      `Next: ${nextClusterCommand(suggested`relight cluster plan`, "flags")}. It shows the steps and changes nothing.`,
-    );
-  }
+  if (status.light === "green" || !isPlanned || !isKnown(later.sight.system) || later.sight.standalone) return [];
+  return [`Next: ${suggest([suggested`relight cluster plan`])}. It shows the steps and changes nothing.`];
+}
+
+function asOf({ earlier, later }: ClusterState): string {
   const probes =
     earlier === null
       ? "one probe"
       : `two probes, ${formatSeconds((Date.parse(later.takenAt) - Date.parse(earlier.takenAt)) / 1000)} apart`;
-  lines.push(`As of ${later.takenAt.slice(0, 19).replace("T", " ")} UTC, ${probes}.`);
-  return `${lines.join("\n")}\n`;
+  return `As of ${timeText(later.takenAt)}, ${probes}.`;
 }
 
 /** A table whose rows begin with a coloured mark. */

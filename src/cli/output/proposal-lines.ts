@@ -2,9 +2,9 @@ import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { isLasting, type Proposal } from "../../cluster/watch/watch-request.ts";
 import type { SuggestedCommand } from "../../hints/shell-command.ts";
 import { suggested } from "../../hints/shell-command.ts";
-import { shortTextList } from "../../text/text.ts";
-import { decisionFlags, readableTimes, stepName } from "./step-names.ts";
-import { nextClusterCommand, suggestForSite } from "./suggest.ts";
+import { readableTimes, shortTextList } from "../../text/text.ts";
+import { decisionFlags, stepName } from "./step-names.ts";
+import { suggest } from "./suggest.ts";
 
 /** A proposal shows this many steps, blockers and reasons; `cluster plan` has all. */
 const shownLines = 5;
@@ -36,9 +36,9 @@ export function proposalLines({ plan, unasked }: Proposal, { auto, backups }: Pr
     const reasons = unasked.reasons.map(({ text }) => readableTimes(text));
     if (auto && !unasked.may) lines.push(`not done by itself: ${shortTextList(reasons, shownLines)}`);
     const onlyWaits = unasked.reasons.every(({ code }) => code === "not-silent-enough");
-    if (!auto || !onlyWaits) lines.push(`to do it: ${nextClusterCommand(applyCommand(steps, backups), "credentials")}`);
+    if (!auto || !onlyWaits) lines.push(`to do it: ${suggest([applyCommand(steps, backups)])}`);
   }
-  return lines.map(suggestForSite);
+  return lines.map((line) => suggest(line));
 }
 
 function stepLine(step: PlanStep): string {

@@ -4,14 +4,14 @@ import type { ClusterPlan, PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { clusterStateOf } from "../../cluster/state/cluster-state.ts";
 import type { Clock } from "../../system/clock.ts";
 import { systemClock } from "../../system/clock.ts";
-import { countText, formatBytes } from "../../text/text.ts";
+import { countText, formatBytes, readableTimes } from "../../text/text.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { renderClusterPlan } from "./cluster-plan.ts";
 import { printText, terminalText, terminalWidth } from "./print-text.ts";
 import { shownNames } from "./shown-names.ts";
 import { situationLine } from "./situation-line.ts";
-import { readableTimes, stepName } from "./step-names.ts";
+import { stepName } from "./step-names.ts";
 
 const shownSteps = 8;
 /** Elections after a step take less than this, and are not worth a line in a log. */
@@ -58,7 +58,9 @@ export class RecoveryProgress implements Disposable {
         this.#lastLog = this.#clock.monotonic();
         return;
       case "progress":
-        this.#progress(visibleText(`${stepName(event.step)}, ${formatSeconds(event.seconds)}: ${event.text}`));
+        this.#progress(
+          visibleText(`${stepName(event.step)}, ${formatSeconds(event.seconds)}: ${readableTimes(event.text)}`),
+        );
         return;
       case "changed":
         this.#line(`looking again: ${event.changes.join("; ")}`);
@@ -76,7 +78,7 @@ export class RecoveryProgress implements Disposable {
         const isNew = ({ id, kind }: PlanStep): boolean => kind !== "wait" && !this.#knownSteps.has(id);
         const newSteps = event.plan.steps.filter(isNew);
         for (const { id } of event.plan.steps) this.#knownSteps.add(id);
-        // The first plan with more than a wait is printed in full, see `planPrinter`.
+        // The first plan with more than a wait is printed by itself, see `planPrinter`.
         if (this.#planShown && newSteps.length > 0) this.#line(`now planned: ${listSteps(newSteps)}`);
         this.#planShown ||= event.plan.outlook !== "wait";
         return;
@@ -127,12 +129,13 @@ function listSteps(steps: readonly PlanStep[]): string {
 const timeOfDay = (time: string): string => `${time.slice(11, 19)} UTC`;
 
 /**
- * Prints the plans of a recovery: the situation at the start, then in full the first plan with more than a wait. Later
- * plans are reported step by step, see `RecoveryProgress`.
+ * Prints the plans of a recovery: the situation at the start, then the steps of the first plan with more than a wait,
+ * in full with `explain`. Later plans are reported step by step, see `RecoveryProgress`.
  */
 export function planPrinter(
   { probe, ledger }: ApplyStart,
   color: boolean,
+  explain = false,
 ): (plan: ClusterPlan, missing?: readonly string[]) => void {
   const clusterState = clusterStateOf(probe);
   let started = false;
@@ -140,10 +143,14 @@ export function planPrinter(
   return (plan, missing) => {
     const situation = started ? null : situationLine({ plan, clusterState, ledger, missing, applied: true });
     started = true;
-    const inFull = !printed && plan.outlook !== "wait" && plan.steps.length > 0;
+    const hasSteps = !printed && plan.outlook !== "wait" && plan.steps.length > 0;
     printed ||= plan.outlook !== "wait";
-    if (inFull) {
+    if (hasSteps && explain) {
       printText(`${renderClusterPlan(plan, { situation, notSeen: [], ledger: null, color, applied: true })}\n`);
-    } else if (situation !== null) printText(`${situation}\n`);
+      return;
+    }
+    if (situation !== null) printText(`${situation}\n`);
+    const own = hasSteps ? plan.steps.filter(({ kind, by }) => kind !== "wait" && by === "relight") : [];
+    if (own.length > 0) printText(`Steps: ${listSteps(own)}.\n`);
   };
 }

@@ -3,9 +3,9 @@ import { recoveryPlaces } from "../../cluster/ledger/find-ledger-path.ts";
 import type { PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import { Flag, flagDeclarations } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
-import { timeText } from "../../text/text.ts";
+import { readableTimes, timeText } from "../../text/text.ts";
 import { paint } from "./print-text.ts";
-import { decisionLines, readableTimes, targetOf } from "./step-names.ts";
+import { decisionLines, targetOf } from "./step-names.ts";
 
 const marks = {
   whole: ["ok", "green"],

@@ -1,9 +1,10 @@
+import { workText } from "../../cluster/advice/work-text.ts";
 import { type ClusterStatus, clusterStatus } from "../../cluster/diagnose/cluster-status.ts";
 import type { StreamState } from "../../cluster/diagnose/diagnose-stream.ts";
-import type { ClusterPlan, PlanStep, StepKind } from "../../cluster/plan/cluster-plan.ts";
+import type { ClusterPlan, PlanStep } from "../../cluster/plan/cluster-plan.ts";
 import type { ClusterState } from "../../cluster/state/cluster-state.ts";
 import { findStream, type Ledger, streamKey } from "../../cluster/state/ledger.ts";
-import { countText, nameList, shortNameList } from "../../text/text.ts";
+import { countText, nameList, readableTimes, shortNameList } from "../../text/text.ts";
 
 export interface SituationView {
   readonly plan: ClusterPlan;
@@ -30,9 +31,9 @@ export function situationLine({
   const status = clusterStatus(clusterState, ledger);
   const problem = problemText(status, clusterState);
   const lack = missing.length > 0 ? `Messages of ${shortNameList(missing, 3)} are missing` : null;
-  if (plan.steps.length === 0) return `${problem ?? lack ?? healthyText(status)}.`;
+  if (plan.steps.length === 0) return readableTimes(`${problem ?? lack ?? healthyText(status)}.`);
   const parts = [problem, actionText(plan, applied), lossText(plan, status, ledger)];
-  return parts.flatMap((part) => (part === null ? [] : [`${part}.`])).join(" ");
+  return readableTimes(parts.flatMap((part) => (part === null ? [] : [`${part}.`])).join(" "));
 }
 
 const healthyText = ({ servers, streams }: ClusterStatus): string =>
@@ -70,30 +71,8 @@ function problemText({ meta, servers, streams, light }: ClusterStatus, { later }
   return stream ? `${stream.stream}: ${stream.reason}` : null;
 }
 
-const streamsOf = (steps: readonly PlanStep[]): string => countText(steps.length, "stream");
-
-/** What the steps of a kind do. Kinds that only prepare or complete others are left out. */
-const actions: Partial<Record<StepKind, (steps: readonly PlanStep[]) => string>> = {
-  "back-up-first": (steps) => `back up ${streamsOf(steps)}`,
-  salvage: (steps) => `save what can be read of ${streamsOf(steps)}`,
-  "meta-rescue": () => "give the meta group a leader",
-  "scale-down": (steps) => `let the last replica of ${streamsOf(steps)} lead`,
-  "step-down": (steps) => `have a leader elected for ${streamsOf(steps)}`,
-  "peer-remove": (steps) => {
-    const servers = steps.flatMap(({ target }) => (target.stream === null && target.server ? [target.server] : []));
-    return servers.length > 0 ? `remove ${shortNameList(servers)}` : `replace a replica of ${streamsOf(steps)}`;
-  },
-  move: (steps) => `move ${streamsOf(steps)}`,
-  evacuate: (steps) => `empty ${shortNameList(steps.map(({ target }) => target.server ?? "a server"))}`,
-  "cancel-move": (steps) => `cancel the move of ${streamsOf(steps)}`,
-  restore: (steps) => {
-    const merged = steps.filter((step) => step.arguments.newer !== null).length;
-    const kept = merged === steps.length ? "" : ` in ${countText(merged, "stream")}`;
-    return `restore ${streamsOf(steps)} from backups${merged > 0 ? ` (newer messages${kept} stay)` : ""}`;
-  },
-};
-
-function actionText({ steps, outlook, complete }: ClusterPlan, applied: boolean): string {
+function actionText(plan: ClusterPlan, applied: boolean): string {
+  const { steps, outlook } = plan;
   const would = applied ? "Relight will" : "Relight would";
   if (outlook === "blocked") return "Relight can do nothing until a person has decided: see the end";
   if (outlook === "wait") {
@@ -101,11 +80,7 @@ function actionText({ steps, outlook, complete }: ClusterPlan, applied: boolean)
     const until = first?.until ? ` until ${first.until.slice(11, 16)} UTC` : "";
     return `${would} wait${first?.target.server ? ` for ${first.target.server}` : ""}${until}`;
   }
-  const own = steps.filter(({ by, blockers }) => by === "relight" && blockers.length === 0);
-  const kinds = [...new Set(own.map(({ kind }) => kind))];
-  const texts = kinds.flatMap((kind) => actions[kind]?.(own.filter((step) => step.kind === kind)) ?? []);
-  const what = texts.length > 0 ? nameList(texts) : "give streams their replicas back";
-  return `${would} ${what}${complete ? "" : ", and leave the rest to a person"}`;
+  return `${would} ${workText(plan)}`;
 }
 
 /** Blockers of steps that would lose the last copy of something. */
@@ -117,8 +92,9 @@ function lossText({ steps, outlook }: ClusterPlan, { streams }: ClusterStatus, l
   const undecided = steps.filter(({ id, target, blockers }) => {
     return target.stream !== null && (id.startsWith("ask:lost:") || blockers.some(({ code }) => uncovered.test(code)));
   });
-  const open = new Set(undecided.map(keyOf));
-  const decided = new Set([...restores.map(keyOf), ...open]);
+  const restored = new Set(restores.map(keyOf));
+  const open = new Set(undecided.map(keyOf).filter((key) => !restored.has(key)));
+  const decided = new Set([...restored, ...open]);
   // The operator has released what is gone and neither restored nor undecided.
   const released = streams
     .filter(({ state }) => state === "gone" && outlook === "act")
@@ -127,7 +103,7 @@ function lossText({ steps, outlook }: ClusterPlan, { streams }: ClusterStatus, l
   const lacking = restores.filter((step) => {
     const { account, stream } = step.target;
     const held = ledger && findStream(ledger, account ?? "", stream ?? "")?.counters?.lastSeq;
-    return held !== undefined && held > (step.arguments.lastSeq ?? held) && !open.has(keyOf(step));
+    return held !== undefined && held > (step.arguments.lastSeq ?? held);
   });
   const losses = [
     ...(open.size > 0 ? [`Without a backup or their disks these are lost: ${shortNameList([...open], 3)}`] : []),

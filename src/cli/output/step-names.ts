@@ -16,11 +16,6 @@ export const verbOf = ({ kind }: Pick<PlanStep, "kind">): string => (kind === "a
 /** A step in a few words: "peer-remove n2", "decide on APP/ORDERS". */
 export const stepName = (step: NamedStep): string => `${verbOf(step)} ${targetOf(step)}`;
 
-/** The text with its times as people read them: "2026-11-26 10:31:12 UTC". */
-export function readableTimes(text: string): string {
-  return text.replace(/(\d{4}-\d\d-\d\d)T(\d\d:\d\d:\d\d)(?:\.\d+)?Z/g, "$1 $2 UTC");
-}
-
 /** The decisions that blockers ask an operator for, by the blockers' codes, with the flag that gives each. */
 const decisions: readonly (readonly [codes: RegExp, flag: string, effect: string])[] = [
   [

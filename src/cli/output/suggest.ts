@@ -2,7 +2,6 @@ import { Flag } from "../../hints/flag.ts";
 import type { Hint } from "../../hints/hint.ts";
 import { hintWith } from "../../hints/hint.ts";
 import type { SuggestedCommand } from "../../hints/shell-command.ts";
-import { commandText } from "../../hints/shell-command.ts";
 import { forAccount, hasWayIn, nowhere, type Whereabouts, withWhereabouts } from "../../hints/suggested-commands.ts";
 
 let typed = nowhere;
@@ -24,13 +23,6 @@ export const suggest = (hint: Hint | string, connection = typed.connection): str
 /** The same for a command that changes a stream of `account`. */
 export const suggestFor = (command: SuggestedCommand, account: string | undefined): string =>
   forAccount(command, typed, account);
-
-/** For the reports of cluster commands, which spell out the flags only with `--all-accounts`, where there are many. */
-export const suggestForSite = (text: string): string => (typed.cluster ? suggest(text) : text);
-
-/** The cluster command that comes next: with the flags of the one that runs, or else with words that ask for them. */
-export const nextClusterCommand = (command: SuggestedCommand, same: "flags" | "credentials"): string =>
-  typed.cluster ? suggest([command]) : `${commandText(command)}, with the same ${same}`;
 
 /**
  * For a command that `--all-accounts` refuses. Where only that flag has chosen the account among several users, the person

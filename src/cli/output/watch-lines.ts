@@ -6,11 +6,11 @@ import { lossReportLines } from "../../restore/losses/loss-report-text.ts";
 import { isEmptyReport, type LossReport, plainReport } from "../../restore/plan/loss-report.ts";
 import type { Clock } from "../../system/clock.ts";
 import { systemClock } from "../../system/clock.ts";
-import { countText } from "../../text/text.ts";
+import { countText, readableTimes } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { lightMarks } from "./cluster-status.ts";
 import { type ProposalView, proposalLines } from "./proposal-lines.ts";
-import { readableTimes, targetOf } from "./step-names.ts";
+import { targetOf } from "./step-names.ts";
 
 /** Steps can take long; their progress is reported this often. */
 const progressEveryMs = 10_000;

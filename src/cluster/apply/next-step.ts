@@ -1,6 +1,5 @@
 import { Flag } from "../../hints/flag.ts";
 import { shortTextList } from "../../text/text.ts";
-import { removedHint } from "../diagnose/diagnose-server.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { LeftOver } from "./recovery-request.ts";
 import { type Failure, streamOfStep } from "./tally.ts";
@@ -62,7 +61,7 @@ export function nextStep(plan: ClusterPlan, allowances: Allowances): NextStep {
       }
     } else if (id.startsWith("wait:returned:")) {
       // Only a person knows whether the server is wanted, and a stream that needs it is down in the meantime.
-      left.push({ step: id, text: one.why, hint: `${removedHint} Or run the command again once it is a member.` });
+      left.push({ step: id, text: one.why, hint: "Run the command again once it is a member." });
     } else if (kind === "wait") {
       if (state === "waiting" || state === "ready") waits.push(one);
     } else if (state === "ready" && plan.outlook !== "hold") {

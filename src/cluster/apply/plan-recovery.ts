@@ -40,6 +40,8 @@ export interface PlanningRequest extends Context {
 
 export interface PlannedRecovery {
   readonly plan: ClusterPlan;
+  /** What the plan was made from. */
+  readonly facts: PlanRequest;
   readonly clusterState: ClusterState;
   readonly ledger: Ledger;
   /** The ledger's file before this run. Nothing is added to it without the system account. */
@@ -85,8 +87,9 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
   const needed = unsettledStreams(known.before, words.restore);
   const { backups, refused } = await usableBackups(found, clusterState.later, { needed, signal, onReading });
   const now = timestamp(request);
-  const plan = planWithDoubts({ clusterState, ledger, backups, words, thresholds: defaultThresholds, now });
-  return { plan: withNotes(plan, known.path === null ? null : ledger, refused), clusterState, ledger, file };
+  const facts = { clusterState, ledger, backups, words, thresholds: defaultThresholds, now };
+  const plan = withNotes(planWithDoubts(facts), known.path === null ? null : ledger, refused);
+  return { plan, facts, clusterState, ledger, file };
 }
 
 /** A stream with less than its backup has no step if a person may have created it again. Then that person decides. */

@@ -73,7 +73,6 @@ export function diagnoseServer(server: ObservedServer, probe: Probe, ledger?: Le
   if (isUnknown(health))
     return verdict("unknown", `answers; its health is not known: ${health.detail ?? health.unseen}`);
   if (!health.ok) return verdict("unhealthy", health.errors.slice(0, 3).join("; "));
-  if (back !== null) return { ...verdict("returned", back.text), light: "yellow" };
   const leads = isKnown(meta) && meta.leader === server.name ? ", leads the meta group" : "";
   return verdict("healthy", `healthy${leads}`);
 }
@@ -93,7 +92,8 @@ interface RemovedAndBack {
 }
 
 /** What a person should do with a removed server that is back. */
-export const removedHint = "Stop it. It may come back only with a new server_name and an empty store directory.";
+export const removedHint =
+  "Stop it, move its store directory aside, and start it again: a removed server may return only with an empty store.";
 
 /**
  * Whether a server was removed and is back under its old name. It may still say that it is healthy: 2.15 keeps it out

@@ -55,14 +55,12 @@ function findings(meta: ObservedMeta, probe: Probe, ledger: Ledger | undefined):
     "critical",
     "These servers run JetStream but are not members of the meta group: they have just started, or they were removed and came back.",
     strangers.map(({ name }) => name),
-    "Look again in a minute. If they are still not members, stop them, move their store directories away, and start them under new names.",
+    "Look again in a minute. If they are still not members, stop them, move their store directories aside, and start them again.",
   );
   return found;
 }
 
-/**
- * D14: removed servers that are back under their old name. Versions handle this in different ways, but none is safe.
- */
+/** D14: removed servers that are back under their old name. */
 export const checkReturned: Check = {
   id: "D14",
   title: "removed servers that are back under their old name",
@@ -75,14 +73,14 @@ export const checkReturned: Check = {
       });
     return [
       ...finding("D14", "critical", {
-        title: "These servers were removed for good. They are back under their old names, but they are not members.",
+        title: "These servers were removed. They are back under their old names, but they are not members.",
         evidence: told("removed"),
         hint: removedHint,
       }),
-      ...finding("D14", "warning", {
-        title: "These servers were removed for good, but are members again under their old names.",
+      ...finding("D14", "info", {
+        title: "These servers were removed, and are members again under their old names.",
         evidence: told("member-again"),
-        hint: "Their old data is gone. When you have time, replace each by a server with a new server_name and an empty store directory.",
+        hint: "Their old data is gone. Nothing has to be done: they take replicas like new servers.",
       }),
     ];
   },

@@ -362,7 +362,7 @@ describe("the plan of a cluster", () => {
 
   it("says how a removed server may come back, and how the server version behaves", () => {
     const made = planOf({ version: "2.12.4", servers: ["n1", "n2", "!n3", "n4"], words: { gone: ["n3"] } });
-    assert.match(made.notes.join("\n"), /new server_name and an empty store directory/);
+    assert.match(made.notes.join("\n"), /only with an empty store directory/);
     assert.match(made.notes.join("\n"), /remove all dead servers/);
     assert.match(
       planOf({ version: "2.10.27", servers: ["n1", "n2", "!n3", "n4"], words: { gone: ["n3"] } }).notes.join("\n"),

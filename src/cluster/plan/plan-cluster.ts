@@ -53,8 +53,7 @@ function stepsOf(view: View): readonly PlanStep[] {
     const back = serversOfKind(view, "alive", "starting", "disabled").filter(({ removedAt }) => removedAt !== null);
     const hint =
       back.length > 0
-        ? `Stop ${back.map(({ name }) => name).join(", ")}. A removed server may come back only with a new server_name and an empty ` +
-          "store directory."
+        ? `Stop ${back.map(({ name }) => name).join(", ")}. A removed server may return only with an empty store directory.`
         : "Repair the network, or wait: a leader that was cut off claims to lead for up to 24 s. Do not remove or rescue anything.";
     return [
       holdStep(
@@ -134,7 +133,7 @@ function notesOf(view: View, steps: readonly PlanStep[]): readonly string[] {
     const gone = toRemove.map(({ name }) => name);
     notes.push(
       `Before the removal, make sure that ${gone.join(", ")} cannot start again, and copy each store directory elsewhere. A ` +
-        "removed server may return only with a new server_name and an empty store directory.",
+        "removed server may return only with an empty store directory.",
     );
     for (const server of toRemove) {
       const { young, text } = memoryOfServer(view, server);

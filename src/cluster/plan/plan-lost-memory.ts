@@ -57,8 +57,8 @@ export function planLostMemory(
     return ask(
       `memory:${server}`,
       `${server} answers but has no replica of ${shown}, which the cluster expects there: its state of the meta group may be damaged`,
-      `Stop ${server} and copy its store directory elsewhere. Move <store_dir>/jetstream/<system account>/_js_/_meta_ out of it, and ` +
-        "start the server again: it copies its streams from the other servers. Then make a new plan, which restores streams without another replica.",
+      `Stop ${server}, move its store directory aside, and start it under the same name: it copies its streams from the other ` +
+        "servers. Then make a new plan, which restores streams without another replica.",
       {
         target: { server, peer: view.servers.get(server)?.peer ?? null },
         evidence: streams

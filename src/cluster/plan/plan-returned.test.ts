@@ -38,7 +38,8 @@ const rows: readonly PlanRow[] = [
     steps: ["wait:returned:n4 waiting"],
   },
   {
-    story: "CP-68: after five minutes, and on older versions, a person gives the returned server a new name",
+    story:
+      "CP-68: after five minutes, and on older versions, a person restarts the returned server with an empty store",
     situation: { servers: ["n1", "n2", "n3", "n4"], streams: [whole()], ...comeBack(900_000) },
     outlook: "blocked",
     steps: ["ask:returned:n4 blocked"],
@@ -87,7 +88,7 @@ describe("the plan for removed servers that are back", () => {
     assert.equal(made.outlook, "hold");
     assert.match(
       made.steps[0]?.blockers[0]?.hint ?? "",
-      /^Stop n4\. A removed server may come back only with a new server_name/,
+      /^Stop n4\. A removed server may return only with an empty store/,
     );
   });
 });

@@ -1,6 +1,7 @@
 import { isRelightError } from "../../errors.ts";
 import { Flag } from "../../hints/flag.ts";
 import { connectedAs, connectedAsText } from "../../jetstream/connected-as.ts";
+import type { Repository } from "../../repository/repository.ts";
 import type { Context } from "../../system/context.ts";
 import type { ClusterSession } from "../apply/cluster-session.ts";
 import { mergeLedgerFile } from "../ledger/ledger-file.ts";
@@ -55,25 +56,27 @@ interface ClusterMemory {
   /** What was known before this run; undefined when there is no ledger that can be read. */
   readonly before: Ledger | undefined;
   /** Adds what was seen. Without the system account nothing is added, as an incomplete probe is no baseline. */
-  remember(clusterState: ClusterState): Promise<void>;
+  remember(clusterState: ClusterState): Promise<Ledger | undefined>;
 }
 
 export async function openClusterMemory(
   choice: LedgerChoice,
   { system, account }: ClusterSession,
   notify: Notify,
+  repository?: Repository,
 ): Promise<ClusterMemory> {
   const orTell = (error: unknown): undefined => {
     if (!isRelightError(error) || typeof choice === "string") throw error;
     if (system) notify({ text: `not remembered: ${error.message}`, hint: error.hint });
   };
-  const ledger = await openLedger(choice, system ?? account?.connection).catch(orTell);
+  const ledger = await openLedger(choice, system ?? account?.connection, repository).catch(orTell);
   return {
     before: ledger?.before,
     remember: async (clusterState) => {
-      if (!system || !ledger || ledger.path === null) return;
+      if (!system || !ledger || ledger.path === null) return undefined;
       const merged = await mergeLedgerFile(ledger.path, clusterState).catch(orTell);
       if (merged) tellNewLedger(ledger, notify);
+      return merged;
     },
   };
 }

@@ -1,6 +1,11 @@
+import { asRelightError } from "../../errors.ts";
 import type { Repository } from "../../repository/repository.ts";
-import { clockOf } from "../../system/context.ts";
-import { observersOf } from "../apply/cluster-session.ts";
+import { clockOf, throwIfCancelled } from "../../system/context.ts";
+import { endsWithin } from "../../system/ends-within.ts";
+import { timestamp } from "../../system/timestamp.ts";
+import type { Advice } from "../advice/advice.ts";
+import { advise } from "../advice/advise.ts";
+import { type ClusterSession, observersOf } from "../apply/cluster-session.ts";
 import { findBackups } from "../apply/find-backups.ts";
 import { usableBackups } from "../apply/usable-backups.ts";
 import { type ClusterStatus, clusterStatus, isPlainlyHealthy, vanishedStreams } from "../diagnose/cluster-status.ts";
@@ -10,8 +15,11 @@ import { type Examination, examine } from "../doctor/examine.ts";
 import { checkLedger } from "../ledger/open-ledger.ts";
 import { monitoringPorts } from "../observe/describe-servers.ts";
 import { readClusterState } from "../observe/observe-cluster.ts";
+import { defaultThresholds, noWords } from "../plan/plan-request.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
 import { isKnown, knownOr } from "../state/known.ts";
+import { emptyLedger } from "../state/ledger.ts";
+import { mergeLedger } from "../state/merge-ledger.ts";
 import type { ObservedStream } from "../state/observed-stream.ts";
 import { compareMirrors } from "../verify/compare-mirrors.ts";
 import {
@@ -24,19 +32,48 @@ import { openClusterMemory, type ProbeRequest, type RememberedProbeRequest, tell
 
 const lastOf = ({ state }: ObservedStream): number => knownOr(state, null)?.lastSeq ?? 0;
 
+interface StatusRequest extends RememberedProbeRequest {
+  /** Opens the backups of the cluster that `session` leads to. */
+  readonly openBackups: (session: ClusterSession) => Promise<BackupSources>;
+}
+
+export interface BackupSources {
+  /** Directories. */
+  readonly backups: readonly string[];
+  readonly repository: Repository | undefined;
+}
+
+interface ReadStatus {
+  readonly status: ClusterStatus;
+  readonly clusterState: ClusterState;
+  /** null: all is well, or too little was seen. */
+  readonly advice: Advice | null;
+}
+
+/** A status waits no longer for backups: their store may be down too. */
+const backupsMs = 15_000;
+
+/** undefined: the backups cannot be read, and a notice has said so. */
+async function withoutFailing<Result>(work: Promise<Result>, request: StatusRequest): Promise<Result | undefined> {
+  try {
+    if (await endsWithin(work, backupsMs, request)) return await work;
+    request.onNotice({ text: "going on without the backups, which take too long to read" });
+  } catch (error) {
+    throwIfCancelled(request);
+    const { message, hint } = asRelightError(error);
+    request.onNotice({ text: `going on without the backups: ${message}`, hint });
+  }
+  return undefined;
+}
+
 /** Probes again only when something is wrong. Throws what connecting and reading the ledger throw. */
-export async function readClusterStatus({
-  connect,
-  ledger,
-  once,
-  signal,
-  clock,
-  onWait,
-  onNotice,
-}: RememberedProbeRequest): Promise<{ readonly status: ClusterStatus; readonly clusterState: ClusterState }> {
+export async function readClusterStatus(request: StatusRequest): Promise<ReadStatus> {
+  const { ledger, once, signal, clock, onWait, onNotice } = request;
   await checkLedger(ledger);
-  await using session = await connect();
-  const memory = await openClusterMemory(ledger, session, onNotice);
+  await using session = await request.connect();
+  const isCluster = session.system?.info?.cluster !== undefined;
+  const sources = isCluster ? await withoutFailing(request.openBackups(session), request) : undefined;
+  const memory = await openClusterMemory(ledger, session, onNotice, sources?.repository);
   const known = session.system ? memory.before : undefined;
   // Without its account's credential, only a second probe shows whether a mirror is ahead.
   const isUnsure = ({ mirror, origin }: MirrorPair): boolean =>
@@ -44,11 +81,23 @@ export async function readClusterStatus({
   const enough = (first: ClusterState["later"]): boolean =>
     once || (isPlainlyHealthy(first, known) && !mirrorPairs(first).some(isUnsure));
   const clusterState = await readClusterState({ ...observersOf(session), enough, onWait, signal, clock });
-  await memory.remember(clusterState);
+  const merged = await memory.remember(clusterState);
   await tellNoStreams(session, clusterState, onNotice);
   const vanished = known === undefined ? [] : vanishedStreams(known, clusterState);
   const mirrors = await compareMirrors(clusterState, { ...observersOf(session), signal });
-  return { status: clusterStatus(clusterState, known, vanished, mirrors), clusterState };
+  const status = clusterStatus(clusterState, known, vanished, mirrors);
+  if (!isCluster || status.light === "green" || clusterState.earlier === null)
+    return { status, clusterState, advice: null };
+  const found = sources && (await withoutFailing(findBackups(sources.backups, sources.repository), request));
+  const advice = advise({
+    clusterState,
+    ledger: merged ?? mergeLedger(emptyLedger, clusterState),
+    backups: found ? (await usableBackups(found, clusterState.later, { signal })).backups : [],
+    words: noWords,
+    thresholds: defaultThresholds,
+    now: timestamp(request),
+  });
+  return { status, clusterState, advice };
 }
 
 interface ExamineRequest extends RememberedProbeRequest {

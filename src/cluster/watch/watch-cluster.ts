@@ -150,7 +150,7 @@ class Watch implements AsyncDisposable {
     const proposal = planned && (await this.#propose(planned));
     const at = probe.takenAt;
     if (changes.length > 0) this.#say({ kind: "changed", at, changes });
-    this.#say({ kind: "probed", status, clusterState, proposal });
+    this.#say({ kind: "probed", status, clusterState, ledger, proposal });
     if (proposal === null || planned === null) return false;
     const signature = proposalSignature(proposal);
     if (signature !== this.#proposed) this.#say({ kind: "proposed", at, proposal });

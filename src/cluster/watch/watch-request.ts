@@ -5,6 +5,7 @@ import type { RecoveryEvent, RecoveryOutcome } from "../apply/recovery-request.t
 import type { ClusterStatus } from "../diagnose/cluster-status.ts";
 import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
 import type { ClusterState } from "../state/cluster-state.ts";
+import type { Ledger } from "../state/ledger.ts";
 import type { Unattended } from "./unattended.ts";
 import type { WatchedChange } from "./watched-things.ts";
 
@@ -47,6 +48,8 @@ export type WatchEvent =
       readonly kind: "probed";
       readonly status: ClusterStatus;
       readonly clusterState: ClusterState;
+      /** After this probe. Null without the system account, or if its file cannot be written. */
+      readonly ledger: Ledger | null;
       readonly proposal: Proposal | null;
     }
   | { readonly kind: "changed"; readonly at: string; readonly changes: readonly WatchedChange[] }

@@ -11,7 +11,8 @@ export const clusterFlags = {
   preferred: { name: "--preferred", value: "<server>", help: "the new leader (nats-server 2.11 and newer)" },
   from: { name: "--from", value: "<server>", help: "the server to move the replica away from" },
   once: { name: "--once", help: "look only once, even when something is wrong" },
-  all: { name: "--all", help: "list healthy streams however many there are" },
+  all: { name: "--all", help: "list every server and stream, also healthy ones" },
+  explain: { name: "--explain", help: "also show the evidence, and each step with its reason and its risk" },
   noLedger: { name: "--no-ledger", help: "do not use a ledger" },
   backups: {
     name: "--backups",

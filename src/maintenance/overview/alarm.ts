@@ -52,7 +52,9 @@ export interface Alarm {
   /** Its name for people, if `account` is a key. */
   readonly accountName?: string | undefined;
   readonly stream: string | null;
-  /** What is wrong, in a sentence that does not change while it lasts. */
+  /** Of the cluster's alarms: the keys of the streams whose trouble it explains. They get no alarms of their own. */
+  readonly streams?: readonly string[] | undefined;
+  /** What is wrong. Only the text of the kinds `cluster` and `damaged` changes while the alarm lasts. */
   readonly text: string;
   /** Why, if that is known. `text` ends with it. */
   readonly cause?: string;

@@ -80,10 +80,18 @@ export function alarmsOf(
     const own = whereabouts(account);
     return own.connection.length > 0 ? own : { ...own, ...servers.get(account) };
   };
-  const ofBackups = [...alarms, ...followingAlarms(facts, overview, stalled, alarms)]
+  const ofBackups = withoutExplained([...alarms, ...followingAlarms(facts, overview, stalled, alarms)], told)
     .map((alarm) => namedAlarm(alarm, facts.site?.names))
     .map((alarm) => ({ ...alarm, hint: withWhereabouts(alarm.hint, whereaboutsOf(alarm.account)) }));
   return [...questions, ...ofBackups];
+}
+
+/** Leaves out new alarms about a stream whose trouble an alarm of the cluster explains. `told`: ids of raised alarms. Pure. */
+export function withoutExplained(alarms: readonly Alarm[], told: ReadonlySet<string>): readonly Alarm[] {
+  const explained = new Set(alarms.flatMap(({ streams = [] }) => streams));
+  const isExplained = ({ kind, account, stream }: Alarm): boolean =>
+    (kind === "history" || kind === "stream-not-backed-up") && explained.has(`${account}/${stream}`);
+  return alarms.filter((alarm) => told.has(alarm.id) || !isExplained(alarm));
 }
 
 /** Puts names in the place of keys where people read them. Pure. */
@@ -106,6 +114,7 @@ export function alarmChanges(before: readonly RaisedAlarm[], now: readonly Alarm
   const began = ({ since = at }: Alarm): string => (since < at ? since : at);
   const lasting = now.map((alarm): RaisedAlarm => {
     const told = known.get(alarm.id);
+    if (told?.kind === "cluster") return { ...told, ...alarm, since: told.since };
     // A repair changes what is left to do.
     if (told?.kind === "damaged")
       return { ...told, text: alarm.text, hint: alarm.hint, ...(alarm.cause && { cause: alarm.cause }) };

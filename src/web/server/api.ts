@@ -291,12 +291,25 @@ export interface ClusterDocument extends ClusterPicture {
   /** What `relight cluster apply` would do. */
   readonly steps: readonly ClusterStep[];
   readonly summary: string;
+  /** What a person should do next; absent: nothing. */
+  readonly advice?: ClusterAdvice;
   /** The same on the command line. */
   readonly command: string;
   /** The order has to repeat it; null: there is nothing to do. */
   readonly plan: string | null;
   /** What has to be typed: the names of servers that are given up, or the cluster's. */
   readonly confirm: readonly string[];
+}
+
+export interface ClusterAdvice {
+  readonly cause: string;
+  readonly losses: readonly string[];
+  /** What a person has to do outside the page, in order. */
+  readonly steps: readonly string[];
+  /** What the recovery that is offered does; null: none is offered. */
+  readonly work: string | null;
+  /** A way that only the command line has. */
+  readonly otherwise: { readonly text: string; readonly command: string } | null;
 }
 
 export interface ClusterFinding {

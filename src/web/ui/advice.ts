@@ -28,7 +28,7 @@ const controls: readonly (readonly [flag: RegExp, sentence: string])[] = [
 
 /** Sets a closing command apart, and names the page's controls in place of flags. Pure. */
 export function adviceOf(hint: string): Advice {
-  const [, words = hint, command] = /^(.*?): (relight .*?)\.?$/s.exec(hint) ?? [];
+  const [, words = hint, command] = /^(.*): (relight .*?)\.?$/s.exec(hint) ?? [];
   const text = [...new Set(words.split(/(?<=\.) +(?=[A-Z])/).map(withoutFlags))].join(" ");
   if (command === undefined) return { text };
   const view = views.find((one) => one.command.test(command));

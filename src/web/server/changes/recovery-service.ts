@@ -1,4 +1,6 @@
 import { randomBytes } from "node:crypto";
+import { type DecidedRecovery, recoveryCommand } from "../../../cluster/advice/advice.ts";
+import { advise } from "../../../cluster/advice/advise.ts";
 import { applyRecovery } from "../../../cluster/apply/apply-recovery.ts";
 import { type ClusterSession, observersOf } from "../../../cluster/apply/cluster-session.ts";
 import { planRecovery } from "../../../cluster/apply/plan-recovery.ts";
@@ -8,24 +10,28 @@ import { findLedgerPath } from "../../../cluster/ledger/find-ledger-path.ts";
 import { readLedgerFile } from "../../../cluster/ledger/ledger-file.ts";
 import { observeCluster } from "../../../cluster/observe/observe-cluster.ts";
 import type { ClusterPlan } from "../../../cluster/plan/cluster-plan.ts";
-import { noWords, type OperatorWords } from "../../../cluster/plan/plan-request.ts";
+import { noWords } from "../../../cluster/plan/plan-request.ts";
 import { clusterStateOf } from "../../../cluster/state/cluster-state.ts";
 import { emptyLedger } from "../../../cluster/state/ledger.ts";
 import { RelightError } from "../../../errors.ts";
-import { shellCommand } from "../../../hints/shell-command.ts";
+import { commandText, type SuggestedCommand, withFlags } from "../../../hints/shell-command.ts";
 import type { Repository } from "../../../repository/repository.ts";
 import { isEmptyReport } from "../../../restore/plan/loss-report.ts";
 import type { ClusterDocument, ClusterPicture, ClusterStep, JobDocument, RecoverOrder } from "../api.ts";
-import { clusterDocument, standaloneDocument, stepDocument, stepText } from "../documents/cluster-document.ts";
+import {
+  adviceDocument,
+  clusterDocument,
+  standaloneDocument,
+  stepDocument,
+  stepText,
+} from "../documents/cluster-document.ts";
 import { clusterPicture } from "../documents/cluster-picture.ts";
 import type { Jobs, RunningJob } from "./jobs.ts";
 import type { Servers } from "./servers.ts";
 import { showSummary } from "./show-summary.ts";
 
-interface OpenPlan {
+interface OpenPlan extends DecidedRecovery {
   readonly repository: Repository;
-  readonly plan: ClusterPlan;
-  readonly words: OperatorWords;
   readonly document: ClusterDocument;
 }
 
@@ -62,7 +68,13 @@ export class RecoveryService {
     const server = (session.system ?? session.account?.connection)?.info;
     if (server && !server.cluster) return standaloneDocument(server);
     const repository = await this.#repositoryOf(session, signal);
-    const { clusterState, ledger, file, plan } = await planRecovery({
+    const {
+      clusterState,
+      ledger,
+      file,
+      facts,
+      plan: asked,
+    } = await planRecovery({
       repository,
       // It is closed here.
       connect: async () => ({ ...session, [Symbol.asyncDispose]: async () => {} }),
@@ -74,19 +86,19 @@ export class RecoveryService {
       onWait: () => {},
       onReading: () => {},
     });
-    const isForRelight = plan.steps.some(
-      ({ by, state, kind }) => by === "relight" && state !== "blocked" && kind !== "wait",
-    );
+    const advice = advise(facts);
+    const recovery = advice?.recovery ?? { words, accept: [], plan: asked };
     const [cluster = "recover"] = clusterState.later.servers.flatMap((one) =>
       typeof one.cluster === "string" ? [one.cluster] : [],
     );
     const document: ClusterDocument = {
-      ...clusterDocument({ clusterState, ledger, known: file.before, plan }),
-      command: this.#commandOf(gone),
-      plan: isForRelight ? randomBytes(8).toString("hex") : null,
+      ...clusterDocument({ clusterState, ledger, known: file.before, plan: recovery.plan }),
+      ...(advice && { advice: adviceDocument(advice, (command) => this.#complete(command)) }),
+      command: this.#complete(recoveryCommand("apply", recovery)),
+      plan: advice?.recovery ? randomBytes(8).toString("hex") : null,
       confirm: gone.length > 0 ? gone : [cluster],
     };
-    this.#open = { plan, words, repository, document };
+    this.#open = { ...recovery, repository, document };
     return document;
   }
 
@@ -118,7 +130,7 @@ export class RecoveryService {
   }
 
   async #recover(
-    { plan, words, repository }: OpenPlan,
+    { plan, words, accept, repository }: OpenPlan,
     job: RunningJob,
     signal: AbortSignal,
     user: string,
@@ -128,7 +140,7 @@ export class RecoveryService {
         connect: () => this.#servers.openCluster(signal),
         words,
         backups: [],
-        accept: [],
+        accept,
         ledger: undefined,
         repository,
         only: new Set(plan.steps.map(({ id }) => id)),
@@ -148,9 +160,9 @@ export class RecoveryService {
     return summary;
   }
 
-  #commandOf(gone: readonly string[]): string {
+  #complete(command: SuggestedCommand): string {
     const typed = [...this.#servers.repositoryOptions, ...this.#servers.connectionOptions("cluster")];
-    return shellCommand`relight cluster apply --gone ${gone} ${{ typed }}`;
+    return commandText(withFlags(command, typed));
   }
 }
 

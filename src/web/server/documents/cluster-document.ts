@@ -1,11 +1,13 @@
 import type { ServerInfo } from "@nats-io/nats-core";
+import type { Advice } from "../../../cluster/advice/advice.ts";
 import { examine } from "../../../cluster/doctor/examine.ts";
 import type { Severity } from "../../../cluster/doctor/finding.ts";
 import type { ClusterPlan, PlanStep, StepKind } from "../../../cluster/plan/cluster-plan.ts";
 import type { ClusterState } from "../../../cluster/state/cluster-state.ts";
 import type { Ledger } from "../../../cluster/state/ledger.ts";
-import { timeText } from "../../../text/text.ts";
-import type { ClusterDocument, ClusterPicture, ClusterStep, PageState } from "../api.ts";
+import type { SuggestedCommand } from "../../../hints/shell-command.ts";
+import { readableTimes, shortNameList, timeText } from "../../../text/text.ts";
+import type { ClusterAdvice, ClusterDocument, ClusterPicture, ClusterStep, PageState } from "../api.ts";
 import { clusterPicture } from "./cluster-picture.ts";
 
 export interface ClusterSource {
@@ -33,9 +35,27 @@ export function clusterDocument(
     findings: findings.map(({ severity, title, evidence, hint }) => {
       const more = evidence.length - shownLines;
       const seen = [...evidence.slice(0, shownLines), ...(more > 0 ? [`and ${more} more`] : [])].join("; ");
-      return { severity: severities[severity], text: title, evidence: seen, cure: hint };
+      return { severity: severities[severity], text: title, evidence: readableTimes(seen), cure: hint };
     }),
     steps: plan.steps.map(stepDocument),
+  };
+}
+
+/** The page has buttons in the place of the commands that look and recover. `complete` gives a command its flags. Pure. */
+export function adviceDocument(
+  { cause, losses, steps, otherwise, work, recovery, servers }: Advice,
+  complete: (command: SuggestedCommand) => string,
+): ClusterAdvice {
+  const byHand = steps.flatMap(({ text, command }) => (command ? [] : [text]));
+  const accepted = recovery?.accept.length ? ` It accepts the loss in ${shortNameList(recovery.accept, 3)}.` : "";
+  // For a failed server, the page has its own way to a removal.
+  const command = servers.length === 0 ? otherwise?.command : undefined;
+  return {
+    cause,
+    losses,
+    steps: recovery === null ? [...byHand, "Then look again."] : byHand,
+    work: recovery && `The recovery will ${work ?? "change no stream"}.${accepted}`,
+    otherwise: otherwise && command ? { text: otherwise.text, command: complete(command) } : null,
   };
 }
 
@@ -91,5 +111,5 @@ export function stepDocument(step: PlanStep): ClusterStep {
   const { by, state, blockers, why } = step;
   const isLeft = by === "operator" || state === "blocked";
   const stands = blockers.map(({ text, hint }) => `${text}: ${hint}`).join(" ");
-  return { text: stepText(step), state: isLeft ? "blocked" : "planned", note: stands || why };
+  return { text: stepText(step), state: isLeft ? "blocked" : "planned", note: readableTimes(stands || why) };
 }

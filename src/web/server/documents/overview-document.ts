@@ -165,7 +165,8 @@ function faultsOf(
   const byAccount = Map.groupBy(overview.streams, ({ account }): string | null => account);
   const faults = new Map<string, AlarmKind>();
   const note = (key: string, kind: AlarmKind): void => void (faults.has(key) || faults.set(key, kind));
-  for (const { id, kind, account, stream } of alarms) {
+  for (const { id, kind, account, stream, streams = [] } of alarms) {
+    for (const key of streams) note(key, id.startsWith("cluster disk ") ? "history" : kind);
     if (account !== null && stream !== null) note(keyOf({ account, stream }), kind);
     else if (id.startsWith(ofStreamInCluster)) note(id.slice(ofStreamInCluster.length), kind);
     else if (kind === "no-access") for (const one of byAccount.get(account) ?? []) note(keyOf(one), kind);

@@ -1,6 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
 import { countText } from "../../../text/text.ts";
-import type { ClusterDocument, ClusterPicture, JobDocument, RecoverOrder } from "../../server/api.ts";
+import type { ClusterAdvice, ClusterDocument, ClusterPicture, JobDocument, RecoverOrder } from "../../server/api.ts";
 import { jobs } from "../live.ts";
 import { Command } from "../parts/command.tsx";
 import { Confirmation } from "../parts/confirmation.tsx";
@@ -9,6 +9,7 @@ import { NotAllowed } from "../parts/not-allowed.tsx";
 import { JobProgress, Steps } from "../parts/steps.tsx";
 import { choose, place } from "../place.ts";
 import { ask } from "../server.ts";
+import { inOwnZone } from "../texts.ts";
 import { useDocument } from "../use-document.ts";
 import { Findings } from "./findings.tsx";
 import { ReplicaTable } from "./replica-table.tsx";
@@ -121,7 +122,7 @@ interface Props {
 }
 
 /** What would make the cluster whole again. */
-function RecoveryPlan({ cluster: { summary, steps, command, plan, confirm }, mayRecover, isRunning }: Props) {
+function RecoveryPlan({ cluster: { summary, advice, steps, command, plan, confirm }, mayRecover, isRunning }: Props) {
   const begin = async (typed: readonly string[]): Promise<void> => {
     const order: RecoverOrder = { plan: plan ?? "", confirm: typed };
     const { id } = await ask<JobDocument>("recover", { method: "POST", body: order });
@@ -130,12 +131,12 @@ function RecoveryPlan({ cluster: { summary, steps, command, plan, confirm }, may
   };
   return (
     <>
-      <p>{summary}</p>
+      {advice ? <NextStep advice={advice} /> : <p>{inOwnZone(summary)}</p>}
       {/* Nobody should agree to steps that are folded away. */}
-      <Steps steps={plan === null ? steps.slice(0, 1) : steps} />
-      {plan === null && steps.length > 1 && (
+      {plan !== null && <Steps steps={steps} />}
+      {plan === null && steps.length > 0 && (
         <details>
-          <summary>All {steps.length} steps</summary>
+          <summary>The plan in detail</summary>
           <Steps steps={steps} />
         </details>
       )}
@@ -151,6 +152,24 @@ function RecoveryPlan({ cluster: { summary, steps, command, plan, confirm }, may
           <Command text={command} />
         </>
       )}
+      {advice?.otherwise && (
+        <>
+          <p>{advice.otherwise.text}:</p>
+          <Command text={advice.otherwise.command} />
+        </>
+      )}
+    </>
+  );
+}
+
+function NextStep({ advice: { cause, losses, steps, work } }: { readonly advice: ClusterAdvice }) {
+  return (
+    <>
+      <p>
+        <strong>{inOwnZone(cause)}.</strong> {inOwnZone(losses.join(" "))}
+      </p>
+      {steps.length > 0 && <Steps steps={steps.map((text) => ({ text, state: "planned", note: "" }))} />}
+      {work && <p>{work}</p>}
     </>
   );
 }

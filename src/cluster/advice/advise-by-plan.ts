@@ -1,0 +1,100 @@
+import { Flag } from "../../hints/flag.ts";
+import { nameList, readableTimes, shortNameList } from "../../text/text.ts";
+import type { ClusterPlan, PlanStep } from "../plan/cluster-plan.ts";
+import { noWords } from "../plan/plan-request.ts";
+import { serversOfKind, type View } from "../plan/view.ts";
+import { streamKey } from "../state/ledger.ts";
+import { type Advice, type AdvisedStep, type DecidedRecovery, recoveryCommand, statusCommand } from "./advice.ts";
+import { type Shortfall, shortfalls } from "./decide.ts";
+import { removalLossTexts, shortfallTexts } from "./loss-texts.ts";
+import { workText } from "./work-text.ts";
+
+/** More is for `--explain`. */
+const shownSteps = 3;
+
+/** Puts a plan into a few sentences. `asked` is the plan for the operator's own words. Pure. */
+export function adviseByPlan(view: View, asked: ClusterPlan, recovery: DecidedRecovery): Advice {
+  const { plan, accept } = recovery;
+  const missing = shortfalls(view);
+  const gone = serversOfKind(view, "gone").flatMap(({ name, member }) => (member ? [name] : []));
+  const canAct = plan.outlook === "act";
+  const mayBeMeant = missing.filter((one) => one.mayBeMeant && !accept.includes(one.key)).map(({ key }) => key);
+  const isUnsaved = view.request.backups.length === 0 && missing.length > 0;
+  const ofSteps = asked.steps.flatMap(({ target: { account, stream } }) =>
+    account === null || stream === null ? [] : [streamKey(account, stream)],
+  );
+  const ofGone = view.streams.filter(({ dead }) => dead.some((name) => gone.includes(name))).map(({ key }) => key);
+  return {
+    cause: causeOf(view, gone, missing) ?? readableTimes(asked.steps[0]?.why ?? asked.summary),
+    servers: gone,
+    streams: [...new Set([...missing.map(({ key }) => key), ...ofGone, ...ofSteps])],
+    losses: [...removalLossTexts(view, gone), ...shortfallTexts(view, plan.steps)],
+    steps: [...precautions(asked, canAct ? gone : []), ...(isUnsaved ? [backupsStep(recovery)] : stepsOf(recovery))],
+    otherwise: isUnsaved
+      ? acceptStep(
+          "If there is no backup, accept the loss",
+          missing.map(({ key }) => key),
+        )
+      : acceptStep(`If the change of ${shortNameList(mayBeMeant, 3)} was intended, run`, mayBeMeant),
+    work: canAct ? workText(plan) : null,
+    recovery: canAct || (accept.length > 0 && plan.complete) ? recovery : null,
+  };
+}
+
+function causeOf(view: View, gone: readonly string[], missing: readonly Shortfall[]): string | null {
+  if (gone.length > 0) return `${nameList(gone)} will not come back`;
+  if (missing.length === 0) return null;
+  const keys = missing.map(({ key }) => key);
+  const lost = `${shortNameList(keys, 3)} ${keys.length === 1 ? "has" : "have"} lost messages`;
+  if (missing.some(({ mayBeMeant }) => mayBeMeant)) return lost;
+  const homes = [...new Set(keys.flatMap((key) => view.memory.get(key)?.servers ?? []))].sort();
+  return homes.length === 0 ? lost : `${lost} on ${shortNameList(homes)}, as after a lost disk or a power cut`;
+}
+
+function precautions({ steps }: ClusterPlan, gone: readonly string[]): readonly AdvisedStep[] {
+  const census =
+    "Check that each server has its own volume. If one does not, stop all servers before they delete more, and correct that.";
+  return [
+    ...(steps.some(({ id }) => id === "ask:census") ? [{ text: census }] : []),
+    ...(gone.length > 0 ? [{ text: `Make sure that ${nameList(gone)} cannot start again with the old store.` }] : []),
+  ];
+}
+
+const backupsStep = (recovery: DecidedRecovery): AdvisedStep => ({
+  text: `Relight has found no backups. Name them with -r or ${Flag.backups} in`,
+  command: recoveryCommand("apply", recovery),
+});
+
+const acceptStep = (text: string, accept: readonly string[]): AdvisedStep | null =>
+  accept.length === 0 ? null : { text, command: recoveryCommand("plan", { words: noWords, accept }) };
+
+function stepsOf(recovery: DecidedRecovery): readonly AdvisedStep[] {
+  const { plan, accept } = recovery;
+  const accepted = `the loss in ${shortNameList(accept, 3)}, which no backup can repair`;
+  const byPerson = personSteps(plan.steps);
+  if (plan.outlook === "act") {
+    const text = accept.length > 0 ? `Recover the cluster, and accept ${accepted}` : "Recover the cluster";
+    return [{ text, command: recoveryCommand("apply", recovery) }, ...byPerson];
+  }
+  const acceptance = acceptStep(`Accept ${accepted}`, accept);
+  if (acceptance !== null) return [acceptance, ...byPerson];
+  if (byPerson.length > 0)
+    return [...byPerson, { text: "Then look again", command: recoveryCommand("plan", recovery) }];
+  const [until] = plan.steps.flatMap((step) => step.until ?? []);
+  const text = until === undefined ? "Wait a minute" : `Wait, at most until ${readableTimes(until)}`;
+  return [{ text: `${text}, and look again`, command: statusCommand }];
+}
+
+/** Steps with the same hint are told once. */
+function personSteps(steps: readonly PlanStep[]): readonly AdvisedStep[] {
+  const left = steps.filter(({ by, blockers }) => by === "operator" || blockers.length > 0);
+  const byHint = Map.groupBy(left, ({ blockers, why }) => blockers[0]?.hint ?? why);
+  const texts = [...byHint.values()].flatMap(([step]) => {
+    const [blocker] = step?.blockers ?? [];
+    return step === undefined ? [] : [blocker ? `${blocker.text}. ${blocker.hint}` : step.why];
+  });
+  const more = texts.length - shownSteps;
+  return [...texts.slice(0, shownSteps), ...(more > 0 ? [`${more} more: see ${Flag.explain}.`] : [])].map((text) => ({
+    text: readableTimes(text),
+  }));
+}

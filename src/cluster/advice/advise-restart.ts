@@ -1,0 +1,146 @@
+import { Flag } from "../../hints/flag.ts";
+import { nameList, shortNameList } from "../../text/text.ts";
+import type { ServerHealth } from "../diagnose/server-health.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
+import { coverageOf } from "../plan/coverage.ts";
+import { memoryOfServer } from "../plan/missing-servers.ts";
+import { serversWithoutTheirStreams } from "../plan/plan-lost-memory.ts";
+import type { View } from "../plan/view.ts";
+import { type Advice, type AdvisedStep, recoveryCommand, statusCommand } from "./advice.ts";
+import { decide, withRestores } from "./decide.ts";
+import { diskLossTexts, shortfallTexts } from "./loss-texts.ts";
+
+/** Members of the cluster that do not answer, have JetStream off, or have forgotten their streams. Pure. */
+export function failedServers(view: View): readonly ServerHealth[] {
+  const forgetful = serversWithoutTheirStreams(view);
+  // Without a leader, nobody lists the members.
+  const isMember = ({ member }: ServerHealth): boolean => member || view.meta.kind === "down";
+  return [...view.servers.values()]
+    .filter((server) => isMember(server) && server.removedAt === null && server.name !== server.peer)
+    .filter((server) => isSilent(server) || server.kind === "disabled" || forgetful.has(server.name))
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+const isSilent = ({ kind }: ServerHealth): boolean => kind === "silent" || kind === "gone";
+
+/**
+ * The short way: each failed server returns under its name, with an empty store if need be. Its replicas catch up, and
+ * streams without another replica are restored. Nothing is removed. Pure.
+ */
+export function adviseRestart(view: View, failed: readonly ServerHealth[]): Advice {
+  const servers = failed.map(({ name }) => name);
+  const isFailed = (server: string): boolean => servers.includes(server);
+  const affected = view.streams.filter(({ group }) => group === null || group.some(isFailed));
+  const { alone = [], shared = [] } = Object.groupBy(affected, (stream) =>
+    hasSurvivor(stream, isFailed) ? "shared" : "alone",
+  );
+  const { saved = [], unsaved = [] } = Object.groupBy(alone, ({ account, name }) =>
+    coverageOf(view, account, name).isOwn ? "saved" : "unsaved",
+  );
+  const onlyCopies = [...unsaved.filter(isOnDisk), ...shared.filter((stream) => isInDoubt(view, stream))];
+  const isUnknown = !view.inventoryComplete && failed.some((server) => !memoryOfServer(view, server).young);
+  const irreplaceable = [...keysOf(onlyCopies), ...(isUnknown ? ["streams that Relight cannot see"] : [])];
+  const words = withRestores(view, { ...view.request.words, gone: [], released: [] }, keysOf(alone));
+  const isRestored = irreplaceable.length === 0 && saved.length > 0 && unsaved.length === 0;
+  const last: AdvisedStep = isRestored
+    ? { text: "After a start with an empty store, run", command: recoveryCommand("apply", { words, accept: [] }) }
+    : { text: "Then look again", command: statusCommand };
+  return {
+    cause: causeOf(failed),
+    servers,
+    streams: keysOf(affected),
+    losses: [...diskLossTexts(view, servers, { saved, unsaved, shared }), ...shortfallTexts(view, [])],
+    steps: [...startSteps(failed), emptyStartStep(view, failed, irreplaceable), last],
+    otherwise: replacementStep(view, failed),
+    work: isRestored ? `restore ${shortNameList(keysOf(saved), 3)}, and keep newer messages` : null,
+    recovery: null,
+  };
+}
+
+const keysOf = (streams: readonly StreamHealth[]): readonly string[] => streams.map(({ key }) => key);
+
+/** A stream in memory has ended with its server, whatever happens to the disk. */
+const isOnDisk = ({ settings, remembered }: StreamHealth): boolean =>
+  (settings?.storage ?? remembered?.storage) !== "memory";
+
+/** Whether another server has reported a replica that has not been emptied. */
+function hasSurvivor({ replicas, remembered }: StreamHealth, isFailed: (server: string) => boolean): boolean {
+  const isEmpty = (remembered?.counters?.lastSeq ?? 0) === 0;
+  return replicas.some(({ server, state }) => !isFailed(server) && (isEmpty || state.lastSeq > 0));
+}
+
+/** The other replicas differ, have lost messages, or could be outvoted by one more empty replica. */
+function isInDoubt({ rules, regressions }: View, { account, name, divergence, replicas }: StreamHealth): boolean {
+  const hasLost = regressions.some(
+    (one) => one.account === account && one.stream === name && one.kind !== "consumer-reset",
+  );
+  const empty = replicas.filter(({ state }) => state.lastSeq === 0).length;
+  const mayBeOutvoted = rules.emptyReplicasOutvote && empty > 0 && empty < replicas.length;
+  return divergence.length > 0 || hasLost || mayBeOutvoted || replicas.every(({ lost }) => lost > 0);
+}
+
+function byFault(failed: readonly ServerHealth[]): Partial<Record<"silent" | "off" | "forgetful", readonly string[]>> {
+  const faultOf = (server: ServerHealth): "silent" | "off" | "forgetful" =>
+    isSilent(server) ? "silent" : server.kind === "disabled" ? "off" : "forgetful";
+  const groups = Object.entries(Object.groupBy(failed, faultOf));
+  return Object.fromEntries(groups.map(([fault, servers]) => [fault, servers.map(({ name }) => name)]));
+}
+
+function causeOf(failed: readonly ServerHealth[]): string {
+  const { silent, off, forgetful } = byFault(failed);
+  return [
+    silent && `${nameList(silent)} ${silent.length === 1 ? "does" : "do"} not answer`,
+    off && `JetStream is off on ${nameList(off)}, as with a full or failing disk`,
+    forgetful && `streams are missing on ${nameList(forgetful)}, as with a damaged meta snapshot`,
+  ]
+    .filter((text) => text !== undefined)
+    .join("; ");
+}
+
+/** The ways that keep the disk. A restart does not help a server that has forgotten its streams. */
+function startSteps(failed: readonly ServerHealth[]): readonly AdvisedStep[] {
+  const { silent, off, forgetful } = byFault(failed);
+  return [
+    off && `Free or repair the storage of ${nameList(off)}, and restart ${off.length === 1 ? "it" : "them"}.`,
+    silent && `Start ${nameList(silent)} again. With an intact disk, that is all.`,
+    forgetful && `Stop ${nameList(forgetful)}.`,
+  ].flatMap((text) => (text === undefined ? [] : [{ text }]));
+}
+
+function emptyStartStep(view: View, failed: readonly ServerHealth[], irreplaceable: readonly string[]): AdvisedStep {
+  const isOne = failed.length === 1;
+  const start = "move its store directory aside, and start it under the same name.";
+  const order = isOne
+    ? ""
+    : view.rules.emptyReplicasOutvote
+      ? " Do that with one server at a time, and wait until its replicas have caught up: two empty servers outvote one with data."
+      : " The cluster elects its leaders only when all servers answer.";
+  if (irreplaceable.length > 0) {
+    const owner = isOne ? "its disk: it" : "their disks: they";
+    const warning = `Keep ${owner} may have the only good copy of ${shortNameList(irreplaceable, 3)}.`;
+    return { text: `${warning} Only if a server's disk is lost for good, ${start}${order}` };
+  }
+  if (failed.every(({ kind }) => kind === "alive")) return { text: `M${start.slice(1)}${order}` };
+  return { text: `If ${isOne ? "its" : "a server's"} disk is lost or it does not start, ${start}${order}` };
+}
+
+/** The second way: a removal. Only servers that do not answer can be removed. */
+function replacementStep(view: View, failed: readonly ServerHealth[]): AdvisedStep | null {
+  if (!failed.every(isSilent)) return null;
+  const gone = failed.map(({ name }) => name);
+  const recovery = decide(view, { ...view.request.words, gone });
+  const { steps } = recovery.plan;
+  // From 2.12 to 2.14 only the old names give the meta group a quorum.
+  if (steps.some(({ id }) => id === "ask:meta")) return null;
+  const isOne = gone.length === 1;
+  const missing = steps.filter(({ kind }) => kind === "add-node");
+  // Only somebody who has asked for a removal hears of this way, which leaves streams short of a replica.
+  const isOptional = failed.every(({ byWord }) => byWord) && missing.every((step) => step.arguments.fewerWillDo);
+  const newServers = isOne ? "a server with a new name" : "servers with new names";
+  const added = missing.length > 0 ? ` add ${newServers}${isOptional ? ` (or pass ${Flag.withoutSpare})` : ""},` : "";
+  const stopped = `keep ${isOne ? "it" : "them"} stopped`;
+  return {
+    text: `If ${nameList(gone)} will never return, ${stopped},${added} and run`,
+    command: recoveryCommand("apply", recovery),
+  };
+}

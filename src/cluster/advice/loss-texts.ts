@@ -1,0 +1,83 @@
+import { countText, nameList, readableTimes, shortNameList, timeText } from "../../text/text.ts";
+import type { StreamHealth } from "../diagnose/stream-health.ts";
+import type { PlanStep } from "../plan/cluster-plan.ts";
+import { coverageOf } from "../plan/coverage.ts";
+import type { View } from "../plan/view.ts";
+import { shortfalls } from "./decide.ts";
+
+/** So many streams are named in a sentence, or get a sentence of their own. */
+const shownStreams = 3;
+
+/** The streams of failed servers, by what else has their messages. */
+interface ExposedStreams {
+  /** Only a backup. */
+  readonly saved: readonly StreamHealth[];
+  /** Nothing that Relight knows of. */
+  readonly unsaved: readonly StreamHealth[];
+  /** Another server. */
+  readonly shared: readonly StreamHealth[];
+}
+
+const namesOf = (streams: readonly { readonly key: string }[]): string =>
+  shortNameList(
+    streams.map(({ key }) => key),
+    shownStreams,
+  );
+
+/** What is lost if the disks of `servers` are. Pure. */
+export function diskLossTexts(
+  view: View,
+  servers: readonly string[],
+  { saved, unsaved, shared }: ExposedStreams,
+): readonly string[] {
+  const disks = servers.length === 1 ? "that disk" : "those disks";
+  const onlyThere = (streams: readonly StreamHealth[]): string =>
+    `${namesOf(streams)} ${streams.length === 1 ? "is" : "are"} only on ${nameList(servers)}`;
+  const stopped = shared.filter(({ kind }) => kind === "below-quorum");
+  const lack = view.request.backups.length === 0 ? "Relight has found no backups" : "in no backup";
+  return [
+    ...(saved.length > 0 ? [`${onlyThere(saved)}. Without ${disks}, ${afterBackupText(view, saved)}.`] : []),
+    ...(unsaved.length > 0 ? [`${onlyThere(unsaved)}, and ${lack}.`] : []),
+    ...(stopped.length > 0
+      ? [`No quorum: ${namesOf(stopped)}. Without ${disks}, the last messages before the failure may be lost.`]
+      : []),
+  ];
+}
+
+/** "what came after the backup of 2027-01-01 10:00:00 UTC is lost: at least 20 messages" */
+function afterBackupText(view: View, streams: readonly StreamHealth[]): string {
+  const coverages = streams.map(({ account, name }) => coverageOf(view, account, name));
+  const [oldest = ""] = coverages.flatMap(({ backup }) => backup?.takenAt ?? []).sort();
+  const lacking = coverages.reduce(
+    (sum, { backup, baseline }) => sum + Math.max(0, (baseline?.lastSeq ?? 0) - (backup?.lastSeq ?? 0)),
+    0,
+  );
+  const amount = lacking > 0 ? `: at least ${countText(lacking, "message")}` : "";
+  return `what came after the backup of ${timeText(oldest)} is lost${amount}`;
+}
+
+/** What the removal of `servers` gives up. Pure. */
+export function removalLossTexts(view: View, servers: readonly string[]): readonly string[] {
+  if (servers.length === 0) return [];
+  const affected = view.streams.filter(({ group }) => group === null || group.some((name) => servers.includes(name)));
+  const groups = Object.groupBy(affected, ({ kind, account, name }) => {
+    if (kind !== "lost" && kind !== "unplaced") return "shared";
+    return coverageOf(view, account, name).isOwn ? "saved" : "unsaved";
+  });
+  return diskLossTexts(view, servers, { saved: [], unsaved: [], shared: [], ...groups });
+}
+
+/** What streams have lost already, and how far the restores among `steps` reach. Pure. */
+export function shortfallTexts(view: View, steps: readonly PlanStep[]): readonly string[] {
+  const missing = shortfalls(view);
+  const rest = missing.slice(shownStreams);
+  const restores = steps.filter(({ kind, target }) => {
+    return kind === "restore" && missing.some(({ key }) => key === `${target.account}/${target.stream}`);
+  });
+  const [oldest] = restores.flatMap((step) => step.arguments.takenAt ?? []).sort();
+  return [
+    ...missing.slice(0, shownStreams).map(({ text }) => `${readableTimes(text)}.`),
+    ...(rest.length > 0 ? [`Also: ${namesOf(rest)}.`] : []),
+    ...(oldest ? [`The backup of ${timeText(oldest)} comes back. What came between it and the loss stays lost.`] : []),
+  ];
+}

@@ -1,0 +1,34 @@
+import { countText, nameList, shortNameList } from "../../text/text.ts";
+import type { ClusterPlan, PlanStep, StepKind } from "../plan/cluster-plan.ts";
+
+const streamsOf = (steps: readonly PlanStep[]): string => countText(steps.length, "stream");
+
+/** What the steps of a kind do. Kinds that only prepare or complete others are left out. */
+const actions: Partial<Record<StepKind, (steps: readonly PlanStep[]) => string>> = {
+  "back-up-first": (steps) => `back up ${streamsOf(steps)}`,
+  salvage: (steps) => `save what can be read of ${streamsOf(steps)}`,
+  "meta-rescue": () => "give the meta group a leader",
+  "scale-down": (steps) => `let the last replica of ${streamsOf(steps)} lead`,
+  "step-down": (steps) => `have a leader elected for ${streamsOf(steps)}`,
+  "peer-remove": (steps) => {
+    const servers = steps.flatMap(({ target }) => (target.stream === null && target.server ? [target.server] : []));
+    return servers.length > 0 ? `remove ${shortNameList(servers)}` : `replace a replica of ${streamsOf(steps)}`;
+  },
+  move: (steps) => `move ${streamsOf(steps)}`,
+  evacuate: (steps) => `empty ${shortNameList(steps.map(({ target }) => target.server ?? "a server"))}`,
+  "cancel-move": (steps) => `cancel the move of ${streamsOf(steps)}`,
+  restore: (steps) => {
+    const merged = steps.filter((step) => step.arguments.newer !== null).length;
+    const kept = merged === steps.length ? "" : ` in ${countText(merged, "stream")}`;
+    return `restore ${streamsOf(steps)} from backups${merged > 0 ? ` (newer messages${kept} stay)` : ""}`;
+  },
+};
+
+/** What Relight does of a plan: "remove n2 and restore 1 stream from backups". Pure. */
+export function workText({ steps, complete }: ClusterPlan): string {
+  const own = steps.filter(({ by, blockers }) => by === "relight" && blockers.length === 0);
+  const kinds = [...new Set(own.map(({ kind }) => kind))];
+  const texts = kinds.flatMap((kind) => actions[kind]?.(own.filter((step) => step.kind === kind)) ?? []);
+  const what = texts.length > 0 ? nameList(texts) : "give streams their replicas back";
+  return `${what}${complete ? "" : ", and leave the rest to a person"}`;
+}
