@@ -58,7 +58,9 @@ describe("the remaining commands", { concurrency: true }, () => {
     assert.match(await outputOf("cluster", "status", ...access), /3 of 3 members/);
   });
 
-  it("drill cluster recovers a cluster of its own", async () => {
-    assert.equal(JSON.parse(await outputOf("drill", "cluster", "--json")).ok, true);
+  it("drill cluster recovers a cluster of its own, and removes no server", async () => {
+    const { ok, servers, steps } = JSON.parse(await outputOf("drill", "cluster", "--json"));
+    const removes = steps.some(({ kind }: { kind: string }) => kind === "peer-remove");
+    assert.deepEqual([ok, servers, removes], [true, ["n1", "n2", "n3"], false]);
   });
 });

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { DrillEvent, DrillReport } from "../../drill/cluster/drill-report.ts";
 import { ExitCode } from "../../errors.ts";
+import { Flag } from "../../hints/flag.ts";
 import { drillReportJson } from "../../results/drill-json.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { jsonOption, progressOption } from "../options/shared-options.ts";
@@ -10,7 +11,7 @@ import { tool } from "../version.ts";
 
 interface Flags {
   readonly serverVersion?: string;
-  readonly nodes: 3 | 5;
+  readonly nodes: 3 | 4 | 5 | 6;
   readonly keep?: boolean;
 }
 
@@ -19,10 +20,13 @@ export function registerDrillCluster(parent: Command): void {
     .command("cluster")
     .summary("lose a server of a test cluster, recover everything, and compare")
     .description(
-      "Starts a cluster of nats-servers with a spare, on this machine's loopback and in a temporary directory. It fills streams\n" +
-        "with consumers, backs up the account, kills a server and deletes its disk. Then it recovers as `relight cluster apply` does,\n" +
-        "and compares every message and consumer with those before. It changes nothing else, needs no running server, and takes\n" +
-        "about a minute. Exit code 0: everything came back; 15: something did not.",
+      "Rehearses the loss of a disk on three nats-servers, on this machine's loopback and in a temporary directory. It fills\n" +
+        "streams with consumers, backs them up, kills a server, deletes its disk and starts it again under the same name. Then it\n" +
+        "recovers as `relight cluster apply --if-exists merge` does, and compares every message and consumer with those before.\n\n" +
+        `With ${Flag.nodes} 4 the server stays down: it is removed from the cluster, and a spare with a new name replaces it. With 5 or\n` +
+        "6, there is also a stream with five replicas.\n\n" +
+        "The drill changes nothing else, needs no running server, and takes about a minute. Exit code 0: everything came back;\n" +
+        "15: something did not.",
     )
     .addOption(flagOption("serverVersion"))
     .addOption(flagOption("nodes"))
@@ -33,6 +37,7 @@ export function registerDrillCluster(parent: Command): void {
       "after",
       "\nExamples:\n" +
         "  relight drill cluster\n" +
+        "  relight drill cluster --nodes 4\n" +
         "  relight drill cluster --server-version 2.10 --keep\n" +
         "  relight drill cluster --nodes 5 --json | jq .seconds.recovery\n",
     )

@@ -120,10 +120,9 @@ function parsePercent(text: string): number {
   throw new RelightError("USAGE", `${Flag.subset} "${text}" is not a percentage such as 5%`);
 }
 
-function parseNodes(text: string): 3 | 5 {
-  if (text === "3") return 3;
-  if (text === "5") return 5;
-  throw new InvalidArgumentError("Choose 3 or 5.");
+function parseNodes(text: string): number {
+  if (/^[3-6]$/.test(text)) return Number(text);
+  throw new InvalidArgumentError("Choose 3 or 5, or 4 or 6 to include a spare.");
 }
 
 /** A bare --lost would take the next flag, such as --dry-run, for its value. */

@@ -29,30 +29,48 @@ function printed(events: readonly DrillEvent[], end?: DrillReport): string {
 }
 
 describe("the output of a drill", () => {
+  const loss: readonly DrillEvent[] = [
+    {
+      kind: "killed",
+      server: "n2",
+      lost: [
+        { stream: "ORDERS", left: 2 },
+        { stream: "AUDIT", left: 0 },
+      ],
+    },
+    { kind: "written", stream: "ORDERS", messages: 200 },
+    { kind: "missed", server: "n2", seconds: 10.2 },
+  ];
+  const after = (event: DrillEvent): string => printed([...loss, event]).slice(printed(loss).length);
+
   it("says what was lost, and which messages came after the backup", () => {
-    const text = printed([
-      {
-        kind: "killed",
-        server: "n2",
-        lost: [
-          { stream: "ORDERS", left: 2 },
-          { stream: "AUDIT", left: 0 },
-        ],
-      },
-      { kind: "written", stream: "ORDERS", messages: 200 },
-      { kind: "missed", server: "n2", seconds: 10.2, waitMs: 12_000 },
-    ]);
     assert.equal(
-      text,
+      printed(loss),
       "\nLose n2\n  n2 is killed, and its disk is gone\n  AUDIT had its only replica there\n  ORDERS has 2 replicas left\n" +
-        "  meanwhile ORDERS got 200 more messages, which are in no backup\n" +
-        "  the cluster missed n2 after 10 s; Relight looks a second time 12 s later\n",
+        "  200 more messages, which no backup has, are published to ORDERS\n" +
+        "  the cluster notices after 10 s that n2 is down\n",
+    );
+  });
+
+  it("says which streams need a backup when the server returns empty, and names the command", () => {
+    assert.equal(
+      after({ kind: "restarted", server: "n2", seconds: 2.5, waitMs: 12_000 }),
+      "\nStart n2 again, empty and under the same name\n  n2 is a healthy member again after 2.5 s\n" +
+        "  ORDERS is copied from its other replicas\n  AUDIT needs its backup\n" +
+        "\nRecover with: relight cluster apply --if-exists merge\n  Relight looks at the cluster twice, 12 s apart\n",
+    );
+  });
+
+  it("names the other command when the server stays down", () => {
+    assert.equal(
+      after({ kind: "declared-gone", server: "n2", waitMs: 12_000 }),
+      "\nRecover with: relight cluster apply --gone n2\n  Relight looks at the cluster twice, 12 s apart\n",
     );
   });
 
   it("ends with the time it took when everything came back", () => {
     const text = printed([], report);
-    assert.match(text, /^\nNothing was lost: 5,197 messages\. Recovery took 9\.6 s, the whole drill 42 s\.\n$/);
+    assert.match(text, /^\nNothing was lost: 5,197 messages\.\nRecovery took 9\.6 s, the whole drill 42 s\.\n$/);
   });
 
   it("names a failed step with its reason, what is left, what differs, and where to look", () => {

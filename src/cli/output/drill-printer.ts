@@ -1,5 +1,6 @@
 import type { DrillEvent, DrillReport, DrillStep, LostReplica } from "../../drill/cluster/drill-report.ts";
 import { Flag } from "../../hints/flag.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { countText, formatBytes, groupDigits, nameList } from "../../text/text.ts";
 import { formatSeconds } from "../../time/duration.ts";
 import { Chapters } from "./chapters.ts";
@@ -10,6 +11,7 @@ export class DrillPrinter {
   /** Streams that got messages while a server was dead. */
   #written: string[] = [];
   #messages = 0;
+  #lost: readonly LostReplica[] = [];
 
   constructor(write: (text: string) => void, color: boolean) {
     this.#out = new Chapters(write, color);
@@ -26,7 +28,7 @@ export class DrillPrinter {
         this.#out.begin("Load it");
         this.#out.line(
           `  ${event.stream.padEnd(8)}  R${event.replicas}  ${groupDigits(event.messages).padStart(5)} messages, ` +
-            `${countText(event.consumers, "consumer")} with ${event.unacknowledged} unacknowledged, on ${[...event.homes].sort().join(", ")}`,
+            `${countText(event.consumers, "consumer")}, on ${[...event.homes].sort().join(", ")}`,
         );
         return;
       case "spare":
@@ -39,6 +41,7 @@ export class DrillPrinter {
         );
         return;
       case "killed":
+        this.#lost = event.lost;
         this.#out.begin(`Lose ${event.server}`);
         this.#out.line(`  ${event.server} is killed, and its disk is gone`);
         for (const text of lossLines(event.lost)) this.#out.line(`  ${text}`);
@@ -49,21 +52,26 @@ export class DrillPrinter {
         return;
       case "missed":
         this.#out.line(
-          `  meanwhile ${nameList(this.#written)} got ${countText(this.#messages, "more message")}, which are in no backup`,
+          `  ${countText(this.#messages, "more message")}, which no backup has, are published to ${nameList(this.#written)}`,
         );
-        this.#out.line(
-          `  the cluster missed ${event.server} after ${formatSeconds(event.seconds)}; Relight looks a second time 12 s later`,
-        );
+        this.#out.line(`  the cluster notices after ${formatSeconds(event.seconds)} that ${event.server} is down`);
+        return;
+      case "restarted":
+        this.#out.begin(`Start ${event.server} again, empty and under the same name`);
+        this.#out.line(`  ${event.server} is a healthy member again after ${formatSeconds(event.seconds)}`);
+        for (const { stream, left } of this.#lost) {
+          this.#out.line(`  ${stream} ${left === 0 ? "needs its backup" : "is copied from its other replicas"}`);
+        }
+        this.#beginRecovery(shellCommand`relight cluster apply --if-exists merge`, event.waitMs);
         return;
       case "declared-gone":
-        this.#out.begin(`Declare ${event.server} gone, and recover`);
+        this.#beginRecovery(shellCommand`relight cluster apply --gone ${event.server}`, event.waitMs);
         return;
       case "step":
         this.#step(event.step);
         return;
       case "recovered":
-        if (event.whole)
-          this.#out.line(`  all replicas current and verified ${formatSeconds(event.seconds)} after "gone"`);
+        if (event.whole) this.#out.line("  all replicas are current and verified");
         else {
           this.#out.line(`  ${this.#out.bold("FAILED")} after ${formatSeconds(event.seconds)}. This is left:`);
           for (const text of event.left) this.#out.line(`    ${text}`);
@@ -81,14 +89,16 @@ export class DrillPrinter {
     this.#out.line("");
     if (passed) {
       const messages = streams.reduce((sum, stream) => sum + stream.messages, 0);
-      this.#out.line(
-        this.#out.bold(
-          `Nothing was lost: ${countText(messages, "message")}. Recovery took ${formatSeconds(seconds.recovery)}, the whole drill ${total}.`,
-        ),
-      );
+      this.#out.line(this.#out.bold(`Nothing was lost: ${countText(messages, "message")}.`));
+      this.#out.line(`Recovery took ${formatSeconds(seconds.recovery)}, the whole drill ${total}.`);
     } else this.#out.line(this.#out.bold(`THE DRILL FAILED, after ${total}: not everything came back as it was.`));
     if (directory !== null) this.#out.line(`Kept: ${directory}`);
     else if (!passed) this.#out.line(`Run it with ${Flag.keep} to look at the servers' stores and logs.`);
+  }
+
+  #beginRecovery(command: string, waitMs: number): void {
+    this.#out.begin(`Recover with: ${command}`);
+    this.#out.line(`  Relight looks at the cluster twice, ${formatSeconds(waitMs / 1000)} apart`);
   }
 
   #step({ kind, id, why, state, seconds }: DrillStep): void {

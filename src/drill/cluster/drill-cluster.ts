@@ -3,31 +3,32 @@ import { copyFile, mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { defaultGapMs, type ObserveOptions, observeCluster } from "../../cluster/observe/observe-cluster.ts";
+import { noWords } from "../../cluster/plan/plan-request.ts";
 import type { Probe } from "../../cluster/state/cluster-state.ts";
 import { isKnown, knownOr } from "../../cluster/state/known.ts";
-import { RelightError } from "../../errors.ts";
+import { isRelightError, RelightError } from "../../errors.ts";
 import type { StreamComparison } from "../../maintenance/overview/restore-drill-report.ts";
 import { type Context, clockOf, type EventContext, throwIfCancelled } from "../../system/context.ts";
 import { scratchDirectory } from "../../system/files/scratch-directory.ts";
 import { ResourceStack } from "../../system/resource-stack.ts";
 import { stopwatch } from "../../system/stopwatch.ts";
-import { type Patience, pause, until } from "../../system/until.ts";
+import { type Patience, pause, retry, until } from "../../system/until.ts";
 import { readStream, unreadable } from "../read-stream.ts";
 import { LocalCluster } from "../servers/local-cluster.ts";
 import { compareRecovered } from "./compare-recovered.ts";
 import type { DrillEvent, DrillReport, DrillStep, LostReplica } from "./drill-report.ts";
 import { drillStreams, publish } from "./drill-streams.ts";
 import { openDrillSessions, prepareDrill } from "./prepare-drill.ts";
-import { recoverDrill } from "./recover-drill.ts";
+import { type RecoveryWay, recoverDrill } from "./recover-drill.ts";
 
 export interface DrillOptions extends EventContext<DrillEvent> {
   /** The nats-server version. Default: 2.15. */
   readonly serverVersion?: string | undefined;
   /**
-   * The number of nodes at the start, without the spare. Default: 3. With five, there is also a stream with five
-   * replicas.
+   * The number of servers. Default: 3. Of four or six, one is a spare that replaces the lost server; otherwise that
+   * server starts again under its name. From five on, there is also a stream with five replicas.
    */
-  readonly nodes?: 3 | 5 | undefined;
+  readonly nodes?: 3 | 4 | 5 | 6 | undefined;
   /** Keep the backup, the audit log, and the servers' stores and logs in the directory that the report names. */
   readonly keep?: boolean | undefined;
   /** The tool name in the backups' manifests. */
@@ -39,7 +40,8 @@ const writtenMeanwhile = 200;
 
 /**
  * Tests the recovery from a lost server on a temporary cluster on loopback. Loads streams and backs them up, kills a
- * server and wipes its disk, recovers like `relight cluster apply`, and compares every message and consumer.
+ * server and wipes its disk, starts it again or replaces it with a spare, recovers like `relight cluster apply`, and
+ * compares every message and consumer.
  *
  * Always cleans up. Throws SERVER_NOT_FOUND, SERVER_START_FAILED, CANCELLED, and errors that prevent the drill.
  * Differences are part of the report.
@@ -58,6 +60,7 @@ export async function drillCluster(options: DrillOptions): Promise<DrillReport> 
 
 async function runDrill(options: DrillOptions): Promise<DrillReport> {
   const { serverVersion = "2.15", nodes = 3, keep = false, tool, onEvent } = options;
+  const size = nodes < 5 ? 3 : 5;
   const sinceStart = stopwatch(options);
   await using resources = new ResourceStack();
   const directory = keep
@@ -75,7 +78,7 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
   const cluster = resources.use(
     await LocalCluster.start({
       version: serverVersion,
-      size: nodes,
+      size,
       node: (name) => (keep ? { storeDirectory: join(directory, "stores", name) } : {}),
     }),
   );
@@ -84,10 +87,15 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
   throwIfCancelled(options);
   onEvent?.({ kind: "started", version: cluster.version, servers: cluster.servers.map(({ name }) => name) });
 
-  const streams = drillStreams(nodes);
+  const streams = drillStreams(size);
   const all = resources.use(await openDrillSessions(options, cluster.urls));
-  const prepared = await prepareDrill(options, cluster, all, { streams, backups, ledger, tool });
-  const spare = cluster.servers.at(-1)?.name ?? "";
+  const prepared = await prepareDrill(options, cluster, all, {
+    streams,
+    hasSpare: nodes > size,
+    backups,
+    ledger,
+    tool,
+  });
 
   const victim = prepared.homes.get("AUDIT")?.[0] ?? "n1";
   const lost = lostReplicas(prepared.homes, victim);
@@ -103,13 +111,12 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
     added.set(stream.name, await publish(options, api.connection, stream, { from, count: writtenMeanwhile }));
     onEvent?.({ kind: "written", stream: stream.name, messages: writtenMeanwhile });
   }
-  const earlier = await probeUntilMissed(options, { account: api, system: sessions.system }, victim);
+  const silent = await probeUntilMissed(options, { account: api, system: sessions.system }, victim);
   const missed = sinceKill();
-  onEvent?.({ kind: "missed", server: victim, seconds: missed, waitMs: defaultGapMs });
-  await pause(options, Date.parse(earlier.takenAt) + defaultGapMs - clockOf(options).now());
+  onEvent?.({ kind: "missed", server: victim, seconds: missed });
 
-  onEvent?.({ kind: "declared-gone", server: victim });
-  const sinceDeclared = stopwatch(options);
+  const { way, sinceRecovery } =
+    prepared.spare === null ? await startEmpty(options, cluster, victim) : await declareGone(options, victim, silent);
   const steps: DrillStep[] = [];
   const onStep = (step: DrillStep): void => {
     steps.push(step);
@@ -117,17 +124,9 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
   };
   const { whole, left } = await recoverDrill(
     { ...options, onEvent: onStep },
-    {
-      sessions,
-      ledger,
-      backups,
-      directory,
-      gone: victim,
-      earlier,
-      tool,
-    },
+    { sessions, ledger, backups, directory, tool, ...way },
   );
-  const recovery = sinceDeclared();
+  const recovery = sinceRecovery();
   onEvent?.({ kind: "recovered", seconds: recovery, whole, left });
 
   const sinceComparison = stopwatch(options);
@@ -145,7 +144,7 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
   return {
     version: cluster.version,
     servers: cluster.servers.map(({ name }) => name),
-    spare,
+    spare: prepared.spare ?? "",
     killed: victim,
     lost,
     steps,
@@ -163,6 +162,31 @@ async function runDrill(options: DrillOptions): Promise<DrillReport> {
     },
     directory: keep ? directory : null,
   };
+}
+
+interface BegunRecovery {
+  readonly way: RecoveryWay;
+  readonly sinceRecovery: () => number;
+}
+
+const catchingUp: Patience = { withinMs: 180_000, everyMs: 100 };
+
+/** Starts the server again under its name, as a StatefulSet does with a pod. Nothing has to be removed then. */
+async function startEmpty(options: DrillOptions, cluster: LocalCluster, server: string): Promise<BegunRecovery> {
+  const sinceRecovery = stopwatch(options);
+  await cluster.node(server).launch();
+  // In short waits, because `ready` cannot be cancelled.
+  const ready = (): Promise<void> => cluster.ready(1_000);
+  await retry(options, catchingUp, ready, (error) => isRelightError(error, "SERVER_START_FAILED"));
+  options.onEvent?.({ kind: "restarted", server, seconds: sinceRecovery(), waitMs: defaultGapMs });
+  return { way: { words: { ...noWords, ifExists: "merge" } }, sinceRecovery };
+}
+
+/** Gives the server up, once a second probe is due. `silent`: the first probe that missed it. */
+async function declareGone(options: DrillOptions, server: string, silent: Probe): Promise<BegunRecovery> {
+  options.onEvent?.({ kind: "declared-gone", server, waitMs: defaultGapMs });
+  await pause(options, Date.parse(silent.takenAt) + defaultGapMs - clockOf(options).now());
+  return { way: { words: { ...noWords, gone: [server] }, earlier: silent }, sinceRecovery: stopwatch(options) };
 }
 
 function lostReplicas(homes: ReadonlyMap<string, readonly string[]>, victim: string): readonly LostReplica[] {

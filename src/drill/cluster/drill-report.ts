@@ -9,16 +9,17 @@ export type DrillEvent =
       readonly replicas: number;
       readonly messages: number;
       readonly consumers: number;
-      readonly unacknowledged: number;
       readonly homes: readonly string[];
     }
   | { readonly kind: "spare"; readonly server: string }
   | { readonly kind: "backed-up"; readonly streams: number; readonly bytes: number; readonly seconds: number }
   | { readonly kind: "killed"; readonly server: string; readonly lost: readonly LostReplica[] }
   | { readonly kind: "written"; readonly stream: string; readonly messages: number }
-  /** The cluster noticed that the server is down. `waitMs`: time until the second probe. */
-  | { readonly kind: "missed"; readonly server: string; readonly seconds: number; readonly waitMs: number }
-  | { readonly kind: "declared-gone"; readonly server: string }
+  /** The cluster noticed that the server is down. */
+  | { readonly kind: "missed"; readonly server: string; readonly seconds: number }
+  /** The server is a healthy member again. `waitMs`: time between the two probes that the recovery begins with. */
+  | { readonly kind: "restarted"; readonly server: string; readonly seconds: number; readonly waitMs: number }
+  | { readonly kind: "declared-gone"; readonly server: string; readonly waitMs: number }
   | { readonly kind: "step"; readonly step: DrillStep }
   | { readonly kind: "recovered"; readonly seconds: number; readonly whole: boolean; readonly left: readonly string[] }
   | { readonly kind: "compared"; readonly comparison: StreamComparison };
@@ -41,6 +42,7 @@ export interface DrillStep {
 export interface DrillReport {
   readonly version: string;
   readonly servers: readonly string[];
+  /** The server that replaced the lost one. Empty if the lost server was started again under its name. */
   readonly spare: string;
   readonly killed: string;
   readonly lost: readonly LostReplica[];
@@ -64,7 +66,7 @@ export interface DrillTimes {
   readonly backup: number;
   /** From the kill until the cluster noticed it. */
   readonly missed: number;
-  /** From "declared gone" to "all replicas current and verified". */
+  /** From the restart of the lost server, or from declaring it gone, until all replicas are current and verified. */
   readonly recovery: number;
   readonly compare: number;
   readonly total: number;

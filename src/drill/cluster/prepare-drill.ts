@@ -19,23 +19,26 @@ import { type DrillStream, homesOf, loadStream } from "./drill-streams.ts";
 export interface PreparedDrill {
   readonly before: readonly StreamContent[];
   readonly homes: ReadonlyMap<string, readonly string[]>;
+  /** The name of the spare, if there is one. */
+  readonly spare: string | null;
   readonly seconds: { readonly load: number; readonly backup: number };
 }
 
 export interface DrillSetup {
   readonly streams: readonly DrillStream[];
+  readonly hasSpare: boolean;
   readonly backups: string;
   /** The file that records what the streams hold, and on which servers. */
   readonly ledger: string;
   readonly tool: string;
 }
 
-/** Loads the streams, adds a spare server, and backs up the account. Throws what these steps throw. */
+/** Loads the streams, adds the spare if there is one, and backs up the account. Throws what these steps throw. */
 export async function prepareDrill(
   context: EventContext<DrillEvent>,
   cluster: LocalCluster,
   { session, system }: DrillSessions,
-  { streams, backups, ledger, tool }: DrillSetup,
+  { streams, hasSpare, backups, ledger, tool }: DrillSetup,
 ): Promise<PreparedDrill> {
   const { api } = session;
   const sinceStart = stopwatch(context);
@@ -52,22 +55,23 @@ export async function prepareDrill(
       replicas,
       messages: content.outline.sequences.count,
       consumers: content.consumers.length,
-      unacknowledged: content.consumers.reduce((sum, consumer) => sum + consumer.num_ack_pending, 0),
       homes: homesOf(content.info),
     });
   }
   const load = sinceStart();
   // Added after the streams were placed, so that it has none of them.
-  const spare = await cluster.add();
-  await cluster.ready();
-  context.onEvent?.({ kind: "spare", server: spare.name });
+  const spare = hasSpare ? (await cluster.add()).name : null;
+  if (spare !== null) {
+    await cluster.ready();
+    context.onEvent?.({ kind: "spare", server: spare });
+  }
 
   const sinceBackup = stopwatch(context);
   const bytes = await backUp(context, session, { directory: backups, tool });
   const backup = sinceBackup();
   context.onEvent?.({ kind: "backed-up", streams: streams.length, bytes, seconds: backup });
   await remember(context, ledger, api, system);
-  return { before, homes, seconds: { load, backup } };
+  return { before, homes, spare, seconds: { load, backup } };
 }
 
 async function backUp(

@@ -1,13 +1,21 @@
 import { join } from "node:path";
 import { recoverCluster } from "../../cluster/apply/recover-cluster.ts";
-import { noWords } from "../../cluster/plan/plan-request.ts";
+import type { OperatorWords } from "../../cluster/plan/plan-request.ts";
 import type { Probe } from "../../cluster/state/cluster-state.ts";
 import type { EventContext } from "../../system/context.ts";
 import type { DrillStep } from "./drill-report.ts";
 import type { DrillSessions } from "./prepare-drill.ts";
 
+/** What differs between a server that is back with an empty disk and one that is replaced. */
+export interface RecoveryWay {
+  /** The flags of `relight cluster apply`. */
+  readonly words: OperatorWords;
+  /** A probe that counts as the first of the two that a recovery begins with. */
+  readonly earlier?: Probe;
+}
+
 /** The input of the drill's recovery. */
-export interface DrillRecovery {
+export interface DrillRecovery extends RecoveryWay {
   readonly sessions: DrillSessions;
   /** The ledger with the state before the loss. */
   readonly ledger: string;
@@ -15,10 +23,6 @@ export interface DrillRecovery {
   readonly backups: string;
   /** The directory for the audit log and further backups. */
   readonly directory: string;
-  /** The server that will not come back. */
-  readonly gone: string;
-  /** A probe taken when the server was already silent. */
-  readonly earlier: Probe;
   readonly tool: string;
 }
 
@@ -28,17 +32,14 @@ export interface DrillOutcome {
   readonly left: readonly string[];
 }
 
-/**
- * Recovers like `relight cluster apply --gone <server> --backups <dir> --yes`. Throws CANCELLED, and what the recovery
- * throws.
- */
+/** Recovers like `relight cluster apply --backups <dir> --yes`. Throws CANCELLED, and what the recovery throws. */
 export async function recoverDrill(context: EventContext<DrillStep>, recovery: DrillRecovery): Promise<DrillOutcome> {
-  const { sessions, ledger, backups, directory, gone, earlier, tool } = recovery;
+  const { sessions, ledger, backups, directory, words, earlier, tool } = recovery;
   const { status, left } = await recoverCluster(
     {
       system: sessions.system,
       account: sessions.session,
-      words: { ...noWords, gone: [gone] },
+      words,
       backups: [backups],
       ledger,
       audit: join(directory, "audit.jsonl"),

@@ -95,7 +95,7 @@ export const clusterFlags = {
     value: "<n>",
     type: "nodes",
     default: "3",
-    help: "3, or 5 to include a stream with five replicas; the spare is added",
+    help: "3 or 5 servers; with 4 or 6, one is a spare that replaces the lost server",
   },
   keep: { name: "--keep", help: "keep the backup, the audit log, and the servers' stores and logs" },
   maxSpace: {
