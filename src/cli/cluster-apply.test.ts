@@ -85,7 +85,10 @@ describe("relight cluster apply", () => {
       scene.run("apply", ...words, "--yes"),
     ]);
     assert.equal(blocked.code, 3, blocked.stderr + blocked.stdout);
-    assert.match(blocked.stdout, /^ +Blocked: .*\[r1-uncovered\]$/m);
+    assert.match(
+      blocked.stdout,
+      /every replica would be lost: APP\/ONE.*\nSee what to do next: relight cluster plan --gone n\d --system-user/s,
+    );
     assert.match(blocked.stdout, /^LEFT {2}Nothing was done; /m);
     assert.deepEqual(await scene.members(), ["n1", "n2", "n3", "n4"]);
 

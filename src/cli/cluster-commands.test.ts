@@ -8,6 +8,7 @@ import { type RelightRun, runRelight } from "../../test/support/relight-process.
 import { ShippedSchemas } from "../../test/support/shipped-schemas.ts";
 import { createConsumer, createStream } from "../../test/support/stream-setup.ts";
 import { LocalCluster } from "../drill/servers/local-cluster.ts";
+import { breakLine, wrapText } from "./output/wrap-text.ts";
 
 interface Document {
   readonly light: string;
@@ -98,8 +99,10 @@ describe("relight cluster", () => {
 
   it("shows what a dead node has taken, warns against harmful steps, and looks twice", async () => {
     await cluster.node(victim).kill();
-    const { code, stdout, stderr } = await run(...asSystem);
-    assert.equal(code, 3);
+    const [{ code, stdout, stderr }, brief] = await Promise.all([run(...asSystem, "--explain"), run(...asSystem)]);
+    assert.deepEqual([code, brief.code], [3, 3]);
+    const shown = wrapText(brief.stderr + brief.stdout, 80).split("\n");
+    assert.ok(shown.flatMap((line) => breakLine(line, 80)).length <= 24, brief.stdout);
     assert.match(stderr, /looking again in \d+ s/);
     assert.match(stdout, /^FAIL {2}Cluster relight, 2 streams: 1 gone, 1 short of a replica$/m);
     assert.match(
@@ -108,8 +111,10 @@ describe("relight cluster", () => {
     );
     assert.match(stdout, new RegExp(`^FAIL +ONE .*GONE: it was on ${victim}, which does not answer`, "m"));
     assert.match(stdout, new RegExp(`^WARN +ORDERS +R3 .*${victim} is down, one more loss stops it`, "m"));
-    assert.match(stdout, new RegExp(`comes back with the disk of ${victim}. Do not remove or wipe`));
-    assert.match(stdout, /^Next: relight cluster plan, with the same flags/m);
+    for (const text of [stdout, brief.stdout]) {
+      assert.match(text, /Keep its disk: it may have the only good copy of APP\/ONE/);
+      assert.match(text, /^ +relight cluster status --system-user sys --system-password \.\.\. --server /m);
+    }
     const json = await run(...asSystem, "--once", "--json");
     assert.equal(json.code, 3);
     const document = parse(json);

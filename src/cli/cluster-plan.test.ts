@@ -152,13 +152,13 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
       truncateSync(join(at("cut"), "ONE", version === "2.15" ? "stream.arc.s2" : "stream.tar.s2"), 10);
       const gone = ["--gone", victim, "--without-spare"];
       const [wait, spare, uncovered, covered, older, blank, cut] = await Promise.all([
-        run("--ledger", ledger("l1")),
-        run("--gone", victim, "--ledger", ledger("l2")),
+        run("--explain", "--ledger", ledger("l1")),
+        run("--explain", "--gone", victim, "--ledger", ledger("l2")),
         run(...gone, "--json", "--ledger", ledger("l3")),
         run(...gone, "--json", "--ledger", ledger("l4"), "--backups", at("all")),
         run(...gone, "--json", "--ledger", ledger("l5"), "--backups", at("config")),
         run(...gone, "--json", "--no-ledger", "--backups", join(at("all"), "ONE"), at("all")),
-        run(...gone, "--ledger", ledger("l6"), "--backups", at("cut")),
+        run(...gone, "--explain", "--ledger", ledger("l6"), "--backups", at("cut")),
       ]);
       assert.equal(wait.code, 0, wait.stdout);
       assert.match(wait.stdout, /^WAITING {2}Relight can only wait\.$/m);
@@ -168,7 +168,7 @@ for (const version of testedVersions(["2.15"], "2.10.26")) {
         new RegExp(`^[12]\\. WAITING {2}wait ${victim}, until [-0-9]+ [:0-9]+ UTC \\(in \\d+ min`, "m"),
       );
       assert.match(wait.stdout, /^ +Risk: +until then these do not work: APP\/ONE$/m);
-      assert.match(wait.stdout, /^This is a plan only: nothing was done\. To do it: relight cluster apply/m);
+      assert.match(wait.stdout, /^This is a plan only: nothing was done\.$.*^What to do:\n.*Start n\d again/ms);
 
       assert.equal(spare.code, 3);
       // On a busy machine the meta group may still be at work, and waiting for it comes first.

@@ -37,7 +37,7 @@ describe("relight cluster watch", () => {
     // Once the first watch has acted, the others have nothing to propose.
     auto.signal("SIGSTOP");
     await plain.says(/proposed: READY {2}peer-remove n\d: n\d is gone since/);
-    await plain.says(/to do it: relight cluster apply --gone n\d --backups \S+\/all, with the same credentials/);
+    await plain.says(/to do it: relight cluster apply --gone n\d --backups \S+\/all --system-user sys /);
     const blocked = await bare.line("proposal", ({ plan }) => plan?.outlook === "blocked");
     const reasons = blocked.unasked?.reasons ?? [];
     assert.ok(

@@ -70,7 +70,7 @@ export function showClusterPlan(command: Command, flags: RecoveryFlags): Promise
 }
 
 async function printPlan(
-  { plan, facts, clusterState, ledger, file }: PlannedRecovery,
+  { plan, facts, refused, clusterState, ledger, file }: PlannedRecovery,
   explain: boolean,
 ): Promise<void> {
   const { advise } = await import("../../cluster/advice/advise.ts");
@@ -79,7 +79,10 @@ async function printPlan(
   const { situationLine } = await import("../output/situation-line.ts");
   const advice = advise(facts);
   const notSeen = blindSpots(clusterState.later);
-  if (advice !== null && !explain) return printText(suggest(renderBriefPlan(advice, notSeen)));
+  if (advice !== null && !explain) {
+    for (const text of refused) printNotice({ text: `not counted as a backup: ${text}` });
+    return printText(suggest(renderBriefPlan(advice, notSeen)));
+  }
   const text = renderClusterPlan(plan, {
     advice,
     situation: situationLine({ plan, clusterState, ledger }),

@@ -150,7 +150,7 @@ export function planPrinter(
       return;
     }
     if (situation !== null) printText(`${situation}\n`);
-    const own = hasSteps ? plan.steps.filter(({ kind, by }) => kind !== "wait" && by === "relight") : [];
-    if (own.length > 0) printText(`Steps: ${listSteps(own)}.\n`);
+    const own = plan.steps.filter(({ kind, by, state }) => kind !== "wait" && by === "relight" && state !== "blocked");
+    if (hasSteps && plan.outlook === "act") printText(`Steps: ${listSteps(own)}.\n`);
   };
 }

@@ -118,7 +118,7 @@ function emptyStartStep(view: View, failed: readonly ServerHealth[], irreplaceab
   if (irreplaceable.length > 0) {
     const owner = isOne ? "its disk: it" : "their disks: they";
     const warning = `Keep ${owner} may have the only good copy of ${shortNameList(irreplaceable, 3)}.`;
-    return { text: `${warning} Only if a server's disk is lost for good, ${start}${order}` };
+    return { text: `${warning} Only if ${isOne ? "that" : "a server's"} disk is lost for good, ${start}${order}` };
   }
   if (failed.every(({ kind }) => kind === "alive")) return { text: `M${start.slice(1)}${order}` };
   return { text: `If ${isOne ? "its" : "a server's"} disk is lost or it does not start, ${start}${order}` };

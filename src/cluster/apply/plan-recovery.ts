@@ -42,6 +42,8 @@ export interface PlannedRecovery {
   readonly plan: ClusterPlan;
   /** What the plan was made from. */
   readonly facts: PlanRequest;
+  /** Why some backups do not count, for a person. The plan's notes say it too. */
+  readonly refused: readonly string[];
   readonly clusterState: ClusterState;
   readonly ledger: Ledger;
   /** The ledger's file before this run. Nothing is added to it without the system account. */
@@ -89,7 +91,7 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
   const now = timestamp(request);
   const facts = { clusterState, ledger, backups, words, thresholds: defaultThresholds, now };
   const plan = withNotes(planWithDoubts(facts), known.path === null ? null : ledger, refused);
-  return { plan, facts, clusterState, ledger, file };
+  return { plan, facts, refused, clusterState, ledger, file };
 }
 
 /** A stream with less than its backup has no step if a person may have created it again. Then that person decides. */

@@ -108,7 +108,7 @@ describe("clusterStatus", () => {
     };
     assert.deepEqual(told(without, removed), ["red", "was removed on 2025-12-31 00", ["n3"], ["D14"]]);
     assert.deepEqual(told(without), ["red", "runs JetStream but is not a member of the meta group", ["n3"], ["D6"]]);
-    assert.deepEqual(told(healthy, removed), ["yellow", "was removed on 2025-12-31 00", [], ["D14"]]);
+    assert.deepEqual(told(healthy, removed), ["green", "healthy", [], ["D14"]]);
     assert.deepEqual(told(healthy, ledger), ["green", "healthy", [], []]);
     // Without a leader nobody says who is a member.
     const headless = { ...healthy, meta: { ...healthy.meta, leader: null, peers: { unseen: "not-told" } as const } };

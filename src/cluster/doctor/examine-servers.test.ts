@@ -117,7 +117,7 @@ const cases: readonly DoctorCase[] = [
     later: healthy,
     background: { ledger: remembered({ removedAt: "2025-12-31T00:00:00Z" }) },
     id: "D14",
-    severity: "warning",
+    severity: "info",
     evidence: /^n3 was removed on 2025-12-31 00:00:00 UTC and is a member again/,
   },
   {
