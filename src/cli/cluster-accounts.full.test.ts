@@ -173,7 +173,7 @@ describe("a cluster of several accounts", () => {
       await scene.kill("n4");
 
       // One account's credential does not show the streams of the other.
-      const blind = await scene.onCluster("plan", "APP", "--gone", "n4", ...first);
+      const blind = await scene.onCluster("plan", "APP", "--explain", "--gone", "n4", ...first);
       assert.equal(blind.code, 3, blind.stderr);
       assert.match(blind.stdout, /Relight does not know all streams of account SHOP: .*\[inventory-unseen\]/);
       assert.match(blind.stdout, /--account-context <name> +look into a further account/);

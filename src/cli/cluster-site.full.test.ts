@@ -122,10 +122,9 @@ describe("a cluster in operator mode", () => {
       // The server with the empty resolver is the only one that Relight is told of.
       const flags = site.flags.map((word) => (word === site.url ? n3.url : word));
       const status = await relight(site, 3, "cluster", "status", ...flags);
-      const plan = told(await follow(site, status, "plan", `-r ${repositoryOf(site)} --restore SHOP/ORDERS`), 0);
-      const applied = told(await follow(site, plan, "apply", "--yes"), 0);
+      const applied = told(await follow(site, status, "apply", `-r ${repositoryOf(site)}`), 0);
       for (const path of single) assert.ok(applied.includes(`${path} is back as of`), applied);
-      assert.doesNotMatch(status + plan + applied, anyKey);
+      assert.doesNotMatch(status + applied, anyKey);
 
       await assertHasOnce(site, "BANK/ORDERS", before[0] ?? []);
       await assertHasOnce(site, "SHOP/ORDERS", [...(before[1] ?? []), ...(await orders.stop())]);

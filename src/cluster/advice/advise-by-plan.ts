@@ -73,7 +73,8 @@ function stepsOf(recovery: DecidedRecovery): readonly AdvisedStep[] {
   const accepted = `the loss in ${shortNameList(accept, 3)}, which no backup can repair`;
   const byPerson = personSteps(plan.steps);
   if (plan.outlook === "act") {
-    const text = accept.length > 0 ? `Recover the cluster, and accept ${accepted}` : "Recover the cluster";
+    const given = accept.length > 0 ? accepted : recovery.words.released.length > 0 ? "the loss above" : null;
+    const text = given === null ? "Recover the cluster" : `Recover the cluster, and accept ${given}`;
     return [{ text, command: recoveryCommand("apply", recovery) }, ...byPerson];
   }
   const acceptance = acceptStep(`Accept ${accepted}`, accept);

@@ -140,7 +140,7 @@ function replacementStep(view: View, failed: readonly ServerHealth[]): AdvisedSt
   const added = missing.length > 0 ? ` add ${newServers}${isOptional ? ` (or pass ${Flag.withoutSpare})` : ""},` : "";
   const stopped = `keep ${isOne ? "it" : "them"} stopped`;
   return {
-    text: `If ${nameList(gone)} will never return, ${stopped},${added} and run`,
+    text: `If ${nameList(gone)} will never return, ${stopped},${added} and ${recovery.words.released.length > 0 ? "accept the loss above" : "run"}`,
     command: recoveryCommand("apply", recovery),
   };
 }

@@ -138,14 +138,8 @@ export const accidents: readonly Accident[] = [
     name: "a server returns with an empty disk",
     isSlow: true,
     async play(world, alarm) {
-      // The next backup and the cluster's next probe each raise an alarm. The command of one must end both.
-      const bothAlarms: AwaitAlarm = async () => {
-        const commands = await alarm();
-        if (world.cluster) await alarm();
-        return commands;
-      };
       const wipe = (): Promise<void> => rm(world.server.storeDirectory, { recursive: true });
-      await ofStream("", "AUDIT", () => world.restart(world.server, wipe)).play(world, bothAlarms);
+      await ofStream("", "AUDIT", () => world.restart(world.server, wipe)).play(world, alarm);
     },
   },
   {

@@ -272,7 +272,18 @@ export const clusterDocument: ClusterDocument = {
       ] as const,
     })),
   ],
-  steps: [{ text: "Start n3 again", state: "blocked", note: "A person has to do it." }],
+  advice: {
+    cause: "n3 does not answer",
+    losses: ["APP/AUDIT is only on n3. Without that disk, what came after its last backup is lost."],
+    steps: [
+      "Start n3 again. With an intact disk, that is all.",
+      "If its disk is lost or it does not start, move its store directory aside, and start it under the same name.",
+      "Then look again.",
+    ],
+    work: null,
+    otherwise: null,
+  },
+  steps: [{ text: "Wait for n3", state: "planned", note: "n3 may come back" }],
   command: "relight cluster apply --system-context sys",
   plan: null,
   confirm: [],
@@ -282,6 +293,13 @@ export const clusterDocument: ClusterDocument = {
 export const clusterWithoutServer: ClusterDocument = {
   ...clusterDocument,
   summary: "3 steps, the first can be done now.",
+  advice: {
+    cause: "n3 will not come back",
+    losses: [],
+    steps: ["Make sure that n3 cannot start again with the old store."],
+    work: "The recovery will remove n3 and restore 1 stream from backups.",
+    otherwise: null,
+  },
   steps: [
     { text: "Remove n3 from the cluster", state: "planned", note: "n4 takes its replicas" },
     { text: "Delete the empty AUDIT that the cluster created", state: "planned", note: "" },

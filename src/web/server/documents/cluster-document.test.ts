@@ -1,14 +1,18 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
+  backup,
   remembered,
+  replicated,
   type Situation,
   sketchRequest,
   unanswered,
   whole,
 } from "../../../../test/support/sketch-situation.ts";
+import { advise } from "../../../cluster/advice/advise.ts";
 import { planCluster } from "../../../cluster/plan/plan-cluster.ts";
-import { clusterDocument } from "./cluster-document.ts";
+import { commandText } from "../../../hints/shell-command.ts";
+import { adviceDocument, clusterDocument } from "./cluster-document.ts";
 
 const documentOf = (situation: Situation): ReturnType<typeof clusterDocument> => {
   const request = sketchRequest(situation);
@@ -17,6 +21,29 @@ const documentOf = (situation: Situation): ReturnType<typeof clusterDocument> =>
 };
 
 describe("the cluster's document", () => {
+  it("gives the next step without flags, commands and raw times", () => {
+    const lost = {
+      streams: [whole(), unanswered("AUDIT")],
+      memory: [remembered("AUDIT", ["n3"])],
+      backups: [backup("AUDIT", 480)],
+    };
+    const situations: readonly Situation[] = [
+      { ...lost, servers: ["n1", "n2", "!n3"] },
+      { ...lost, servers: ["n1", "n2", "!n3", "n4"], offline: ["n3"], words: { gone: ["n3"] } },
+      { ...lost, servers: ["n1", "n2", "n3"], streams: [whole(), replicated("AUDIT", ["+n3"], "n3", { lastSeq: 0 })] },
+    ];
+    const documents = situations.map((one) => adviceDocument(advise(sketchRequest(one)) ?? assert.fail(), commandText));
+    assert.doesNotMatch(JSON.stringify(documents), /--[a-z]|relight |\dT\d/);
+    assert.deepEqual(
+      documents.map(({ work }) => work),
+      [
+        null,
+        "The recovery will remove n3 and restore 1 stream from backups. It accepts the loss in APP/AUDIT.",
+        "The recovery will restore 1 stream from backups.",
+      ],
+    );
+  });
+
   it("has nothing to do for a cluster that is well", () => {
     const { servers, steps } = documentOf({ servers: ["n1", "n2", "n3"], streams: [whole()] });
     assert.deepEqual(

@@ -47,7 +47,8 @@ export function adviceDocument(
   complete: (command: SuggestedCommand) => string,
 ): ClusterAdvice {
   const byHand = steps.flatMap(({ text, command }) => (command ? [] : [text]));
-  const accepted = recovery?.accept.length ? ` It accepts the loss in ${shortNameList(recovery.accept, 3)}.` : "";
+  const givenUp = recovery ? [...recovery.accept, ...recovery.words.released] : [];
+  const accepted = givenUp.length > 0 ? ` It accepts the loss in ${shortNameList(givenUp, 3)}.` : "";
   // For a failed server, the page has its own way to a removal.
   const command = servers.length === 0 ? otherwise?.command : undefined;
   return {
