@@ -1,25 +1,21 @@
 import { advise } from "../cluster/advice/advise.ts";
 import type { ClusterSession } from "../cluster/apply/cluster-session.ts";
 import { openCluster } from "../cluster/apply/open-cluster.ts";
-import { clusterStatus } from "../cluster/diagnose/cluster-status.ts";
-import { findLedgerPath } from "../cluster/ledger/find-ledger-path.ts";
-import { mergeLedgerFile } from "../cluster/ledger/ledger-file.ts";
-import { shareLedger, takeOverLedger } from "../cluster/ledger/open-ledger.ts";
+import { type ClusterStatus, clusterStatus } from "../cluster/diagnose/cluster-status.ts";
 import { defaultThresholds, noWords } from "../cluster/plan/plan-request.ts";
 import type { ClusterState } from "../cluster/state/cluster-state.ts";
-import { acceptStream, emptyLedger, type Ledger } from "../cluster/state/ledger.ts";
+import { acceptStream, emptyLedger, findStream, type Ledger } from "../cluster/state/ledger.ts";
 import { watchCluster } from "../cluster/watch/watch-cluster.ts";
 import { WatchedBackups } from "../cluster/watch/watched-backups.ts";
-import { asRelightError } from "../errors.ts";
 import type { Alarm } from "../maintenance/overview/alarm.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 import { endsWithin } from "../system/ends-within.ts";
 import { timestamp } from "../system/timestamp.ts";
+import { AgentLedger } from "./agent-ledger.ts";
 import { agentLogins } from "./agent-logins.ts";
 import { clusterWords } from "./agent-whereabouts.ts";
 import { ClusterAlarms } from "./cluster-alarms.ts";
 import { clusterSight } from "./cluster-faults.ts";
-import { settledLosses } from "./emptied-servers.ts";
 import type { JobContext } from "./job-context.ts";
 
 /** Every probe asks every server for every stream. */
@@ -27,21 +23,14 @@ const probeEveryMs = 20_000;
 const retryMs = 30_000;
 /** An alarm waits this long for the backups that its advice depends on. */
 const backupsMs = 10_000;
-/** How often the repository gets what is remembered of the cluster. */
-const shareEveryMs = 5 * 60_000;
 
-type WatchContext = Pick<JobContext, "settings" | "repository" | "tool" | "report" | "signal" | "clock" | "view">;
+type WatchContext = Pick<JobContext, "settings" | "repository" | "tool" | "report" | "signal" | "clock">;
 
 /** Watches the cluster with a user of the system account. It changes nothing. */
 export class ClusterWatch {
   readonly #context: WatchContext;
-  #remembering = Promise.resolve();
-  /** The ledger's file after the last probe. Undefined if it could not be written. */
-  #ledger: Ledger | undefined;
-  /** Why the ledger could not be written; "": it could. */
-  #unwritten = "";
-  /** When the repository got it last; undefined: not yet. */
-  #sharedAt: number | undefined;
+  #seeing = Promise.resolve();
+  #ledger: AgentLedger | undefined;
   readonly #alarms: ClusterAlarms;
   /** Read only while something is wrong. */
   readonly #backups: WatchedBackups;
@@ -68,6 +57,7 @@ export class ClusterWatch {
       try {
         const first = await open([]);
         const cluster = first.system?.info?.cluster;
+        this.#ledger ??= cluster ? new AgentLedger(cluster, this.#context) : undefined;
         const request = {
           first,
           open,
@@ -75,6 +65,7 @@ export class ClusterWatch {
           goneAfterMs: 10 * 60_000,
           backups: [],
           ledger: null,
+          keeper: this.#ledger,
           auto: false,
           tool,
         };
@@ -83,16 +74,9 @@ export class ClusterWatch {
           clock,
           onEvent: (event) => {
             if (event.kind === "probed") {
-              const isSettled = settledLosses(this.#context.view.facts, event.clusterState, this.#ledger);
-              const settled = event.status.streams.filter((stream) => stream.emptied && isSettled(stream));
               // The losses of a single server have the alarms of its backups.
-              const ledger = settled.reduce(
-                (known, stream) => acceptStream(known, keyOf(stream), event.clusterState.later.takenAt),
-                (cluster && event.ledger) || emptyLedger,
-              );
-              this.#remembering = this.#remembering.then(() => this.#see(event.clusterState, ledger));
-              if (cluster)
-                this.#remembering = this.#remembering.then(() => this.#remember(cluster, event.clusterState));
+              const ledger = withoutMemoryLosses((cluster && event.ledger) || emptyLedger, event.status);
+              this.#seeing = this.#seeing.then(() => this.#see(event.clusterState, ledger));
             }
             if (event.kind === "lost") this.#alarms.loseSight(event.reason);
           },
@@ -102,7 +86,7 @@ export class ClusterWatch {
         await clock.sleep(retryMs, signal);
       }
     }
-    await this.#remembering;
+    await Promise.all([this.#seeing, this.#ledger?.settled()]);
   }
 
   /**
@@ -124,28 +108,11 @@ export class ClusterWatch {
     const advice = advise({ clusterState, ledger, backups, words: noWords, thresholds: defaultThresholds, now });
     this.#alarms.see(clusterSight(status, advice));
   }
+}
 
-  /** Notes what each server has, where `relight cluster status` does, too: a dead server cannot tell. */
-  async #remember(cluster: string, clusterState: ClusterState): Promise<void> {
-    const { repository, report, clock } = this.#context;
-    try {
-      const path = await findLedgerPath(cluster);
-      // Until now the agent of another host may have watched.
-      if (this.#sharedAt === undefined) await takeOverLedger(repository, cluster, path);
-      const ledger = await mergeLedgerFile(path, clusterState);
-      this.#ledger = ledger;
-      if (clock.monotonic() - (this.#sharedAt ?? Number.NEGATIVE_INFINITY) > shareEveryMs) {
-        await shareLedger(repository, ledger);
-        this.#sharedAt = clock.monotonic();
-      }
-      this.#unwritten = "";
-    } catch (error) {
-      this.#ledger = undefined;
-      const { message, hint } = asRelightError(error);
-      if (message !== this.#unwritten) {
-        report("trouble", `cannot record which streams each server holds: ${message}`, hint);
-      }
-      this.#unwritten = message;
-    }
-  }
+/** A stream in memory is meant to end with its servers, so that raises no alarm. Pure. */
+function withoutMemoryLosses(ledger: Ledger, { streams }: ClusterStatus): Ledger {
+  return streams
+    .filter(({ account, stream, emptied }) => emptied && findStream(ledger, account, stream)?.storage === "memory")
+    .reduce((known, one) => acceptStream(known, keyOf(one), ledger.updatedAt ?? undefined), ledger);
 }

@@ -3,7 +3,7 @@ import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promise
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { changeLedgerFile, readLedgerFile } from "../../src/cluster/ledger/ledger-file.ts";
-import { takeOverUndos } from "../../src/cluster/ledger/take-over-changes.ts";
+import { takeOverChanges } from "../../src/cluster/ledger/take-over-changes.ts";
 import type { StreamInfo } from "../../src/jetstream/api-types.ts";
 import { FactReader } from "../../src/maintenance/overview/facts.ts";
 import { releaseStream } from "../../src/maintenance/release/release-stream.ts";
@@ -149,7 +149,7 @@ it("a cluster's ledger learns of an undo that has given messages new sequences",
   const streams = [remembered("S", ["n1"], { account: "$G", lastSeq: 3 })];
   await changeLedgerFile(path, (ledger) => ({ ...ledger, streams }));
   await stage.expect(0, "undo", "S", "--yes");
-  await takeOverUndos(await Repository.open(new DiskStore(stage.path("repository")), {}), path);
+  await takeOverChanges(await Repository.open(new DiskStore(stage.path("repository")), {}), path);
   const [{ counters } = assert.fail()] = (await readLedgerFile(path))?.streams ?? [];
   const { state } = await jsRequest<StreamInfo>(stage.nc, "STREAM.INFO.S");
   assert.deepEqual([counters?.lastSeq, counters?.firstTime], [23, state.first_ts]);

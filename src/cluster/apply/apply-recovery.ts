@@ -57,7 +57,7 @@ export async function applyRecovery(request: ApplyRequest, options: ApplyOptions
       hint: `If you still want to recover something here, name a ledger with ${Flag.ledger}.`,
     });
   }
-  const probe = await observeCluster({ ...observersOf(session), signal, clock });
+  const probe = await observeCluster({ ...observersOf(session), ledger: before, signal, clock });
   checkNames(words, { probe, ledger: before, inBackups: savedStreams(found) });
   const onReading = (count: number, bytes: number): void => onEvent?.({ kind: "reading-backups", count, bytes });
   const { refused } = await usableBackups(found, probe, { signal, onReading });

@@ -1,6 +1,7 @@
 import type { NatsConnection } from "@nats-io/nats-core";
 import { clockOf } from "../../system/context.ts";
 import { pause } from "../../system/until.ts";
+import { readLedgerFile } from "../ledger/ledger-file.ts";
 import { defaultGapMs, type ObserveOptions, observeCluster } from "../observe/observe-cluster.ts";
 import { ProbeHistory } from "../observe/probe-history.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
@@ -26,6 +27,8 @@ export const gapAfter = ({ kind }: PlanStep): number => (uncommitted.has(kind) ?
 export interface Observers extends Pick<RecoveryRequest, "account" | "others" | "unopened" | "jwts" | "earlier"> {
   /** Undefined: only the account's own streams are visible. */
   readonly system: NatsConnection | undefined;
+  /** The file of the ledger that the probes are merged into. */
+  readonly ledger?: string | undefined;
 }
 
 /**
@@ -34,14 +37,16 @@ export interface Observers extends Pick<RecoveryRequest, "account" | "others" | 
 export class ClusterObserver {
   readonly #sight: Pick<ObserveOptions, "account" | "others" | "unopened" | "jwts" | "system">;
   readonly #options: RecoveryOptions;
+  readonly #ledger: string | undefined;
   readonly #history = new ProbeHistory();
   /** The probe that is being taken, and the one that starts after it. */
   #running: Promise<Probe> | undefined;
   #next: Promise<Probe> | undefined;
 
-  constructor({ account, others, unopened, jwts, system, earlier }: Observers, options: RecoveryOptions) {
+  constructor({ account, others, unopened, jwts, system, earlier, ledger }: Observers, options: RecoveryOptions) {
     this.#sight = { account: account?.api, others: others?.map(({ api }) => api), unopened, jwts, system };
     this.#options = options;
+    this.#ledger = ledger;
     if (earlier) this.#history.add(earlier);
   }
 
@@ -75,7 +80,15 @@ export class ClusterObserver {
   async #once(): Promise<Probe> {
     const { signal, clock } = this.#options;
     const earlier = this.last;
-    const probe = await observeCluster({ ...this.#sight, earlier, brief: earlier !== undefined, signal, clock });
+    const ledger = this.#ledger === undefined ? undefined : await readLedgerFile(this.#ledger);
+    const probe = await observeCluster({
+      ...this.#sight,
+      ledger,
+      earlier,
+      brief: earlier !== undefined,
+      signal,
+      clock,
+    });
     this.#history.add(probe);
     return probe;
   }

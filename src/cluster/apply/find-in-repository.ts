@@ -2,11 +2,12 @@ import { splitIdentity } from "../../jetstream/accounts/site.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import { followedBeforeLosses, latestStates } from "../../repository/log/latest-followed.ts";
 import type { Repository } from "../../repository/repository.ts";
+import { openLosses } from "../../repository/restores/open-losses.ts";
 import { readRestores, restoresSince } from "../../repository/restores/restore-records.ts";
 import { readLastBackups } from "../../repository/snapshots/last-backups.ts";
 import { isDamage, keyOf } from "../../repository/snapshots/latest-entries.ts";
 import type { StreamEntry } from "../../repository/snapshots/snapshot.ts";
-import type { StreamRecord } from "../../repository/snapshots/stream-record.ts";
+import { backupsBeforeLosses, type StreamRecord } from "../../repository/snapshots/stream-record.ts";
 import { inParallel } from "../../system/in-parallel.ts";
 import { settingsOf } from "../observe/describe-stream.ts";
 import type { UsableBackup } from "../plan/plan-request.ts";
@@ -17,6 +18,8 @@ export interface RepositoryBackup {
   readonly repository: Repository;
   readonly entry: StreamEntry;
 }
+
+type Marks = Pick<UsableBackup, "isListed" | "isOfOpenLoss">;
 
 /**
  * The last backup of every stream, and of the earlier streams of its name. Backups go on after a loss, so the last one
@@ -29,23 +32,26 @@ export async function findInRepository(
   const backups: RepositoryBackup[] = [];
   const refused: string[] = [];
   const { address } = repository.store;
-  const add = (entry: StreamEntry, record: StreamRecord, role: "single" | "superseded", isListed = false): void => {
+  const add = (entry: StreamEntry, record: StreamRecord, role: "single" | "superseded", marks: Marks = {}): void => {
     const backup = describeBackup(record, `${address} (${keyOf(entry)} of ${entry.takenAt})`);
     // A run that finds a stream unchanged writes no new record.
-    backups.push({ repository, entry, backup: { ...backup, takenAt: entry.takenAt, role, isListed } });
+    backups.push({ repository, entry, backup: { ...backup, takenAt: entry.takenAt, role, isListed: false, ...marks } });
   };
   const read = async (entry: StreamEntry): Promise<void> => {
     const last = await repository.readRecord(entry.record);
-    add(entry, last, "single", entry.vanishedAt === null);
+    add(entry, last, "single", { isListed: entry.vanishedAt === null });
+    const open = backupsBeforeLosses({ beforeLosses: openLosses(entry, since(entry)) }, last);
     // A recovery does not undo a purge.
     for (const { record: place, packs, restoredAt } of last.before.filter(({ isContinued }) => !isContinued)) {
       const record = await repository.readRecord(place);
       // Only a server or a restore makes a stream begin again under the same creation time.
       const role = restoredAt === undefined && isAmong(record.created, [last.created]) ? "single" : "superseded";
+      const marks = role === "single" && open.some((one) => one.record === place) ? { isOfOpenLoss: true } : {};
       const later = followed.get(keyOf(entry));
       if (later?.record.pack === place.pack && later.record.offset === place.offset)
-        add(later, await repository.readRecord(later.record), role);
-      else add({ ...entry, record: place, packs, takenAt: record.takenAt, beforeLosses: undefined }, record, role);
+        add(later, await repository.readRecord(later.record), role, marks);
+      else
+        add({ ...entry, record: place, packs, takenAt: record.takenAt, beforeLosses: undefined }, record, role, marks);
     }
   };
   const readSaved = async (entry: StreamEntry): Promise<void> => {
@@ -68,6 +74,8 @@ export async function findInRepository(
   const states = await latestStates(repository, lastBackups, { areLast: saved.size === 0 });
   const entries = [...states.values()].map(({ entry }) => entry);
   const followed = await followedBeforeLosses(repository, entries);
+  const withLosses = entries.filter(({ beforeLosses }) => beforeLosses?.length);
+  const since = restoresSince(withLosses.length > 0 ? await readRestores(repository, { after: withLosses }) : []);
   await inParallel(entries, atOnce, unlessDamaged(read));
   await inParallel(await notReplaced(repository, [...saved.values()]), atOnce, unlessDamaged(readSaved));
   return { backups, refused };

@@ -72,6 +72,7 @@ export async function planRecovery(request: PlanningRequest): Promise<PlannedRec
   const inBackups = savedStreams(found);
   const clusterState = await readClusterState({
     ...observersOf(session),
+    ledger: known.before,
     enough: (probe) => {
       checkNames(words, { probe, ledger: known.before, inBackups });
       // Without the system account, a second probe shows nothing new.

@@ -57,8 +57,10 @@ function gapOf(view: View, { account, stream }: Named, takenAt: string | null): 
 const heldAfter = ({ messages, firstSeq, lastSeq }: StreamCounters, sequence: number): number =>
   Math.max(0, Math.min(messages, lastSeq - sequence, messages - (sequence - firstSeq + 1)));
 
-/** The latest time at which a stream can have been lost: when the last of its servers fell silent, or else now. */
+/** The latest time at which a stream can have been lost: when its servers restarted or fell silent, or else now. */
 function lostBy({ memory, servers, streamsByKey, request }: View, key: string): string {
+  const { loss } = memory.get(key) ?? {};
+  if (loss && streamsByKey.get(key)?.state) return loss.until;
   const homes = (memory.get(key)?.servers ?? []).map((name) => servers.get(name));
   const ends = homes.map((home) => (home?.kind === "gone" ? Date.parse(home.aliveUntil) + heartbeatMs : Infinity));
   const isMoved = (streamsByKey.get(key)?.movedFrom.length ?? 0) > 0;

@@ -51,7 +51,7 @@ export async function changeStream(
   const { change, account, system, force } = request;
   const places = recoveryPlaces(request.ledger);
   await using _ = await FileLock.take(places.lock, { waitMs: 0, what: "this cluster's recovery" });
-  const observer = new ClusterObserver({ account, system }, options);
+  const observer = new ClusterObserver({ account, system, ledger: request.ledger }, options);
   const planned = await plan(options, request, observer);
   const changePlan = planChange(planned, change, versionOf(account));
   const { step, blockers } = changePlan;

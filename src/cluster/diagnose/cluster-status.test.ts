@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { sketchClusterState, sketchPeer, sketchProbe, sketchStream } from "../../../test/support/sketch-cluster.ts";
-import { remembered } from "../../../test/support/sketch-situation.ts";
+import { before, remembered } from "../../../test/support/sketch-situation.ts";
 import { examine } from "../doctor/examine.ts";
 import type { ObservedConsumer, Probe } from "../state/cluster-state.ts";
 import { isKnown, type Unknown } from "../state/known.ts";
@@ -59,12 +59,10 @@ describe("clusterStatus", () => {
     const probe = sketchProbe(three, [good, one]);
     const ledger = { ...emptyLedger, streams: [remembered("ONE", ["n2"])] };
     assert.ok(isPlainlyHealthy(probe) && !isPlainlyHealthy(probe, ledger));
-    const [emptied, other] = clusterStatus(sketchClusterState(probe), ledger).streams;
+    const twice = sketchClusterState({ ...probe, takenAt: before(0) }, { ...probe, takenAt: before(12_000) });
+    const [emptied, other] = clusterStatus(twice, ledger).streams;
     assert.deepEqual([emptied?.stream, emptied?.light, other?.light], ["ONE", "red", "green"]);
-    assert.match(
-      emptied?.reason ?? "",
-      /held sequences up to 500 on .*, but is empty now, with the same creation time/,
-    );
+    assert.match(emptied?.reason ?? "", /^APP\/ONE lost sequences 1 to 500, /);
     // One probe alone may see it while it passes.
     assert.equal(clusterStatus(sketchClusterState(probe, null), ledger).streams[0]?.light, "yellow");
   });

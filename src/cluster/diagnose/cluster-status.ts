@@ -28,7 +28,7 @@ export interface StreamStatus extends Omit<StreamVerdict, "state"> {
   readonly lastSeq: number | null;
   /** Consumers that deliver nothing, because they have no leader or do not answer. */
   readonly leaderlessConsumers: readonly string[];
-  /** Two probes show that it has lost what it held, although it has the same creation time. */
+  /** It has certainly lost messages, although it has the same creation time. Publishers may have filled it again. */
   readonly emptied?: true;
   /** For a mirror that differs from its origin: the commands that back it up and make it again. For a blocked stream: how to finish its restore. */
   readonly hint?: string;

@@ -27,6 +27,10 @@ import { emptyLedger } from "../state/ledger.ts";
 import { mergeLedger } from "../state/merge-ledger.ts";
 import { checks, examine } from "./examine.ts";
 
+const emptied = sketchProbe(three, [
+  sketchStream("S", { peers: ["+n1"], leader: "n1" }, { state: empty, replicas: [replica("n1", 0)] }),
+]);
+
 const cases: readonly DoctorCase[] = [
   {
     title: "an R1 stream",
@@ -181,13 +185,12 @@ const cases: readonly DoctorCase[] = [
   },
   {
     title: "an R1 stream that was created again, empty",
-    later: sketchProbe(three, [
-      sketchStream("S", { peers: ["+n1"], leader: "n1" }, { state: empty, replicas: [replica("n1", 0)] }),
-    ]),
+    earlier: emptied,
+    later: { ...emptied, takenAt: "2026-01-01T00:00:12Z" },
     background: { ledger: remembered({}) },
     id: "D10",
     severity: "critical",
-    evidence: /^APP\/S held sequences up to 10 .*but is empty now, with the same creation time$/,
+    evidence: /^APP\/S lost sequences 1 to 10, /,
   },
   {
     title: "a stream that is gone",

@@ -1,13 +1,15 @@
+import { isDeepStrictEqual } from "node:util";
 import type { NatsConnection } from "@nats-io/nats-core";
 import { listReports, readReport, writeReport } from "../../repository/reports/reports.ts";
 import type { Repository } from "../../repository/repository.ts";
 import { deleteSpare } from "../../repository/store/deletions.ts";
 import type { Ledger } from "../state/ledger.ts";
 import { pendingStreams } from "../state/pending-work.ts";
+import { withSharedLosses } from "../state/shared-losses.ts";
 import { findLedgerPath } from "./find-ledger-path.ts";
 import { changeLedgerFile, readLedgerFile } from "./ledger-file.ts";
 import { RecoveryReports, takeOverRecovery } from "./recovery-reports.ts";
-import { takeOverReleases, takeOverUndos } from "./take-over-changes.ts";
+import { takeOverChanges } from "./take-over-changes.ts";
 
 /** The ledger to use: a file path, false for none, or the cluster's default. */
 export type LedgerChoice = string | boolean | undefined;
@@ -32,13 +34,15 @@ export async function openLedger(
   const cluster = connection?.info?.cluster;
   const path =
     typeof choice === "string" ? choice : choice === false || !cluster ? null : await findLedgerPath(cluster);
-  if (repository && cluster && path !== null) {
-    await takeOverLedger(repository, cluster, path);
-    await takeOverRecovery(path, new RecoveryReports(repository, cluster));
-    await takeOverReleases(repository, path);
-    await takeOverUndos(repository, path);
-  }
+  if (repository && cluster && path !== null) await takeOverFromRepository(repository, cluster, path);
   return { path, before: path === null ? undefined : await readLedgerFile(path) };
+}
+
+/** Adds to a ledger's file what other hosts and commands have seen and done. Throws like {@link takeOverLedger}. */
+export async function takeOverFromRepository(repository: Repository, cluster: string, path: string): Promise<void> {
+  await takeOverLedger(repository, cluster, path);
+  await takeOverRecovery(path, new RecoveryReports(repository, cluster));
+  await takeOverChanges(repository, path);
 }
 
 /**
@@ -63,15 +67,16 @@ export async function shareLedger(repository: Repository, ledger: Ledger): Promi
 
 /**
  * Adopts another host's ledger of a cluster if it is newer than the local file. A file with pending work
- * is kept. Throws the errors of the repository and of `changeLedgerFile`.
+ * is kept, and so are the open losses of both. Throws the errors of the repository and of `changeLedgerFile`.
  */
 export async function takeOverLedger(repository: Repository, cluster: string, path: string): Promise<void> {
   const report = (await listReports(repository, clusterLedger)).at(-1);
   const shared = report && ((await readReport(repository, report)) as Ledger);
   if (!shared?.servers.some((server) => server.cluster === cluster)) return;
-  const isBetter = (known: Ledger | undefined): boolean =>
-    known === undefined || ((known.updatedAt ?? "") < (shared.updatedAt ?? "") && pendingStreams(known).length === 0);
-  if (isBetter(await readLedgerFile(path))) {
-    await changeLedgerFile(path, (known) => (isBetter(known) ? shared : known));
-  }
+  const adopted = (known: Ledger): Ledger => {
+    const isBetter = (known.updatedAt ?? "") < (shared.updatedAt ?? "") && pendingStreams(known).length === 0;
+    return withSharedLosses(isBetter ? shared : known, [known, shared]);
+  };
+  const before = await readLedgerFile(path);
+  if (before === undefined || !isDeepStrictEqual(adopted(before), before)) await changeLedgerFile(path, adopted);
 }

@@ -1,49 +1,70 @@
+import { isDeepStrictEqual } from "node:util";
 import type { Repository } from "../../repository/repository.ts";
-import { type RestoreRecord, readRestores } from "../../repository/restores/restore-records.ts";
+import { onlyPublishes, type RestoreRecord, readRestores } from "../../repository/restores/restore-records.ts";
 import { keyOf, latestEntries } from "../../repository/snapshots/latest-entries.ts";
 import { type Release, readReleases } from "../../repository/snapshots/releases.ts";
-import type { LedgerStream } from "../state/ledger.ts";
+import { type Ledger, type LedgerStream, withoutBaseline } from "../state/ledger.ts";
+import { isBeingRestored } from "../state/stream-losses.ts";
 import { changeLedgerFile, readLedgerFile } from "./ledger-file.ts";
 
-/** A person who has released a deleted stream has said that it is gone on purpose. Throws the store's errors. */
-export async function takeOverReleases(repository: Repository, path: string): Promise<void> {
+/** What people have done to streams on purpose, as a repository has recorded it. */
+export interface RecordedChanges {
+  readonly releases: readonly Release[];
+  /** Oldest first. */
+  readonly restores: readonly RestoreRecord[];
+  /** The keys of the streams that still have a backup. */
+  readonly backedUp: ReadonlySet<string>;
+}
+
+/** Throws the store's errors. */
+export async function readChanges(repository: Repository): Promise<RecordedChanges> {
   const releases = await readReleases(repository);
-  if (releases.length === 0) return;
-  const backups = await latestEntries(repository);
-  const releaseOf = ({ account, name: stream, created, goneOnRequestAt, owed }: LedgerStream): Release | undefined =>
-    goneOnRequestAt || owed || created === null || backups.has(keyOf({ account, stream }))
-      ? undefined
-      : releases.find(
-          (one) => keyOf(one) === keyOf({ account, stream }) && Date.parse(created) <= Date.parse(one.until),
-        );
-  if (!(await readLedgerFile(path))?.streams.some(releaseOf)) return;
-  await changeLedgerFile(path, (ledger) => ({
-    ...ledger,
-    streams: ledger.streams.map((one) => (releaseOf(one) ? { ...one, goneOnRequestAt: one.seenAt } : one)),
-  }));
+  const backedUp = new Set(releases.length === 0 ? [] : (await latestEntries(repository)).keys());
+  return { releases, backedUp, restores: await readRestores(repository) };
 }
 
-/** An undo can give messages new sequences, so its result replaces the ledger's counters. Throws the store's errors. */
-export async function takeOverUndos(repository: Repository, path: string): Promise<void> {
-  const undos = (await readRestores(repository)).filter(({ renumbered, isElsewhere }) => renumbered && !isElsewhere);
-  const undoOf = ({ account, name: stream, counters, countersAt, owed }: LedgerStream): RestoreRecord | undefined =>
-    undos.findLast(
-      (one) =>
-        keyOf(one) === keyOf({ account, stream }) &&
-        !owed &&
-        Date.parse(one.at) > Date.parse(countersAt ?? "") &&
-        one.after.lastSequence >= (counters?.lastSeq ?? 0),
-    );
-  if (undos.length === 0 || !(await readLedgerFile(path))?.streams.some(undoOf)) return;
-  await changeLedgerFile(path, (ledger) => ({
-    ...ledger,
-    streams: ledger.streams.map((one) => withUndo(one, undoOf(one))),
-  }));
+/** Adds those changes to a ledger's file. Throws the errors of the store and of `changeLedgerFile`. */
+export async function takeOverChanges(repository: Repository, path: string): Promise<void> {
+  const changes = await readChanges(repository);
+  const before = await readLedgerFile(path);
+  if (before === undefined || isDeepStrictEqual(withChanges(before, changes), before)) return;
+  await changeLedgerFile(path, (ledger) => withChanges(ledger, changes));
 }
 
-function withUndo(known: LedgerStream, undo: RestoreRecord | undefined): LedgerStream {
-  if (undo === undefined) return known;
-  const { created, messages, bytes = 0, firstSequence = 0, lastSequence, firstTime = null, lastTime } = undo.after;
+/** The ledger after those changes, which are no losses. Pure. */
+export function withChanges(ledger: Ledger, { releases, restores, backedUp }: RecordedChanges): Ledger {
+  const [releasesOf, restoresOf] = [Map.groupBy(releases, keyOf), Map.groupBy(restores, keyOf)];
+  const streams = ledger.streams.map((known) => {
+    const key = keyOf({ account: known.account, stream: known.name });
+    const released = withReleases(known, releasesOf.get(key) ?? [], backedUp.has(key));
+    const restore = restoresOf.get(key)?.findLast((one) => replacesBaseline(one, released));
+    return restore ? withRestore(released, restore) : released;
+  });
+  return { ...ledger, streams };
+}
+
+/** Who releases a deleted stream says that it is gone on purpose. Who releases one that went back accepts that loss. */
+function withReleases(known: LedgerStream, releases: readonly Release[], isBackedUp: boolean): LedgerStream {
+  if (known.owed || known.goneOnRequestAt) return known;
+  if (!isBackedUp && releases.some(({ until }) => Date.parse(known.created ?? "") <= Date.parse(until)))
+    return { ...known, goneOnRequestAt: known.seenAt };
+  return releases.some(({ writtenAt }) => isAfterLoss(writtenAt, known)) ? withoutBaseline(known) : known;
+}
+
+const isAfterLoss = (time: string | undefined, { loss }: LedgerStream): boolean =>
+  Date.parse(time ?? "") > Date.parse(loss?.until ?? "");
+
+/** A restore can leave a stream with less than before, and an undo can give messages new sequences. */
+function replacesBaseline(restore: RestoreRecord, known: LedgerStream): boolean {
+  if (restore.isElsewhere || isBeingRestored(known)) return false;
+  // Publishing old values again changes no baseline, unless it brings back what the loss took.
+  if (onlyPublishes(restore)) return restore.undoes.length > 0 && isAfterLoss(restore.at, known);
+  return Date.parse(restore.at) > Date.parse(known.countersAt ?? "");
+}
+
+function withRestore(known: LedgerStream, { at, after }: RestoreRecord): LedgerStream {
+  const { created, messages, bytes = 0, firstSequence = 0, lastSequence, firstTime = null, lastTime } = after;
   const counters = { messages, bytes, firstSeq: firstSequence, lastSeq: lastSequence, firstTime, lastTime, deleted: 0 };
-  return { ...known, created, createdToo: [], counters, countersAt: undo.at, consumers: [], anew: null };
+  const { restoredFrom = [], owedConsumers, goneOnRequestAt = null } = known;
+  return { ...withoutBaseline(known), restoredFrom, owedConsumers, goneOnRequestAt, created, counters, countersAt: at };
 }

@@ -21,6 +21,7 @@ function describeServer({ ping, jsz, health }: ServerView, askedAt: number, answ
     answers: true,
     lastSeen: new Date(answeredAt).toISOString(),
     id,
+    ...(ping.statsz?.start && { startedAt: ping.statsz.start }),
     version: ver,
     cluster: cluster ?? "",
     domain: domain || null,

@@ -13,8 +13,10 @@ import {
   type UnopenedAccount,
 } from "../state/cluster-state.ts";
 import { isKnown, isUnknown, type Known, knownOr, type Unknown } from "../state/known.ts";
+import type { Ledger } from "../state/ledger.ts";
 import type { ObservedMeta, ObservedPeer, ObservedServer } from "../state/observed-server.ts";
 import { type AccountView, askStreams, listAccount } from "./account-view.ts";
+import { checkStreams } from "./check-streams.ts";
 import { type AskedAccount, describeAccounts, heldStreams, ownAccount } from "./describe-accounts.ts";
 import { describeMeta } from "./describe-meta.ts";
 import { describeServers, spokenOf } from "./describe-servers.ts";
@@ -37,6 +39,8 @@ export interface ObserveOptions extends Context {
   readonly pingMs?: number | undefined;
   /** How long one stream may take to answer, in ms. Default 2000. */
   readonly streamMs?: number | undefined;
+  /** Streams that may have lost what it remembers are checked for that. Give it if the probe is merged into it. */
+  readonly ledger?: Ledger | undefined;
   /** An earlier probe. Its servers are reported as silent if they do not answer any more. */
   readonly earlier?: Probe | undefined;
   /**
@@ -84,7 +88,10 @@ export async function observeCluster(options: ObserveOptions): Promise<Probe> {
     others: account ? names.slice(1) : names,
     ...(unopened ? { unopened: unopened.filter((one) => !names.includes(one.account)) } : {}),
   };
-  return { takenAt: new Date(start).toISOString(), tookMs: clock.now() - start, sight, servers, meta, accounts };
+  const takenAt = new Date(start).toISOString();
+  const probe = { takenAt, tookMs: clock.now() - start, sight, servers, meta, accounts };
+  if (!options.ledger || sight.standalone) return probe;
+  return await checkStreams(probe, options.ledger, new Map(asked.map((one) => [ownAccount(view, one.view), one])));
 }
 
 /**

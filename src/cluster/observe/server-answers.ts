@@ -24,6 +24,8 @@ export interface ServerIdentity {
 /** The answer to PING. */
 export interface StatszAnswer extends ServerAnswer {
   readonly statsz?: {
+    /** When the process started. */
+    readonly start?: string;
     /** How many servers it knows, including itself and those that died lately; from 2.10 on. */
     readonly active_servers?: number;
     /** Clusters that its gateways lead to. */

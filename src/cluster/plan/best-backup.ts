@@ -1,7 +1,7 @@
 import { isSameHistory, reusesSequences } from "../../backup/loss/history-trace.ts";
 import { isAmong } from "../../jetstream/server-times.ts";
 import type { StreamCounters } from "../state/cluster-state.ts";
-import type { PendingRestore } from "../state/ledger.ts";
+import type { PendingRestore, StreamLoss } from "../state/ledger.ts";
 import { isBackupOf } from "../state/stream-identity.ts";
 import type { UsableBackup } from "./plan-request.ts";
 import type { View } from "./view.ts";
@@ -12,6 +12,7 @@ export interface KnownStream {
   readonly times: readonly string[];
   readonly baseline: StreamCounters | null;
   readonly pending: PendingRestore | null;
+  readonly loss?: StreamLoss | undefined;
 }
 
 /**
@@ -22,7 +23,7 @@ export function bestBackup(
   view: View,
   account: string,
   name: string,
-  { times, baseline, pending }: KnownStream,
+  { times, baseline, pending, loss }: KnownStream,
 ): { readonly backup: UsableBackup | null; readonly own: boolean } {
   const alone = (view.owners.get(name)?.size ?? 0) <= 1;
   const same = (backup: UsableBackup): boolean => isBackupOf(backup, times, baseline);
@@ -33,12 +34,22 @@ export function bestBackup(
     const backup = forPendingRestore(fitting, pending) ?? null;
     return { backup, own: backup !== null };
   }
-  const candidates =
+  const ofStream =
     times.length === 0 ? ofLastStream(fitting) : fitting.filter((one) => same(one) || one.created === null);
+  // Later backups reach further, but have other messages under the lost sequences.
+  const earlier = ofStream.filter((one) => loss === undefined || isBeforeLoss(one, loss));
+  const candidates = earlier.length > 0 ? earlier : ofStream;
   // The empty stream that a server puts in the place of a lost one has the same creation time. The messages tell.
   const own = candidates.find(({ trace }) => !isOtherHistory(trace, baseline ?? undefined)) ?? candidates[0];
   return own ? { backup: own, own: true } : { backup: fitting[0] ?? null, own: false };
 }
+
+const isBeforeLoss = ({ trace, takenAt }: UsableBackup, { until }: StreamLoss): boolean =>
+  Date.parse(trace?.lastTime ?? takenAt) < Date.parse(until);
+
+/** Whether a backup of the stream reaches into its lost sequences. If their start is not known, it may. */
+export const hasLostMessages = (backup: UsableBackup, loss: StreamLoss): boolean =>
+  backup.isOfOpenLoss === true || (isBeforeLoss(backup, loss) && backup.lastSeq >= (loss.firstSeq ?? 1));
 
 /**
  * The backup that was written down, or a better one of the same stream. Backups from after the loss are of the empty

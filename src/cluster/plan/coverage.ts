@@ -7,7 +7,7 @@ import type { StreamCounters } from "../state/cluster-state.ts";
 import { type LedgerStream, streamKey } from "../state/ledger.ts";
 import { type GivenUpStream, pendingBackup } from "../state/pending-restores.ts";
 import { knownTimes } from "../state/stream-identity.ts";
-import { bestBackup } from "./best-backup.ts";
+import { bestBackup, hasLostMessages } from "./best-backup.ts";
 import type { Blocker } from "./cluster-plan.ts";
 import type { LostStream } from "./find-lost-streams.ts";
 import type { UsableBackup } from "./plan-request.ts";
@@ -64,10 +64,14 @@ export function coverageOf(view: View, account: string, name: string, which: "la
   const origins = history === remembered ? (remembered?.restoredFrom ?? []) : [];
   const pending = remembered?.owed ?? null;
   const times = history === null || created === null ? [] : [...knownTimes(history), ...origins];
-  const { backup, own } = bestBackup(view, account, name, { times, baseline, pending });
+  const loss = history === remembered ? remembered?.loss : undefined;
+  const { backup, own } = bestBackup(view, account, name, { times, baseline, pending, loss });
   const health = view.streamsByKey.get(key);
   const movedFrom = health?.movedFrom ?? [];
-  const complete = own && backup !== null && backup.lastSeq >= (pending?.lastSeq ?? baseline?.lastSeq ?? 0);
+  // The baseline is from before an open loss, and a stream that does not answer cannot tell what it has got since.
+  const isOutdated = loss?.isCertain === true && pending === null && health?.state == null;
+  const complete =
+    own && !isOutdated && backup !== null && backup.lastSeq >= (pending?.lastSeq ?? baseline?.lastSeq ?? 0);
   // The operator agreed to a pending restore before the last replica was given up.
   const covered = complete && (pending !== null || (movedFrom.length === 0 && baseline !== null));
   const unsure = complete && !covered;
@@ -198,8 +202,12 @@ export function lossBlocker(view: View, account: string, name: string): Blocker 
 }
 
 /** The backup that a lost stream could be restored from, and what it lacks. */
-export function coverageOfLoss(view: View, { account, name, anew, shownBy }: LostStream): Coverage {
+export function coverageOfLoss(view: View, { account, name, key, anew, shownBy, wentBack }: LostStream): Coverage {
   const coverage = coverageOf(view, account, name, anew ? "lost" : "last");
+  if (wentBack && coverage.isOwn && coverage.backup && !hasLostMessages(coverage.backup, wentBack)) {
+    const text = `${key}: no backup has any of the lost messages`;
+    return { ...coverage, backup: null, covered: false, isOwn: false, unsure: false, fresh: false, text };
+  }
   if (shownBy === undefined || (coverage.backup === shownBy && coverage.covered)) return coverage;
   // The ledger knows only the stream that took the place of the lost one, so it cannot judge the backup.
   return coverageOf(

@@ -3,7 +3,7 @@ import { shellCommand } from "../../hints/shell-command.ts";
 import { timings } from "../../jetstream/timings.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import { isKnown } from "../state/known.ts";
-import { type LedgerStream, streamKey } from "../state/ledger.ts";
+import { type LedgerStream, type StreamLoss, streamKey } from "../state/ledger.ts";
 import type { Blocker, PlanStep } from "./cluster-plan.ts";
 import { lessThanBackups } from "./less-than-backup.ts";
 import { verifications, waitStep } from "./make-step.ts";
@@ -24,6 +24,8 @@ export interface LostStream {
   readonly anew?: boolean;
   /** Messages that arrived under the name since belong to another stream. */
   readonly another?: boolean;
+  /** The stream is still there, and has lost its last messages, or all. */
+  readonly wentBack?: StreamLoss | undefined;
   /** The backup that shows the loss, if the ledger does not. */
   readonly shownBy?: UsableBackup;
   /** A restore of the stream was cut off. `wait`: the step that has to come first, if any. */
@@ -60,7 +62,7 @@ export function findLostStreams(view: View): readonly LostStream[] {
     const why = `every replica of ${key} was on ${where}`;
     losses.set(key, { account, name, key, health: stream, why, blockers: [], stub: true });
   }
-  for (const { kind, account, stream: name, text, certain } of view.regressions) {
+  for (const { kind, account, stream: name, text, certain, loss } of view.regressions) {
     const key = streamKey(account, name);
     if (kind === "consumer-reset" || !certain || losses.has(key)) continue;
     const health = view.streamsByKey.get(key) ?? null;
@@ -102,6 +104,7 @@ export function findLostStreams(view: View): readonly LostStream[] {
       stub: kind !== "vanished",
       anew: kind === "created-anew" && (health?.state?.lastSeq ?? 0) > 0,
       another: kind === "created-anew",
+      wentBack: isAwaited ? undefined : loss,
     });
   }
   for (const loss of onlyInBackups(view)) if (!losses.has(loss.key)) losses.set(loss.key, loss);

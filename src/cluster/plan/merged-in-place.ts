@@ -22,7 +22,9 @@ export function isMergedInPlace({ health, cutOff, another }: LostStream, backup:
   // A copy would fill up from an origin that is back before it.
   if (settings?.mirror || settings?.sources.length) return false;
   const sent = (remembered?.owed?.meanwhile ?? []).reduce((sum, one) => sum + one.lastSeq, backup.lastSeq);
-  if (cutOff) return state.lastSeq > sent || (isBucketName(name) && hasLaterMessages(health, backup));
+  // A stream that went back can have newer messages and still end before its backup.
+  const mayBeShorter = isBucketName(name) || remembered?.loss !== undefined;
+  if (cutOff) return state.lastSeq > sent || (mayBeShorter && hasLaterMessages(health, backup));
   return state.lastSeq > 0 || (another === true && isBucketName(name)) || newConsumers(health, backup).length > 0;
 }
 

@@ -1,8 +1,9 @@
 import { isBucketName } from "../../archive/read/bucket-content.ts";
 import { Flag } from "../../hints/flag.ts";
+import { shellCommand } from "../../hints/shell-command.ts";
 import { originsFirst } from "../../jetstream/origins-first.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
-import { streamKey } from "../state/ledger.ts";
+import { type PendingRestore, streamKey } from "../state/ledger.ts";
 import type { PlanStep } from "./cluster-plan.ts";
 import { blockersOf, type Coverage, coverageOfLoss, givenUp, placed } from "./coverage.ts";
 import { findLostStreams, isDeletedByRelight, type LostStream, mayRestoreUnattended } from "./find-lost-streams.ts";
@@ -57,10 +58,7 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
     const copies = view.copies.get(key) ?? [];
     if (coverage.backup === null) {
       const pending = view.memory.get(key)?.owed ?? null;
-      const hint =
-        pending === null
-          ? `Bring back a disk that has it, give a backup (${Flag.backups}, -r), or give the stream up (${Flag.allowLoss}). If it is gone on purpose, accept that (${Flag.accept}).`
-          : `Give the backup again that was in ${pending.backup} (${Flag.backups}). If you do not want it any more, accept what is there (${Flag.accept}).`;
+      const hint = hintWithoutBackup(loss, pending);
       // A release gives up only what no backup has, never the backup itself.
       const blocked =
         coverage.released && pending === null
@@ -165,6 +163,14 @@ export function planLosses(view: View, missingServers: MissingServers, before: r
     for (const copy of copies) restores.push(flowStep(view, copy, key));
   }
   return [...steps, ...copiesFirst.flatMap(({ key }) => stubs.get(key) ?? []), ...restores];
+}
+
+function hintWithoutBackup({ key, wentBack }: LostStream, pending: PendingRestore | null): string {
+  if (pending !== null)
+    return `Give the backup again that was in ${pending.backup} (${Flag.backups}). If you do not want it any more, accept what is there (${Flag.accept}).`;
+  if (wentBack)
+    return `Give a backup that has the lost messages (${Flag.backups}, -r). If there is none, accept the loss with ${shellCommand`--accept ${key}`}.`;
+  return `Bring back a disk that has it, give a backup (${Flag.backups}, -r), or give the stream up (${Flag.allowLoss}). If it is gone on purpose, accept that (${Flag.accept}).`;
 }
 
 function isDeletedFirst(view: View, loss: LostStream): boolean {

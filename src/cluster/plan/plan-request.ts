@@ -42,6 +42,8 @@ export interface UsableBackup {
    * Absent: it is part of a backup of a whole account.
    */
   readonly role?: "single" | "superseded";
+  /** A later backup found other messages under its sequences, and nobody has undone or released that loss. */
+  readonly isOfOpenLoss?: boolean;
   /** The stream was there when a repository last backed up its account. Together these backups list the account. */
   readonly isListed?: boolean;
   /** The run that asks for the plan has made it, before a risky step. */

@@ -6,6 +6,7 @@ import { isKnown } from "../state/known.ts";
 import { emptyLedger, type LedgerStream, streamKey } from "../state/ledger.ts";
 import { localOrigins } from "../state/observed-stream.ts";
 import { type Regression, regressions } from "../state/regressions.ts";
+import { streamLosses } from "../state/stream-losses.ts";
 import { type ClusterRules, clusterRules } from "../state/version-hazards.ts";
 import { defaultThresholds, noWords, type PlanRequest, type UsableBackup } from "./plan-request.ts";
 
@@ -23,7 +24,7 @@ export interface View {
   readonly hold: readonly string[];
   /** The streams of every account are known, even dead ones. */
   readonly inventoryComplete: boolean;
-  /** What the ledger knows of streams, by key. */
+  /** What the ledger knows of streams, by key, with the losses that these probes show. */
   readonly memory: ReadonlyMap<string, LedgerStream>;
   /** Streams with a leader that copy from another stream of this cluster, by the key of that stream. */
   readonly copies: ReadonlyMap<string, readonly StreamHealth[]>;
@@ -40,6 +41,11 @@ export function viewOf(request: PlanRequest): View {
   const servers = healthOfServers(request, rules);
   const meta = metaHealth(clusterState, servers);
   const streams = healthOfStreams({ clusterState, ledger }, servers, rules, request.thresholds.electionMs);
+  const losses = streamLosses(ledger, clusterState);
+  const remembered = ledger.streams.map((stream) => {
+    const key = streamKey(stream.account, stream.name);
+    return [key, { ...stream, loss: losses.get(key) }] as const;
+  });
   const owned = [...streams, ...ledger.streams].map(({ account, name }) => [name, account] as const);
   const led = streams.filter(({ leader }) => leader !== null);
   const proven = request.backups
@@ -54,7 +60,7 @@ export function viewOf(request: PlanRequest): View {
     streamsByKey: new Map(streams.map((stream) => [stream.key, stream])),
     regressions: regressions(ledger, clusterState, request.words.restore),
     hold: holdReasons(clusterState, meta, servers),
-    memory: new Map(ledger.streams.map((stream) => [streamKey(stream.account, stream.name), stream])),
+    memory: new Map(remembered),
     copies: group(led.flatMap((stream) => originsOf(stream).map((origin) => [origin, stream] as const))),
     backups: group(proven.map((one) => [one.stream, one] as const)),
     owners: new Map([...group(owned)].map(([name, accounts]) => [name, new Set(accounts)])),

@@ -120,6 +120,30 @@ export interface LedgerStream {
   readonly owed?: PendingRestore | null;
   /** Consumers that it had before it was restored, and that were not seen since. */
   readonly owedConsumers?: readonly PendingConsumer[] | undefined;
+  /** While a loss is open, the baseline and the consumers' positions stay as they were before it. */
+  readonly loss?: StreamLoss | undefined;
+  /** When the last loss that has ended was found. The ledger of another host may still have it open. */
+  readonly endedLossAt?: string | undefined;
+}
+
+/**
+ * A stream went back, as after a power cut. Publishers soon use the lost sequences again, and then only this note shows
+ * the loss. It goes when the messages are there again, the stream is restored, or a person accepts it.
+ */
+export interface StreamLoss {
+  /** The first probe that showed it. */
+  readonly foundAt: string;
+  /** False: it may still prove to be a passing answer. */
+  readonly isCertain: boolean;
+  /** The sequences that are known to be lost. null: it is not known where they begin. */
+  readonly firstSeq: number | null;
+  readonly lastSeq: number;
+  /** Messages that arrived between the baseline and this time may be lost too. It is the restart, if that is known. */
+  readonly until: string;
+  /** Consumers that were ahead of the stream. They skip new messages up to their position. */
+  readonly consumers?: readonly string[] | undefined;
+  /** Set if only consumers showed the loss: they had delivered `lastSeq` by this time, on the servers' clock. */
+  readonly deliveredBy?: string | undefined;
 }
 
 export type PendingConsumer = Pick<LedgerConsumer, "name" | "ackFloor">;
@@ -259,4 +283,13 @@ export const withoutBaseline = (stream: LedgerStream): LedgerStream => ({
   restoredFrom: [],
   owed: null,
   owedConsumers: undefined,
+  ...withLoss(stream, undefined),
 });
+
+/** The fields of an entry whose open loss is now this one. */
+export function withLoss(
+  known: LedgerStream | undefined,
+  loss: StreamLoss | undefined,
+): Pick<LedgerStream, "loss" | "endedLossAt"> {
+  return { loss, endedLossAt: !loss && known?.loss?.isCertain ? known.loss.foundAt : known?.endedLossAt };
+}

@@ -10,6 +10,7 @@ import {
   type Probe,
   type StreamCounters,
 } from "./cluster-state.ts";
+import { isUnchecked } from "./continuity.ts";
 import { deletedStreams } from "./deleted-streams.ts";
 import { isKnown, knownOr } from "./known.ts";
 import {
@@ -18,11 +19,14 @@ import {
   type LedgerHistory,
   type LedgerServer,
   type LedgerStream,
+  type StreamLoss,
   streamKey,
+  withLoss,
 } from "./ledger.ts";
 import { isBehind, isCurrent, laggards, localOrigins } from "./observed-stream.ts";
 import { isRestored } from "./pending-restores.ts";
 import { asState, creationTimes, isSameStream, knownTimes, wasRestored } from "./stream-identity.ts";
+import { isRestoredOnRequest, streamLosses } from "./stream-losses.ts";
 
 /** How long a stream that was deleted on request can still be restored by its name, in ms: a week. */
 const forgottenMs = 604_800_000;
@@ -40,6 +44,7 @@ export function mergeLedger(ledger: Ledger, clusterState: ClusterState): Ledger 
     servers.set(server.name, mergeServer(servers.get(server.name), server, members.includes(server.peer), probe));
   }
   const deleted = deletedStreams({ ...ledger, servers: [...servers.values()] }, probe);
+  const losses = streamLosses(ledger, clusterState);
   const streams = new Map<string, LedgerStream>();
   const listed = new Set(allStreams(probe).map(({ account, name }) => streamKey(account, name)));
   for (const known of ledger.streams) {
@@ -57,7 +62,8 @@ export function mergeLedger(ledger: Ledger, clusterState: ClusterState): Ledger 
       if (stream.answer.kind === "not-found" && known?.goneOnRequestAt != null) continue;
       // A removed server that is back serves its old copy for a moment, until it learns that it has to delete it.
       if (known?.owed != null && servers.get(knownOr(stream.leader, null) ?? "")?.removedAt != null) continue;
-      streams.set(key, mergeStream(known, stream, probe));
+      const isRemade = known !== undefined && isRestoredOnRequest({ ledger, known, seen: stream, probe });
+      streams.set(key, mergeStream(known, stream, probe, { loss: losses.get(key), isRemade }));
     }
   }
   const made = Object.fromEntries([...deleted].map((key) => [key, probe.takenAt]));
@@ -93,7 +99,26 @@ function mergeServer(
   };
 }
 
-function mergeStream(before: LedgerStream | undefined, seen: ObservedStream, probe: Probe): LedgerStream {
+/** What the probes show of a stream's messages. */
+interface History {
+  readonly loss: StreamLoss | undefined;
+  /** Somebody has restored the stream. */
+  readonly isRemade: boolean;
+}
+
+/** Whether what the stream has now may become its baseline. */
+function continuesBaseline(known: LedgerStream | undefined, seen: ObservedStream, history: History): boolean {
+  if (known === undefined || history.isRemade) return true;
+  if (history.loss || isUnchecked(known, seen)) return false;
+  return compareStates(asState(known.counters), asState(knownOr(seen.state, null))) === undefined;
+}
+
+function mergeStream(
+  before: LedgerStream | undefined,
+  seen: ObservedStream,
+  probe: Probe,
+  history: History,
+): LedgerStream {
   const at = probe.takenAt;
   const times = creationTimes(seen);
   // If a deleted stream's name is in use again, that is a new stream, unless its identity shows that it is the old one.
@@ -120,11 +145,7 @@ function mergeStream(before: LedgerStream | undefined, seen: ObservedStream, pro
     ({ name }) => !knownOr(seen.consumers, []).some((one) => one.name === name),
   );
   // The stream that took the place of a lost one never sets the baseline.
-  const grew =
-    state !== null &&
-    unbroken &&
-    pending === null &&
-    compareStates(asState(known?.counters), asState(state)) === undefined;
+  const grew = state !== null && unbroken && pending === null && continuesBaseline(known, seen, history);
   const positions = known === undefined || (grew && wasRestored(known, seen)) ? [] : known.consumers;
   const peers = knownOr(seen.peers, []);
   const servers = peers.length > 0 ? peers.map(({ name, peer }) => name ?? peer) : leader === null ? [] : [leader];
@@ -166,6 +187,7 @@ function mergeStream(before: LedgerStream | undefined, seen: ObservedStream, pro
     restoredFrom: known?.restoredFrom ?? [],
     owed: pending,
     owedConsumers: lacking?.length ? lacking : undefined,
+    ...withLoss(before, known && history.loss),
   };
 }
 

@@ -20,6 +20,8 @@ export interface ObservedServer {
   readonly lastSeen: string | null;
   /** The id of the running process; a restart gives a new one. */
   readonly id: Known<string>;
+  /** When that process started, by the server's clock. Only present if the server has said so. */
+  readonly startedAt?: string;
   readonly version: Known<string>;
   readonly cluster: Known<string>;
   /** null: it has none. */

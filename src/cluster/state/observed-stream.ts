@@ -40,6 +40,18 @@ export interface ObservedStream {
   readonly consumers: Known<readonly ObservedConsumer[]>;
   /** Only present if it bears the mark of a restore that has not ended. */
   readonly unfinished?: UnfinishedRestore;
+  /** Only present if its messages had to be compared with the ledger, as after a restart of its servers. */
+  readonly check?: Known<StreamCheck>;
+}
+
+/** What the times of a stream's messages show of those that the ledger remembers. */
+export interface StreamCheck {
+  /** The last sequence that the ledger remembers. */
+  readonly seq: number;
+  /** The highest sequence up to there that still has a remembered message; 0: none has. */
+  readonly keptSeq: number;
+  /** The first newer message under a remembered sequence; null: there is none. */
+  readonly reused: { readonly seq: number; readonly time: string } | null;
 }
 
 export type StreamAnswer =

@@ -1,4 +1,5 @@
 import { type Ledger, type LedgerStream, streamKey, withChecks } from "./ledger.ts";
+import { withSharedLosses } from "./shared-losses.ts";
 import { withUnreported } from "./unreported-losses.ts";
 
 const keyOf = ({ account, name }: LedgerStream): string => streamKey(account, name);
@@ -41,7 +42,7 @@ export function withSharedWork(own: Ledger, other: Ledger, { isOpen }: { readonl
   const servers = new Map(own.servers.map((server) => [server.name, server]));
   // A removal that was undone since is cleared by the next probe.
   for (const server of other.servers) if (server.removedAt !== null) servers.set(server.name, server);
-  return {
+  const merged = {
     ...own,
     checks: withChecks(other, own.shared ? [] : (own.checks ?? [])).checks,
     unreported: withUnreported(other, Object.entries(own.shared ? {} : (own.unreported ?? {}))).unreported,
@@ -50,6 +51,7 @@ export function withSharedWork(own: Ledger, other: Ledger, { isOpen }: { readonl
     accepted: latestOf(own.accepted, other.accepted),
     deletedOnRequest: latestOf(own.deletedOnRequest, other.deletedOnRequest),
   };
+  return withSharedLosses(merged, [own, other]);
 }
 
 type Times = Readonly<Record<string, string>>;

@@ -24,7 +24,7 @@ describe("signs that something was lost", () => {
   it("RG-01: an R1 stream that was re-created empty, with its old creation time", () => {
     const streams = [replicated("ONE", ["+n1"], "n1", { lastSeq: 0 })];
     assert.deepEqual(kinds({ servers: three, memory, streams }), ["emptied true"]);
-    assert.match(found({ servers: three, memory, streams })[0]?.text ?? "", /up to 500 .* empty now/);
+    assert.match(found({ servers: three, memory, streams })[0]?.text ?? "", /^APP\/ONE lost sequences 1 to 500, /);
   });
 
   it("the end of a restore's temporary stream is none", () => {

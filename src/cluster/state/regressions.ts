@@ -3,9 +3,11 @@ import { compareStates } from "../../backup/loss/compare-states.ts";
 import { isTemporary } from "../../jetstream/restore-leftovers.ts";
 import type { ClusterState, ObservedStream, Probe, StreamCounters } from "./cluster-state.ts";
 import { isKnown, knownOr } from "./known.ts";
-import { type Ledger, type LedgerStream, streamKey } from "./ledger.ts";
+import { type Ledger, type LedgerStream, type StreamLoss, streamKey } from "./ledger.ts";
+import { lossText } from "./loss-text.ts";
 import { isRestored, pendingText } from "./pending-restores.ts";
 import { asState, isSameStream, wasRestored } from "./stream-identity.ts";
+import { type Comparison, canLose, isBeingRestored, isRestoredOnRequest, streamLosses } from "./stream-losses.ts";
 
 /** A sign that something is lost that the ledger remembers. */
 export interface Regression {
@@ -20,10 +22,12 @@ export interface Regression {
   /** For a person. */
   readonly text: string;
   /**
-   * Both probes show it, and no living replica holds more. Otherwise it may pass: a stream with 500 messages was seen
-   * to report none for a moment.
+   * Two probes or the messages themselves show it, and no living replica holds more. Otherwise it may pass: a stream
+   * with 500 messages was seen to report none for a moment.
    */
   readonly certain: boolean;
+  /** For a stream that went back: its lost sequences, and the consumers that were ahead of it. */
+  readonly loss?: StreamLoss;
 }
 
 /**
@@ -41,7 +45,8 @@ export function regressions(
   });
   const ledger: Ledger = { ...everything, streams: missed };
   const { earlier, later } = clusterState;
-  const before = earlier === null ? [] : inProbe(ledger, earlier);
+  const losses = streamLosses(ledger, clusterState);
+  const before = earlier === null ? [] : inProbe(ledger, earlier, losses);
   const labelled = ({ kind, account, stream, consumer }: Regression): string =>
     JSON.stringify([kind, account, stream, consumer]);
   const sure = new Set(before.filter(({ certain }) => certain).map(labelled));
@@ -49,15 +54,14 @@ export function regressions(
   const deleted = new Set(
     ledger.streams.filter(({ deletedAt }) => deletedAt !== null).map(({ account, name }) => streamKey(account, name)),
   );
-  return inProbe(ledger, later).map((found) => ({
-    ...found,
-    certain:
-      found.certain &&
-      (sure.has(labelled(found)) || (found.kind === "vanished" && deleted.has(streamKey(found.account, found.stream)))),
-  }));
+  const isConfirmed = (found: Regression): boolean =>
+    found.loss !== undefined ||
+    sure.has(labelled(found)) ||
+    (found.kind === "vanished" && deleted.has(streamKey(found.account, found.stream)));
+  return inProbe(ledger, later, losses).map((found) => ({ ...found, certain: found.certain && isConfirmed(found) }));
 }
 
-function inProbe(ledger: Ledger, probe: Probe): readonly Regression[] {
+function inProbe(ledger: Ledger, probe: Probe, losses: ReadonlyMap<string, StreamLoss>): readonly Regression[] {
   const found: Regression[] = [];
   const complete = new Set(probe.accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name));
   const streams = new Map(
@@ -78,9 +82,21 @@ function inProbe(ledger: Ledger, probe: Probe): readonly Regression[] {
       sign("vanished", known.owed == null ? gone : pendingText(known, known.owed), true);
       continue;
     }
-    compare(known, seen, sign);
+    const loss = losses.get(streamKey(known.account, known.name));
+    if (loss && isAboutLoss(known, seen)) found.push(ofLoss(known, seen, loss));
+    else compare({ ledger, known, seen, probe }, sign);
   }
   return found;
+}
+
+/** A restore that is still pending, or another stream under the name, says more than the open loss. */
+const isAboutLoss = (known: LedgerStream, seen: ObservedStream): boolean =>
+  isSameStream(known, seen) && (known.owed == null || isRestored(known.owed, seen));
+
+function ofLoss(known: LedgerStream, { state }: ObservedStream, loss: StreamLoss): Regression {
+  const kind = knownOr(state, null)?.lastSeq === 0 ? "emptied" : "went-back";
+  const { account, name: stream } = known;
+  return { kind, account, stream, consumer: null, text: lossText(known, loss), certain: loss.isCertain, loss };
 }
 
 /** Whether the stream has at least as many messages as before, by its counters. */
@@ -89,10 +105,10 @@ function holdsAll(now: StreamCounters, before: StreamCounters): boolean {
 }
 
 function compare(
-  known: LedgerStream,
-  seen: ObservedStream,
+  comparison: Comparison,
   sign: (kind: Regression["kind"], text: string, certain: boolean, consumer?: string) => void,
 ): void {
+  const { known, seen } = comparison;
   const name = streamKey(known.account, known.name);
   const state = knownOr(seen.state, null);
   const led = knownOr(seen.leader, null) !== null;
@@ -121,12 +137,14 @@ function compare(
     return;
   }
   const text = `${name} held sequences up to ${baseline?.lastSeq ?? "?"} on ${countersAt ?? known.seenAt}`;
-  if (state === null || baseline === null) return;
+  if (state === null || baseline === null || isRestoredOnRequest(comparison)) return;
   if (loss === "went-back") {
+    // For most streams `streamLosses` decides that.
+    const isSure = certain && (last !== null || !canLose(known) || isBeingRestored(known));
     const endsEarlier = state.lastSeq < baseline.lastSeq;
-    if (!endsEarlier) sign("went-back", `${text}; it was emptied since, and holds only later messages`, certain);
-    else if (state.lastSeq > 0) sign("went-back", `${text}, but ends at ${state.lastSeq} now`, certain);
-    else sign("emptied", `${text}, but is empty now, with the same creation time`, certain);
+    if (!endsEarlier) sign("went-back", `${text}; it was emptied since, and holds only later messages`, isSure);
+    else if (state.lastSeq > 0) sign("went-back", `${text}, but ends at ${state.lastSeq} now`, isSure);
+    else sign("emptied", `${text}, but is empty now, with the same creation time`, isSure);
     return;
   }
   if (wasRestored(known, seen)) return;

@@ -80,7 +80,14 @@ export async function readClusterStatus(request: StatusRequest): Promise<ReadSta
     mirror.answer.kind === "not-asked" && lastOf(mirror) > lastOf(origin);
   const enough = (first: ClusterState["later"]): boolean =>
     once || (isPlainlyHealthy(first, known) && !mirrorPairs(first).some(isUnsure));
-  const clusterState = await readClusterState({ ...observersOf(session), enough, onWait, signal, clock });
+  const clusterState = await readClusterState({
+    ...observersOf(session),
+    ledger: known,
+    enough,
+    onWait,
+    signal,
+    clock,
+  });
   const merged = await memory.remember(clusterState);
   await tellNoStreams(session, clusterState, onNotice);
   const vanished = known === undefined ? [] : vanishedStreams(known, clusterState);
@@ -123,7 +130,14 @@ export async function examineCluster(
   await using session = await request.connect();
   const observers = observersOf(session);
   const memory = await openClusterMemory(ledger, session, onNotice);
-  const clusterState = await readClusterState({ ...observers, enough: () => once, onWait, signal, clock });
+  const clusterState = await readClusterState({
+    ...observers,
+    ledger: memory.before,
+    enough: () => once,
+    onWait,
+    signal,
+    clock,
+  });
   await tellNoStreams(session, clusterState, onNotice);
   await memory.remember(clusterState);
   const usable = found && (await usableBackups(found, clusterState.later, { all: true, signal, onReading }));

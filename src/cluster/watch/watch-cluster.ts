@@ -7,7 +7,7 @@ import { timestamp } from "../../system/timestamp.ts";
 import { pause } from "../../system/until.ts";
 import { type ClusterSession, observersOf } from "../apply/cluster-session.ts";
 import { clusterStatus, vanishedStreams } from "../diagnose/cluster-status.ts";
-import { mergeLedgerFile } from "../ledger/ledger-file.ts";
+import { mergeLedgerFile, readLedgerFile } from "../ledger/ledger-file.ts";
 import { observeCluster } from "../observe/observe-cluster.ts";
 import { ProbeHistory } from "../observe/probe-history.ts";
 import { planCluster } from "../plan/plan-cluster.ts";
@@ -168,8 +168,9 @@ class Watch implements AsyncDisposable {
   async #observe(connections: ClusterSession): Promise<Probe> {
     const { signal, clock } = this.#options;
     const earlier = this.#history.last && withoutRemoved(this.#history.last);
+    const ledger = await this.#recall();
     const observe = (): Promise<Probe> =>
-      observeCluster({ ...observersOf(connections), earlier, brief: earlier !== undefined, signal, clock });
+      observeCluster({ ...observersOf(connections), ledger, earlier, brief: earlier !== undefined, signal, clock });
     const { findAccounts, others } = connections;
     if (!findAccounts) return await observe();
     const isDue = this.#clock.monotonic() >= this.#accountsFoundAt + findAccountsMs;
@@ -194,12 +195,20 @@ class Watch implements AsyncDisposable {
     });
   }
 
+  /** The ledger before a probe. What is wrong with its file is reported after the probe. */
+  async #recall(): Promise<Ledger | undefined> {
+    const { ledger, keeper } = this.#request;
+    return ledger === null
+      ? ((await keeper?.read()) ?? this.#ledger)
+      : await readLedgerFile(ledger).catch(() => undefined);
+  }
+
   /** Without the system account, the cluster state is incomplete and must not be added to the ledger. */
   async #remember(clusterState: ClusterState, asSystem: boolean): Promise<Ledger | null> {
     if (!asSystem) return null;
-    const { ledger } = this.#request;
+    const { ledger, keeper } = this.#request;
     if (ledger === null) {
-      this.#ledger = mergeLedger(this.#ledger, clusterState);
+      this.#ledger = (await keeper?.merge(clusterState)) ?? mergeLedger(this.#ledger, clusterState);
       return this.#ledger;
     }
     try {

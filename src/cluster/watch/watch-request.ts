@@ -25,6 +25,8 @@ export interface WatchRequest {
   readonly repository?: Repository | undefined;
   /** The ledger file. Null: none. */
   readonly ledger: string | null;
+  /** Keeps the ledger if there is no file. `read` is called before each probe, and `merge` after it. */
+  readonly keeper?: { read(): Promise<Ledger>; merge(clusterState: ClusterState): Promise<Ledger> } | undefined;
   /** Carry out what `mayActUnattended` allows. Needs a ledger and a connection of the system account. */
   readonly auto: boolean;
   readonly audit?: string | undefined;

@@ -3,7 +3,7 @@ import { isRelightError } from "../../errors.ts";
 import { readAhead } from "../../system/in-parallel.ts";
 import { withoutWithdrawn } from "../store/deletions.ts";
 import { listOwn } from "../store/object-names.ts";
-import { isWithheld } from "../store/store.ts";
+import { isWithheld, type StoredObject } from "../store/store.ts";
 import type { Catalogue } from "./catalogue.ts";
 import type { Snapshot, StreamEntry } from "./snapshot.ts";
 
@@ -13,6 +13,8 @@ export interface Release {
   readonly stream: string;
   /** The release covers backups up to this time (RFC 3339), and not a later stream of the same name. */
   readonly until: string;
+  /** When it was written, by the store's clock; RFC 3339. It is not stored. */
+  readonly writtenAt?: string;
 }
 
 const prefix = "snapshots/release-";
@@ -21,10 +23,11 @@ const prefix = "snapshots/release-";
 export async function readReleases(
   catalogue: Pick<Catalogue, "store" | "readNote" | "timeline">,
 ): Promise<readonly Release[]> {
-  const read = async ({ name }: { readonly name: string }): Promise<Release | []> => {
+  const read = async ({ name, modified }: StoredObject): Promise<Release | []> => {
     try {
       const release = (await catalogue.readNote(name)) as Release;
-      return { ...release, until: catalogue.timeline?.corrections.ofTime(release.until) ?? release.until };
+      const until = catalogue.timeline?.corrections.ofTime(release.until) ?? release.until;
+      return { ...release, until, writtenAt: modified.toISOString() };
     } catch (error) {
       // A release that cannot be read only keeps a backup for longer.
       if (isRelightError(error, "REPOSITORY_DAMAGED", "OBJECT_MISSING") || isWithheld(error)) return [];

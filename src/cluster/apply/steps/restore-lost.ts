@@ -64,7 +64,10 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
       const evidence = evidenceOf(result, backup);
       // The deletion of its stub has made interest streams keep their messages. A merge ends that itself.
       const notes = result?.plan ? await releaseOrigins(context, accountOf(context).api, result.plan.config) : [];
-      return { evidence: [...evidence, ...notes.map((text) => warningMark + text)], loss: lossOf(result, sources) };
+      return {
+        evidence: [...evidence, ...notes.map((text) => warningMark + text)],
+        loss: lossOf(context, result, sources),
+      };
     }
     target = await observeAgain(context);
   }
@@ -77,7 +80,7 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
     mergeSafety: safety,
   });
   const evidence = [...evidenceOf(result, backup), ...safety.evidence];
-  const loss = lossOf(result, sources);
+  const loss = lossOf(context, result, sources);
   const hadStub = newer !== null || Boolean(unfinished?.saved.length);
   if (!hadStub || !result?.plan || originsOf(result.plan.config).length === 0) return { evidence, loss };
   // What it has copied again has taken the place of the backup's messages, which is no loss.
@@ -129,10 +132,16 @@ async function restore(
   return result;
 }
 
-function lossOf(result: StreamRestoreResult | undefined, sources: readonly BackupSource[]): RestoredLoss | undefined {
+function lossOf(
+  context: StepContext,
+  result: StreamRestoreResult | undefined,
+  sources: readonly BackupSource[],
+): RestoredLoss | undefined {
   if (!result?.lossReport || !result.plan) return undefined;
   const { config, merge } = result.plan;
-  const isRefilled = originsOf(config).length > 0 || Boolean(merge?.fromCopies.length) || sources.length > 1;
+  // The later backups of a stream that went back have none of its lost messages.
+  const hasOtherSources = sources.length > 1 && context.view.memory.get(keyOf(context))?.loss === undefined;
+  const isRefilled = originsOf(config).length > 0 || Boolean(merge?.fromCopies.length) || hasOtherSources;
   // The sequences of a stream that went on show what came after its backup.
   const isCounted = merge?.found === "continued" && merge.returning.messages > 0;
   return { report: result.lossReport, isRefilled, knowsGap: Boolean(config.mirror || config.sealed) || isCounted };
