@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { story, time } from "../../../test/support/sketch-power-cut.ts";
 import {
   backup,
   before,
@@ -65,5 +66,16 @@ describe("what a recovery knows of a loss", () => {
     assert.equal(lossAfter({ report, isRefilled: true, knowsGap: false }, seen).inNoBackup[0]?.atLeast, undefined);
     const without = (knowsGap: boolean) => lossAfter({ report: emptyReport, isRefilled: true, knowsGap }, seen);
     assert.deepEqual([isWhole(without(false)), isWhole(without(true))], [false, true]);
+  });
+});
+
+describe("the report of a stream that went back", () => {
+  it("does not say that a backup from after the loss has the messages", () => {
+    const check = { seq: 400, keptSeq: 300, reused: { seq: 301, time: time(35) } };
+    const { ledger, clusterState } = story({ at: 50, lastSeq: 410, lastAt: 45, check });
+    const backups = [backup("ORDERS", 410, { takenAt: time(48) })];
+    const view = viewOf({ ...sketchRequest({ servers: withSpare, backups }), ledger, clusterState });
+    const { onlyInBackup, inNoBackup } = recoveryLossReport(new Map(), ["APP/ORDERS"], view);
+    assert.deepEqual([onlyInBackup, inNoBackup.map(({ until }) => until)], [[], [time(20)]]);
   });
 });

@@ -8,6 +8,7 @@ import {
   type LossReport,
   uncheckedReport,
 } from "../../restore/plan/loss-report.ts";
+import { hasLostMessages } from "../plan/best-backup.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import { coverageOf } from "../plan/coverage.ts";
 import type { View } from "../plan/view.ts";
@@ -107,6 +108,13 @@ export function recoveryLossReport(noted: Reports, missing: readonly string[], v
   for (const key of [...released.filter((one) => !noted.has(one)), ...missing]) {
     const [account, stream] = [key.slice(0, key.lastIndexOf("/")), key.slice(key.lastIndexOf("/") + 1)];
     const backup = coverageOf(view, account, stream, "lost").backup ?? coverageOf(view, account, stream).backup;
+    const { loss, owed } = view.memory.get(key) ?? {};
+    if (loss && !owed && backup && !hasLostMessages(backup, loss)) {
+      // The stream's backups have nothing to bring back, and the last one may be from after the loss.
+      const gap = { stream, from: null, until: loss.until, messages: null };
+      reports.set(key, inAccount({ ...emptyReport, inNoBackup: [gap] }, account));
+      continue;
+    }
     const inNoBackup = noted.get(key)?.inNoBackup ?? [gapOf(view, { account, stream }, backup?.takenAt ?? null)];
     const isSaved = !inNoBackup.some(({ hasNoBackup }) => hasNoBackup);
     // A backup that is damaged, or that this run was not given, may still have the stream.

@@ -213,9 +213,10 @@ function consumerSteps({ key, account, name }: LostStream, { consumersBehind }: 
 }
 
 /** Consumers that the restore sets back because they went on after the backup. That is no loss, but worth knowing. */
-function setBack({ key }: LostStream, { consumersBehind }: Coverage): readonly string[] {
+function setBack({ key, wentBack }: LostStream, { consumersBehind }: Coverage): readonly string[] {
   return consumersBehind.flatMap(({ name, ackFloor, inBackup }) => {
-    if (inBackup === null) return [];
+    // A merge leaves a consumer that was ahead where it is.
+    if (inBackup === null || wentBack?.consumers?.includes(name)) return [];
     return [
       `consumer ${key} > ${name} had acknowledged up to ${ackFloor}, but only up to ${inBackup} in the backup: the messages in between are delivered again`,
     ];

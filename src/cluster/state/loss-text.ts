@@ -11,16 +11,15 @@ export function lossText(known: LedgerStream, loss: StreamLoss): string {
   // What the stream no longer had before the loss is not lost.
   const first = loss.firstSeq && Math.min(Math.max(loss.firstSeq, counters?.firstSeq ?? 0), loss.lastSeq);
   const isAllGone = counters?.messages === 0 && loss.lastSeq === counters.lastSeq;
-  const window = `perhaps ${isAllGone ? "messages" : "more"} from ${windowText(countersAt ?? seenAt, loss.until)}`;
-  const what = isAllGone
-    ? `its last sequence ${groupDigits(loss.lastSeq)}`
-    : sequencesText(first, groupDigits(loss.lastSeq), loss);
-  return `${lost} ${what}, and ${window}${consumersText(loss.consumers ?? [])}`;
+  const what = isAllGone ? `its last sequence ${groupDigits(loss.lastSeq)}` : sequencesText(first, loss.lastSeq);
+  const more = `perhaps ${isAllGone ? "messages" : "more"} from ${windowText(countersAt ?? seenAt, loss.until)}`;
+  const skipping = loss.consumers?.length ? `; ${whoWasAhead(loss.consumers, 2)} and may skip new messages` : "";
+  return `${lost} ${what}, and ${more}${skipping}`;
 }
 
-function sequencesText(first: number | null, last: string, { lastSeq }: StreamLoss): string {
-  if (first === null) return `its last sequences up to ${last}`;
-  return first === lastSeq ? `sequence ${last}` : `sequences ${groupDigits(first)} to ${last}`;
+function sequencesText(first: number | null, last: number): string {
+  if (first === null) return `the last sequences up to ${groupDigits(last)}`;
+  return first === last ? `sequence ${groupDigits(last)}` : `sequences ${groupDigits(first)} to ${groupDigits(last)}`;
 }
 
 /** The end is rounded up, so that the window has every lost message. */
@@ -30,8 +29,12 @@ function windowText(from: string, until: string): string {
   return `${start.replace(" UTC", "")} to ${end.replace(start.slice(0, 11), "")}`;
 }
 
-function consumersText(names: readonly string[]): string {
-  if (names.length === 0) return "";
-  const who = names.length === 1 ? `consumer ${names[0]} was` : `consumers ${shortNameList(names, 2)} were`;
-  return `; ${who} ahead and may skip new messages`;
+/** What a person has to do after a merge that raised the newer sequences `by` so much. null: nothing. Pure. */
+export function skippedText(loss: StreamLoss | undefined, by = 0): string | null {
+  if (!loss?.consumers?.length) return null;
+  const which = sequencesText(loss.firstSeq && loss.firstSeq + by, loss.lastSeq + by);
+  return `${whoWasAhead(loss.consumers, Number.POSITIVE_INFINITY)} and may have skipped new messages: check ${which}`;
 }
+
+const whoWasAhead = (names: readonly string[], shown: number): string =>
+  names.length === 1 ? `consumer ${names[0]} was ahead` : `consumers ${shortNameList(names, shown)} were ahead`;

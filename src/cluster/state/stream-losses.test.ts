@@ -5,6 +5,7 @@ import { type Moment, observed, queue, story, time, wellUntil400 } from "../../.
 import { type ClusterState, clusterStateOf } from "./cluster-state.ts";
 import { markToCheck } from "./continuity.ts";
 import { acceptStream, type Ledger, withoutBaseline } from "./ledger.ts";
+import { skippedText } from "./loss-text.ts";
 import { mergeLedger } from "./merge-ledger.ts";
 import { regressions } from "./regressions.ts";
 import { withSharedLosses } from "./shared-losses.ts";
@@ -59,6 +60,7 @@ describe("a stream that went back", () => {
       "APP/ORDERS lost sequences 301 to 400, and perhaps more from 2026-01-01 12:00:00 to 12:00:20 UTC; " +
         "consumer work was ahead and may skip new messages",
     );
+    assert.match(skippedText(found?.loss, 60) ?? "", /^consumer work was ahead .* sequences 361 to 460$/);
   });
 
   it("RG-08: is read only after a restart, and keeps its baseline until that has worked", () => {

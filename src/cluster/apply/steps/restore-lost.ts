@@ -22,6 +22,7 @@ import { pause } from "../../../system/until.ts";
 import { countText, groupDigits } from "../../../text/text.ts";
 import { lostCopy } from "../../plan/lost-copies.ts";
 import { withMerged } from "../../plan/note-done.ts";
+import { skippedText } from "../../state/loss-text.ts";
 import { mergeBegan, notePendingRestores, pendingBackup, withAbsolutePath } from "../../state/pending-restores.ts";
 import type { RestoredLoss } from "../recovery-losses.ts";
 import { warningMark } from "../recovery-request.ts";
@@ -79,7 +80,8 @@ export async function restoreLost(context: StepContext): Promise<CarriedOut> {
     choices: { config, ifExists: "merge", endsLoss: true },
     mergeSafety: safety,
   });
-  const evidence = [...evidenceOf(result, backup), ...safety.evidence];
+  const skipped = skippedText(view.memory.get(keyOf(context))?.loss, result?.plan?.merge?.renumbered?.by);
+  const evidence = [...evidenceOf(result, backup), ...(skipped ? [warningMark + skipped] : []), ...safety.evidence];
   const loss = lossOf(context, result, sources);
   const hadStub = newer !== null || Boolean(unfinished?.saved.length);
   if (!hadStub || !result?.plan || originsOf(result.plan.config).length === 0) return { evidence, loss };
