@@ -49,7 +49,7 @@ describe("a power cut whose sequences were used again before any probe", () => {
     for (const { reason } of streams) assert.match(reason, /\/(?:ONE|ORDERS) lost sequences 401 to 500, /);
     await relight(16, "backup", ...repository);
 
-    const words = ["--if-exists", "merge", "--accept", "$G/ONE", "--yes", "--json"];
+    const words = ["--if-exists", "merge", "--accept", "APP/ONE", "--yes", "--json"];
     const { lossReport } = JSON.parse(await relight(0, "cluster", "apply", ...repository, ...words)) as RecoveryOutcome;
     assert.deepEqual(
       [lossReport.back.map(({ count }) => count), lossReport.inNoBackup.map(({ atLeast }) => atLeast)],
