@@ -43,6 +43,14 @@ export function clusterWords(settings: AgentSettings): readonly string[] {
   return [...(settings.site?.allAccounts ? [Flag.allAccounts] : []), ...placeWords(settings), ...siteWords(settings)];
 }
 
+/** The flags that lead `relight cluster verify` to an account. They name no other, so that its advice can repeat them. Pure. */
+export function accountWords(settings: AgentSettings, facts: RepositoryFacts, account: string): readonly string[] {
+  if (settings.site?.allAccounts) return [Flag.allAccounts, ...siteWords(settings)];
+  const { connection } = accountSettings(settings, facts, account) ?? {};
+  if (connection === undefined) return siteWords(settings);
+  return [...wordsFor(settings, connection), ...furtherWords({ ...settings, accounts: [] })];
+}
+
 /** The flags for all users that the file names, and for its ways into further accounts. Pure. */
 export const siteWords = (settings: AgentSettings): readonly string[] => [
   ...firstWords(settings),

@@ -53,7 +53,7 @@ export type Report = (
   outcome?: Pick<AgentEvent, "failed">,
 ) => void;
 
-export type JobName = "backup" | "first-backup" | "verification" | "retention" | "drill" | "copy";
+export type JobName = "backup" | "first-backup" | "verification" | "replicas" | "retention" | "drill" | "copy";
 
 /** The agent's work goes on until it is cancelled, so it always has a signal. */
 export type AgentContext = { readonly [Key in keyof Context]-?: NonNullable<Context[Key]> };

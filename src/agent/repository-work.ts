@@ -9,6 +9,7 @@ import type { JobContext } from "./job-context.ts";
 import type { Jobs } from "./jobs.ts";
 import { targetsOf } from "./named-targets.ts";
 import { AlarmRound } from "./notifications/alarm-round.ts";
+import { ReplicaWatch } from "./replica-watch.ts";
 import { UnfinishedWatch } from "./unfinished-watch.ts";
 import { retain, type UpkeepResult, verify } from "./upkeep.ts";
 
@@ -20,6 +21,8 @@ export class RepositoryWork {
   readonly #copies: Copies;
   /** Undefined without a user of the system account. */
   readonly #watch: ClusterWatch | undefined;
+  /** Undefined without `verify replicas`. */
+  readonly #replicas: ReplicaWatch | undefined;
   #loops: readonly (Promise<void> | undefined)[] = [];
 
   constructor(context: JobContext, jobs: Jobs) {
@@ -28,6 +31,7 @@ export class RepositoryWork {
     this.#watch = context.settings.site && new ClusterWatch(context);
     this.#alarms = new AlarmRound(context, this.#watch);
     this.#copies = new Copies(context);
+    this.#replicas = context.settings.replicas && new ReplicaWatch(context, context.settings.replicas);
   }
 
   /** Begins to watch and to send alarms, which goes on until the signal is aborted. Never throws. */
@@ -84,6 +88,10 @@ export class RepositoryWork {
         return this.#say("verification", verify(this.#context));
       });
     }
+    // This reads the servers and not the repository, so it holds up no other job.
+    const replicas = this.#replicas;
+    if (replicas?.isDue)
+      jobs.begin({ job: "replicas", called: "verification of replicas", signal }, () => replicas.run());
     // Copies run beside the other jobs, because they mostly wait for the network.
     for (const copy of this.#context.settings.copies.filter(({ name }) => due.copies.includes(name))) {
       jobs.begin({ job: "copy", called: `copy to ${copy.name}`, signal }, () => this.#copies.run(copy));

@@ -87,7 +87,7 @@ async function deleteOldReports(repository: Repository): Promise<void> {
   const newest = new Map(reports.map((report) => [report.kind, report]));
   const old = reports.filter((report) => {
     const isSuperseded =
-      /^(?:new-streams|backup-request|site-faults|uncovered|drill-attempts|copy-)/.test(report.kind) ||
+      /^(?:new-streams|backup-request|site-faults|uncovered|drill-attempts|copy-|replicas)/.test(report.kind) ||
       isShardKind(report.kind);
     const keptMs = isSuperseded ? supersededMs : reportsMs;
     return now - report.time.getTime() >= keptMs && newest.get(report.kind) !== report;

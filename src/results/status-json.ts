@@ -1,8 +1,9 @@
 import type { RaisedAlarm } from "../maintenance/overview/alarm.ts";
+import type { ReplicaCheck } from "../maintenance/overview/replicas-report.ts";
 import type { OverviewDocument, PageState, SessionDocument, StreamRow } from "../web/server/api.ts";
 
-/** What the page's first view shows. */
-export type Status = Omit<OverviewDocument, keyof SessionDocument>;
+/** What the page's first view shows, and what the agent knows of replicas. */
+export type Status = Omit<OverviewDocument, keyof SessionDocument> & { readonly replicas?: readonly ReplicaCheck[] };
 
 export interface StatusJson {
   /** "late": something is due, and nothing is lost. "wrong": something is lost, or more may be than was promised. */
@@ -32,6 +33,17 @@ export interface StatusJson {
   readonly site?: string | undefined;
   /** The state of each site, if none was chosen. */
   readonly sites?: readonly { readonly site: string; readonly state: PageState }[] | undefined;
+  /** Only with `verify replicas`: what the agent has found in the replicas of each stream. */
+  readonly replicas?: readonly {
+    readonly account: string;
+    readonly stream: string;
+    /** When all of them were last read to their end, and were equal; null: never. */
+    readonly verified_at: string | null;
+    /** Why they could not be read at the last attempt; null: they could. */
+    readonly not_checked: string | null;
+    /** The servers whose replicas are damaged. */
+    readonly damaged: readonly string[];
+  }[];
   /** Only where the agents are shards. */
   readonly shards?: readonly {
     /** "2/4" */
@@ -46,7 +58,16 @@ export interface StatusJson {
   }[];
 }
 
-export function statusJson({ state, at, repository, headline, alarms, streams, shards }: Status): StatusJson {
+export function statusJson({
+  state,
+  at,
+  repository,
+  headline,
+  alarms,
+  streams,
+  shards,
+  replicas = [],
+}: Status): StatusJson {
   return {
     state,
     at,
@@ -66,6 +87,11 @@ export function statusJson({ state, at, repository, headline, alarms, streams, s
       loss_seconds: lossMs / 1_000,
       proven_at: provenAt,
     })),
+    ...(replicas.length > 0 && {
+      replicas: replicas.map(({ account, stream, verifiedAt = null, notChecked = null, damage }) => {
+        return { account, stream, verified_at: verifiedAt, not_checked: notChecked, damaged: damage?.servers ?? [] };
+      }),
+    }),
     ...(shards.length > 0 && {
       shards: shards.map(({ shard, state, isRunning, host, seenAt, streams }) => {
         return { shard, state, running: isRunning, host, seen_at: seenAt, streams };

@@ -1,7 +1,7 @@
 import { Cron } from "croner";
 import type { ForgetPolicy } from "../../repository/retention/forget.ts";
 import { shardText } from "../../repository/snapshots/shard.ts";
-import { countText, nameList, shortTextList } from "../../text/text.ts";
+import { countText, formatBytes, nameList, shortTextList } from "../../text/text.ts";
 import { durationWords } from "../../time/duration.ts";
 import type { Schedule } from "../schedule.ts";
 import type { AgentSettings } from "./settings.ts";
@@ -14,7 +14,7 @@ export interface Described {
 
 /** Targets, schedules and retention as they were understood, so that a person sees a slip. Pure. */
 export function describeSettings(settings: AgentSettings, now: Date): readonly Described[] {
-  const { targets, backup, verify, drill, retention, copies, shard } = settings;
+  const { targets, backup, verify, replicas, drill, retention, copies, shard } = settings;
   const when = (schedule: Schedule, more = ""): string =>
     isNever(schedule) ? "never" : whenText(schedule, now) + more;
   const exceptions = targets.exceptions.flatMap((one) => (targetText(one) ? `${one.match}: ${targetText(one)}` : []));
@@ -23,6 +23,9 @@ export function describeSettings(settings: AgentSettings, now: Date): readonly D
     { what: "targets", text: targetText(targets) + (exceptions.length ? `; ${shortTextList(exceptions, 10)}` : "") },
     { what: "backup", text: when(backup) },
     { what: "verify", text: when(verify.when, `; reads ${Number((verify.share * 100).toFixed(4))}% of the data`) },
+    ...(replicas
+      ? [{ what: "verify replicas", text: when(replicas.when, `; reads up to ${formatBytes(replicas.bytes)}`) }]
+      : []),
     { what: "drill", text: when(drill) },
     { what: "retention", text: when(retention.when, `; ${keepText(retention.policy)}`) },
     ...copies.map((copy) => ({ what: `copy ${copy.name}`, text: when(copy.when, `; ${keepText(copy.policy)}`) })),

@@ -196,6 +196,22 @@ export const keys = {
     "",
     "Checks that everything is there that a restore needs.",
   ),
+  "verify replicas": optional(
+    switchable(
+      section({
+        ...whenKeys,
+        every: optional(time.longOrNever, "1h", "How often; or: never."),
+        read: usual(
+          of.size,
+          "1GiB",
+          "How much each run reads, of all replicas together. The next run continues there.",
+        ),
+        rate: usual(of.size, "20MiB", "The most that it reads in a second."),
+      }),
+    ),
+    "",
+    "Reads the replicas of a cluster's streams and compares them, to find damage that no server reports. Off without this key.",
+  ),
   drill: usual(
     switchable(
       section({

@@ -4,7 +4,7 @@ import type { ForgetPolicy } from "../../repository/retention/forget.ts";
 import type { Shard } from "../../repository/snapshots/shard.ts";
 import { type StoreSettings, storeSettingsOf } from "../../repository/store/store-kinds.ts";
 import { systemClock } from "../../system/clock.ts";
-import { ambiguousUnit, dayMs, durationWords } from "../../time/duration.ts";
+import { ambiguousUnit, dayMs, durationWords, hourMs } from "../../time/duration.ts";
 import { longestGap, type Schedule } from "../schedule.ts";
 import { ConfigurationText, nameOf } from "./configuration-text.ts";
 import { type Configuration, configurationKind, type When } from "./keys.ts";
@@ -23,6 +23,8 @@ export interface AgentSettings extends Connections {
   readonly targets: Omit<Targets, "accounts">;
   readonly backup: Schedule;
   readonly verify: { readonly when: Schedule; readonly share: number };
+  /** Undefined: replicas are not read. */
+  readonly replicas: ReplicaSettings | undefined;
   readonly drill: Schedule;
   readonly drillLiftsMaxAge: boolean;
   readonly drillBytes: number | undefined;
@@ -34,6 +36,14 @@ export interface AgentSettings extends Connections {
   readonly page: PageSettings;
   /** What the file allows, but probably does not mean. */
   readonly warnings: readonly string[];
+}
+
+/** How the replicas of streams are verified. */
+export interface ReplicaSettings {
+  readonly when: Schedule;
+  /** The budget of one run. */
+  readonly bytes: number;
+  readonly bytesPerSecond: number;
 }
 
 /** Who sees the page, and what they may do. */
@@ -147,6 +157,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
     );
   }
   const verified = scheduleOf(verify, ["verify"], text) ?? { everyMs: dayMs };
+  const replicas = replicasOf(given["verify replicas"], text);
   const drilled = scheduleOf(drill, ["drill"], text) ?? { everyMs: 7 * dayMs };
   const retained = {
     when: scheduleOf(retention, ["retention"], text) ?? { everyMs: dayMs },
@@ -176,6 +187,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
       exceptions,
       compareWithinMs: given["compare within"],
       verifiedWithinMs: twice(verified),
+      verifiesReplicas: replicas && true,
       provenWithinMs: twice(drilled),
       retainedWithinMs: twice(retained.when),
       copies: copies.map(({ name, repository, when }) => {
@@ -184,6 +196,7 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
     },
     backup: stated ?? { everyMs },
     verify: { when: verified, share: verify.read },
+    replicas,
     drill: drilled,
     drillLiftsMaxAge: drill["lift max age"] ?? false,
     drillBytes: drill.space,
@@ -200,6 +213,12 @@ function settingsOf(given: Configuration, text: ConfigurationText): Omit<AgentSe
       allow: page.allow,
     },
   };
+}
+
+function replicasOf(given: Configuration["verify replicas"], text: ConfigurationText): ReplicaSettings | undefined {
+  if (given === undefined || given.every === Number.POSITIVE_INFINITY) return undefined;
+  const when = scheduleOf(given, ["verify replicas"], text) ?? { everyMs: hourMs };
+  return { when, bytes: given.read, bytesPerSecond: given.rate };
 }
 
 type RepositoryKeys = Pick<Configuration, "repository" | "password file" | "password command" | "identity">;

@@ -2,6 +2,7 @@ import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import { copyReport } from "../../maintenance/overview/facts.ts";
 import { coveredLosses } from "../../maintenance/overview/history-alarms.ts";
 import { streamsWithoutBackup } from "../../maintenance/overview/new-streams.ts";
+import { replicaChecks } from "../../maintenance/overview/replica-checks.ts";
 import { shardText } from "../../repository/snapshots/shard.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import type { JobName } from "../job-context.ts";
@@ -88,6 +89,18 @@ export class Metrics {
     );
     gauge("stream_unreleased_losses", "Losses of data that nobody has released", ofStream, (one) => {
       for (const loss of coveredLosses(view.facts, view.overview)) one.set(labelsOf(loss), loss.backups.length);
+    });
+    gauge(
+      "stream_replicas_verified_timestamp_seconds",
+      "When all replicas were last read to their end, and were equal",
+      ofStream,
+      (one) => {
+        for (const check of replicaChecks(view.facts))
+          if (check.verifiedAt) one.set(labelsOf(check), Date.parse(check.verifiedAt) / 1_000);
+      },
+    );
+    gauge("stream_damaged_replicas", "Replicas in which `verify replicas` has found damage", ofStream, (one) => {
+      for (const check of replicaChecks(view.facts)) one.set(labelsOf(check), check.damage?.servers.length ?? 0);
     });
     gauge("streams_without_backup", "Streams that wait for their first backup", [], (one) => {
       one.set(streamsWithoutBackup(view.facts).length);

@@ -4,6 +4,7 @@ import { Flag } from "../../hints/flag.ts";
 import { hintWith } from "../../hints/hint.ts";
 import { suggested } from "../../hints/shell-command.ts";
 import { incidentText } from "../../maintenance/overview/incident-text.ts";
+import { notCheckedText, replicaChecks } from "../../maintenance/overview/replica-checks.ts";
 import { readOnlyStore } from "../../repository/store/guarded-store.ts";
 import { type Status, statusJson } from "../../results/status-json.ts";
 import type { Context } from "../../system/context.ts";
@@ -76,7 +77,12 @@ export function registerStatus(parent: Command): void {
             // Only the page's graphs need the older snapshots.
             histories: { since: "", pointsOf: () => [], bytesOf: () => null },
           });
-          return { site, areMany, status, isRetired: facts.standing?.retired !== undefined };
+          return {
+            site,
+            areMany,
+            status: { ...status, replicas: replicaChecks(facts) },
+            isRetired: facts.standing?.retired !== undefined,
+          };
         });
       },
     });
@@ -132,7 +138,7 @@ const mostShown = 10;
 const subjectOf = ({ account, accountName, stream }: AlarmRow): string =>
   `${accountName ?? account}${stream === null ? "" : `/${stream}`}`;
 
-function printStatus({ at, headline, shards, alarms }: Status): void {
+function printStatus({ at, headline, shards, alarms, replicas = [] }: Status): void {
   const problems = [...Map.groupBy(alarms, ({ id, incident = id }) => incident).values()].flatMap((group) =>
     group[0]?.incident ? { ...group[0], text: incidentText(group) } : group,
   );
@@ -152,6 +158,8 @@ function printStatus({ at, headline, shards, alarms }: Status): void {
   printText(`${first}\n`);
   if (worst) printText(`  ${details(worst)}`);
   for (const sentence of rest) printText(`${suggest(sentence)}\n`);
+  const notChecked = notCheckedText(replicas);
+  if (notChecked) printText(`${notChecked}\n`);
   for (const one of others.slice(0, mostShown))
     printText(`\n${one.fault.state === "wrong" ? "Wrong" : "Due"}: ${details(one)}`);
   if (others.length > mostShown)

@@ -24,6 +24,8 @@ export interface Answers {
   /** The place of a second copy. */
   readonly copy?: Keys | undefined;
   readonly webUser?: string | undefined;
+  /** The servers are a cluster, so their streams may have replicas to compare. */
+  readonly isCluster?: boolean | undefined;
 }
 
 /** What setup offers beyond the three questions, as flags say it. */
@@ -118,7 +120,7 @@ export function placeKeys(place: string, flags: RepositoryFlags): Keys {
 export const hasAny = (keys: Keys): boolean => Object.values(keys).some(Boolean);
 
 /** The agent's file, in a few lines. Pure. */
-export function fileText({ server, place, alarms, more, copy, webUser }: Answers): string {
+export function fileText({ server, place, alarms, more, copy, webUser, isCluster }: Answers): string {
   // The file would take a dollar sign for a variable. In a command, that is left to the shell.
   const literal = (key: string, value: unknown): unknown =>
     typeof value === "string" && !key.endsWith("command")
@@ -129,6 +131,7 @@ export function fileText({ server, place, alarms, more, copy, webUser }: Answers
     ...place,
     ...more,
     "lose at most": more?.["lose at most"] ?? "15m",
+    "verify replicas": isCluster ? { every: "1h", read: "1GiB" } : undefined,
     copies: copy && { offsite: copy },
     alarms: hasAny(alarms) ? alarms : undefined,
     page: webUser ? { "sign in": "users", allow: ["restore"] } : undefined,

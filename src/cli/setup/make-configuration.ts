@@ -31,7 +31,7 @@ import {
   storeKeys,
   type Wishes,
 } from "./answers.ts";
-import { offerAccounts, offerSystem } from "./offer-system.ts";
+import { isCluster, offerAccounts, offerSystem } from "./offer-system.ts";
 import { type Questions, usualServer } from "./questions.ts";
 import { secondAddress, serviceFiles } from "./service-files.ts";
 import { type TriedPlace, tryCopy, tryPlace, tryReceivers, tryServer } from "./try-answers.ts";
@@ -156,13 +156,14 @@ async function gather(
     const { site } = settingsWith(server, withSystem);
     return { withSystem, text: site ? await trySystem(context, site) : "" };
   });
-  const { wishes } = await settle("accounts", async () => {
+  const { wishes, ...servers } = await settle("accounts", async () => {
     const settings = settingsWith(server, withSystem);
     const asked =
       questions && settings.site?.allAccounts === false && (await offerAccounts(context, settings, questions));
     const wishes = { ...withSystem, ...asked };
     return {
       wishes,
+      isCluster: await isCluster(context, settingsWith(server, wishes)),
       text: asked !== false && asked?.allAccounts ? await tryServer(context, settingsWith(server, wishes)) : "",
     };
   });
@@ -192,5 +193,5 @@ async function gather(
     if (webUser !== undefined) await userLine(webUser, "");
     return { webUser, text: "" };
   });
-  return { server, place, alarms, more, copy, webUser, isEmpty, isCopyEmpty, password };
+  return { server, place, alarms, more, copy, webUser, isCluster: servers.isCluster, isEmpty, isCopyEmpty, password };
 }

@@ -14,6 +14,8 @@ export interface ReadRangesOptions extends Context {
   readonly ranges: readonly SequenceRun[];
   readonly averageBytes: number;
   readonly pace: Pace;
+  /** Reading ends soon after this many bytes of all replicas together. */
+  readonly maxBytes?: number | undefined;
   readonly onBytes?: ((bytes: number) => void) | undefined;
 }
 
@@ -21,6 +23,8 @@ export interface RangesRead {
   /** Messages that at least one replica delivered. */
   readonly messages: number;
   readonly findings: readonly CopyFindings[];
+  /** Set if `maxBytes` has ended the reading: the last sequence that was compared. */
+  readonly stoppedAt?: number;
   /** By server: the ranges where it stopped delivering although there was more. */
   readonly holes: ReadonlyMap<string, SequenceRanges>;
   /** Replicas that were not read to the end, with the reasons. They were not compared with the others. */
@@ -46,16 +50,20 @@ export async function readRanges(options: ReadRangesOptions): Promise<RangesRead
 type Together = Omit<RangesRead, "notRead"> | { readonly lost: string; readonly why: UnreadableReplica };
 
 async function readTogether(options: ReadRangesOptions, servers: readonly string[]): Promise<Together> {
-  const { averageBytes } = options;
+  const { averageBytes, maxBytes = Number.POSITIVE_INFINITY } = options;
   const comparison = new StreamComparer(servers);
   const holes = new Map<string, SequenceRanges>();
   if (servers.length === 0) return { messages: 0, findings: [], holes };
+  let spent = 0;
   for (const [from, through] of options.ranges) {
     await using readers = new ResourceStack();
     const all = servers.map((server) =>
       readers.use(new ReplicaReader({ server, access: options.open(server), from, through, averageBytes })),
     );
     while (all.some((reader) => !reader.done)) {
+      if (spent > 0 && spent >= maxBytes) {
+        return { messages: comparison.messages, findings: comparison.findings(), holes, stoppedAt: comparison.upTo };
+      }
       // The slowest readers go first, so that few messages have to be kept for the comparison.
       const at = Math.min(...all.filter(({ done }) => !done).map(({ server }) => comparison.upToOf(server)));
       const next = all.filter(({ done, server }) => !done && comparison.upToOf(server) === at);
@@ -69,6 +77,7 @@ async function readTogether(options: ReadRangesOptions, servers: readonly string
         const { sequences, digests, bytes, upTo, hole } = result.value;
         comparison.add(server, sequences, digests, upTo);
         if (hole) holes.set(server, (holes.get(server) ?? new SequenceRanges()).union(SequenceRanges.from([hole])));
+        spent += bytes;
         options.onBytes?.(bytes);
         await options.pace.spend(options, bytes);
       }

@@ -23,6 +23,8 @@ export interface VerifyStreamOptions extends Context {
   readonly counted: VerifiedStream;
   /** The most messages to read, in several places. Undefined: all. */
   readonly sample?: number | undefined;
+  /** Reads only these sequences, and ends early after `maxBytes`. The verdict is about `content` of the result. */
+  readonly part?: { readonly range: SequenceRun; readonly maxBytes: number } | undefined;
   readonly pace: Pace;
   readonly onBytes?: ((bytes: number) => void) | undefined;
 }
@@ -41,7 +43,7 @@ const rangesAgain = 24;
  * Throws CANCELLED, STREAM_NOT_FOUND, and what the API throws.
  */
 export async function verifyStream(options: VerifyStreamOptions): Promise<VerifiedStream> {
-  const { api, counted, sample } = options;
+  const { api, counted, sample, part } = options;
   const seconds = stopwatch(options);
   const before = await api.streamInfo(counted.stream);
   const { first_seq: first, last_seq: last, messages, bytes } = before.state;
@@ -58,7 +60,8 @@ export async function verifyStream(options: VerifyStreamOptions): Promise<Verifi
   const open = await replicasOf({ api, info: before, replicas: size, signal: options.signal, clock: options.clock });
   if ("reason" in open) return withoutContent(counted, open.reason);
 
-  const whole: SequenceRun = [Math.max(1, first), last];
+  const [from, through] = part?.range ?? [1, last];
+  const whole: SequenceRun = [Math.max(from, first), Math.min(through, last)];
   const ranges = sample === undefined || messages <= sample ? [whole] : sampleRanges(whole, sample);
   const sampled = ranges.length !== 1 || ranges[0] !== whole;
   const reading: ReadRangesOptions = {
@@ -68,13 +71,14 @@ export async function verifyStream(options: VerifyStreamOptions): Promise<Verifi
     ranges,
     averageBytes: bytes / messages,
   };
-  const read = await readRanges(reading);
+  const read = await readRanges({ ...reading, maxBytes: part?.maxBytes });
   let after = await api.streamInfo(counted.stream);
   let suspects = suspectsOf(read);
   let firstSeq = Math.max(first, after.state.first_seq);
-  if (suspects.size > 0 && !isUnchanged(before, after)) {
+  let behind = behindIn(after);
+  if (suspects.size > 0 && !isAtRest(before, after)) {
     for (let round = 0; round < confirmations && suspects.size > 0; round++) {
-      await settle(options, counted.stream);
+      behind = behindIn(await settle(options, counted.stream));
       const parts = partsOf(suspects);
       const again = suspectsOf(await readRanges({ ...reading, ranges: parts, onBytes: undefined }));
       // Only differences that every reading shows count.
@@ -83,13 +87,13 @@ export async function verifyStream(options: VerifyStreamOptions): Promise<Verifi
     }
     firstSeq = Math.max(firstSeq, after.state.first_seq);
   }
-  const still = isUnchanged(before, after);
+  const isCountKnown = isAtRest(before, after) && !sampled && part === undefined;
   const replicas = counted.replicas.map((replica) =>
-    judgeReplica(replica, read, suspects, { messages: still && !sampled ? messages : null, firstSeq, sampled }),
+    judgeReplica(replica, read, suspects, { messages: isCountKnown ? messages : null, firstSeq, sampled, behind }),
   );
   const content = {
     firstSeq: whole[0],
-    lastSeq: last,
+    lastSeq: read.stoppedAt ?? whole[1],
     messages: read.messages,
     sampled,
     tookMs: Math.round(seconds() * 1_000),
@@ -106,22 +110,26 @@ export async function verifyStream(options: VerifyStreamOptions): Promise<Verifi
  * Waits until no replica is far behind, at least one second and at most ten. A replica that is behind still has
  * messages that the others removed.
  */
-async function settle(options: VerifyStreamOptions, stream: string): Promise<void> {
+async function settle(options: VerifyStreamOptions, stream: string): Promise<StreamInfo> {
   await pause(options, confirmAfterMs);
-  await until(options, settling, () => options.api.streamInfo(stream), allKeepUp);
+  return await until(options, settling, () => options.api.streamInfo(stream), allKeepUp);
 }
 
-const allKeepUp = ({ cluster }: StreamInfo): boolean =>
-  (cluster?.replicas ?? []).every(
-    ({ current, offline = false, active, lag = 0 }) =>
-      offline || keepsUp({ current, offline, activeMs: active / 1e6, lag }),
+/** The followers that lack more than the messages in flight, without those that the cluster calls offline. Pure. */
+export const behindIn = ({ cluster }: StreamInfo): readonly string[] =>
+  (cluster?.replicas ?? []).flatMap(({ name, current, offline = false, active, lag = 0 }) =>
+    offline || keepsUp({ current, offline, activeMs: active / 1e6, lag }) ? [] : name,
   );
 
-/** True if nothing was published, removed or elected between two probes. Then the differences are real. */
-function isUnchanged(before: StreamInfo, after: StreamInfo): boolean {
+const allKeepUp = (info: StreamInfo): boolean => behindIn(info).length === 0;
+
+/** True if nothing was published, removed, elected or caught up between two probes. Then the differences are real. */
+function isAtRest(before: StreamInfo, after: StreamInfo): boolean {
   const { state: a } = before;
   const { state: b } = after;
   return (
+    allKeepUp(before) &&
+    allKeepUp(after) &&
     before.created === after.created &&
     before.cluster?.leader === after.cluster?.leader &&
     a.messages === b.messages &&
@@ -160,12 +168,20 @@ function partsOf(suspects: ReadonlyMap<string, Suspect>): readonly SequenceRun[]
   return all.runs > rangesAgain ? [[all.first, all.last]] : [...all];
 }
 
-/** `messages`: the leader's count, if the stream did not change and was read in full. Otherwise null. */
+interface ReadStream {
+  /** The leader's count, if the stream did not change and was read in full. Otherwise null. */
+  readonly messages: number | null;
+  readonly firstSeq: number;
+  readonly sampled: boolean;
+  /** The servers whose replicas were behind when the differences were last read. */
+  readonly behind: readonly string[];
+}
+
 function judgeReplica(
   counted: VerifiedReplica,
   read: RangesRead,
   suspects: ReadonlyMap<string, Suspect>,
-  stream: { readonly messages: number | null; readonly firstSeq: number; readonly sampled: boolean },
+  stream: ReadStream,
 ): VerifiedReplica {
   const failure = read.notRead.get(counted.server);
   if (failure) return { ...counted, verdict: worstOf([counted.verdict, "unproven"]), notRead: failure.message };
@@ -174,6 +190,10 @@ function judgeReplica(
   const stopped = read.holes.get(counted.server) ?? new SequenceRanges();
   // Messages that the stream removed from its front meanwhile do not count as missing.
   const gone = missing.above(stream.firstSeq - 1);
+  // What a replica lacks while it catches up is no damage.
+  if (gone.count > 0 && unlike.count === 0 && stream.behind.includes(counted.server)) {
+    return { ...counted, verdict: worstOf([counted.verdict, "unproven"]), notRead: "it is still catching up" };
+  }
   const short = stream.messages === null || !found ? 0 : stream.messages - found.read;
   // The replica counts these messages but does not deliver them, so they are unreadable. Some servers stop before them,
   // others skip them.

@@ -38,7 +38,7 @@ export type AlarmKind =
   | "no-copy"
   /**
    * A server, a stream's group or the whole cluster has been in trouble for a while. Only the agent that watches it
-   * knows.
+   * knows. Or a replica is damaged.
    */
   | "cluster"
   /** A stream vanished, was created anew, or lost messages that it had. */
@@ -68,8 +68,12 @@ export interface Alarm {
   readonly until: string | null;
 }
 
+/** Whether it is about a damaged replica. Unlike the cluster's other alarms, it follows from a report. Pure. */
+export const isOfReplica = ({ id }: Pick<Alarm, "id">): boolean => id.startsWith("damaged-replica ");
+
 /** Whether only the agent can tell if the alarm still holds. Other readers take its last word. Pure. */
-export const isSeenByAgent = ({ kind }: Pick<Alarm, "kind">): boolean => kind === "cluster" || kind === "unencrypted";
+export const isSeenByAgent = (alarm: Pick<Alarm, "id" | "kind">): boolean =>
+  (alarm.kind === "cluster" && !isOfReplica(alarm)) || alarm.kind === "unencrypted";
 
 /** Why some work failed, and what to do about it. */
 export interface Failure {

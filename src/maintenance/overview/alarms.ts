@@ -1,11 +1,12 @@
 import { nowhere, type Whereabouts, withWhereabouts } from "../../hints/suggested-commands.ts";
 import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { type Alarm, type AlarmChanges, isSeenByAgent, type RaisedAlarm } from "./alarm.ts";
+import { type Alarm, type AlarmChanges, isOfReplica, isSeenByAgent, type RaisedAlarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { contentAlarms, historyAlarms } from "./history-alarms.ts";
 import type { RepositoryOverview } from "./overview.ts";
 import { questionAlarm } from "./question-alarm.ts";
+import { replicaAlarms, withoutRepeats } from "./replica-alarms.ts";
 import { sharedAlarms } from "./shared-alarms.ts";
 import { siteAlarms } from "./site-alarms.ts";
 import { causesOf, followingAlarms, stalledStreams } from "./stalled-streams.ts";
@@ -69,6 +70,7 @@ export function alarmsOf(
       .filter(({ id, account }) => told.has(id) || !late.has(account)),
     ...uncoveredAlarms(facts, now),
     ...upkeepAlarms(facts, overview),
+    ...replicaAlarms(facts),
     ...unfinishedAlarms(facts),
     ...losses,
     ...contentAlarms(facts, overview),
@@ -109,14 +111,15 @@ export function namedAlarm<Given extends Alarm>(alarm: Given, names: AccountName
 }
 
 /** Each alarm is raised once, and its end is told once. Pure. */
-export function alarmChanges(before: readonly RaisedAlarm[], now: readonly Alarm[], at: string): AlarmChanges {
+export function alarmChanges(before: readonly RaisedAlarm[], found: readonly Alarm[], at: string): AlarmChanges {
+  const now = withoutRepeats(found);
   const known = new Map(before.map((alarm) => [alarm.id, alarm]));
   const began = ({ since = at }: Alarm): string => (since < at ? since : at);
   const lasting = now.map((alarm): RaisedAlarm => {
     const told = known.get(alarm.id);
     if (told?.kind === "cluster") return { ...told, ...alarm, since: told.since };
     // A repair changes what is left to do.
-    if (told?.kind === "damaged")
+    if (told && (told.kind === "damaged" || isOfReplica(told)))
       return { ...told, text: alarm.text, hint: alarm.hint, ...(alarm.cause && { cause: alarm.cause }) };
     if (told?.kind !== "history") return told ?? { ...alarm, since: began(alarm) };
     // The advice for a loss depends on which others are still open.

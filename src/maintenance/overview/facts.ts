@@ -18,6 +18,7 @@ import { earlierLosses, type Finding, lossesOf } from "./earlier-losses.ts";
 import { type FollowedFacts, followedFacts } from "./followed-facts.ts";
 import { type FoundDrills, findDrills } from "./last-drills.ts";
 import { withPresentDamage } from "./present-damage.ts";
+import type { ReplicasReport } from "./replicas-report.ts";
 import { type RestoreDrillReport, restoreDrill } from "./restore-drill-report.ts";
 import { isShardKind, ShardReader, type ShardReport, type ShardState } from "./shard-facts.ts";
 import { faultsOfRuns, readSiteFacts, type SiteFacts, type SiteFault } from "./site-facts.ts";
@@ -29,6 +30,8 @@ export interface AgentReports {
   /** What it promises; a new one whenever that changes. */
   readonly targets: Targets;
   readonly verification: VerifiedRepository;
+  /** How far the replicas of each stream were read, and what was found. */
+  readonly replicas: ReplicasReport;
   readonly retention: {
     readonly forgotten: number;
     readonly kept: number;
@@ -81,7 +84,16 @@ export interface DrillAttempt {
  */
 export type WorkFailures = Partial<
   Record<
-    "repository" | "reports" | "backup" | "first-backup" | "verification" | "retention" | "drill" | "copy" | "last",
+    | "repository"
+    | "reports"
+    | "backup"
+    | "first-backup"
+    | "verification"
+    | "replicas"
+    | "retention"
+    | "drill"
+    | "copy"
+    | "last",
     Failure | undefined
   >
 >;
@@ -200,6 +212,7 @@ const isOfAgent = (kind: string): kind is keyof AgentReports =>
   [
     "targets",
     "verification",
+    "replicas",
     "retention",
     "alarms",
     "new-streams",

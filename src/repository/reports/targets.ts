@@ -28,6 +28,8 @@ export interface Targets {
   readonly provenWithinMs: number | null;
   /** The same for the last run of retention. */
   readonly retainedWithinMs?: number | null;
+  /** Set if the agent reads the replicas of streams. Otherwise an earlier report about them no longer counts. */
+  readonly verifiesReplicas?: true | undefined;
   /** How many shards of agents share the streams. Missing: one agent has them all. */
   readonly shards?: number | undefined;
   /** The further repositories that get copies. */
