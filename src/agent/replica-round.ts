@@ -1,14 +1,14 @@
 import type { SequenceRun } from "../cluster/verify/verified-stream.ts";
 import type { VerifiedPart } from "../cluster/verify/verify-part.ts";
-import type { ReplicaCheck } from "../maintenance/overview/replicas-report.ts";
+import type { RaisedAlarm } from "../maintenance/overview/alarm.ts";
+import type { ReplicaCheck, ReplicasReport } from "../maintenance/overview/replicas-report.ts";
 import { keyOf } from "../repository/snapshots/latest-entries.ts";
 
 /** What a round does outside itself. */
 export interface RoundSteps {
   /** Reads a part of a stream's replicas, and tells how many bytes that took. */
   read(check: ReplicaCheck, range: SequenceRun | undefined, maxBytes: number): Promise<[VerifiedPart, number]>;
-  /** Gives an election or a restart the time to show itself. */
-  pause(): Promise<void>;
+  pause(ms: number): Promise<void>;
   /** Gets each change of a stream's entry. */
   note(check: ReplicaCheck): Promise<void>;
   /** RFC 3339. */
@@ -23,22 +23,37 @@ const partBytes = 128 * 2 ** 20;
 const leastBytes = 2 ** 20;
 /** Damage is read again in parts of this size, until one shows it. */
 const againBytes = 4 * 2 ** 20;
+/** Between two readings of new damage: a leader notices a missing follower after 10 s. */
+const confirmMs = 12_000;
+/** After a repair, the watch of the cluster has to probe once more. Until then it may hold the old counters for news. */
+const repairedMs = 22_000;
 
 /**
  * The entries of the streams that exist now, in the order of their turns: the one that has waited longest is first.
  * A stream at which the budget ended has not had its turn yet. `listed`: the accounts that have named all their streams.
- * Pure.
+ * `doubted`: the keys of streams that go ahead. Pure.
  */
 export function inTurn(
   known: readonly ReplicaCheck[],
   streams: readonly ReplicaCheck[],
   listed: (account: string) => boolean,
+  doubted: ReadonlySet<string> = new Set(),
 ): readonly ReplicaCheck[] {
   const present = new Set(streams.map(keyOf));
   const kept = known.filter((check) => present.has(keyOf(check)) || !listed(check.account));
   const old = new Set(kept.map(keyOf));
-  const waitsSince = ({ triedAt }: ReplicaCheck): number => (triedAt ? Date.parse(triedAt) : 0);
+  const waitsSince = (check: ReplicaCheck): number =>
+    doubted.has(keyOf(check)) ? -1 : Date.parse(check.triedAt ?? "") || 0;
   return [...kept, ...streams.filter((one) => !old.has(keyOf(one)))].sort((a, b) => waitsSince(a) - waitsSince(b));
+}
+
+/**
+ * The streams that have lost messages since the last run, by their keys. Backups read the leader, so only its replica may
+ * have lost them. Pure.
+ */
+export function doubtedStreams({ ranAt = "" }: ReplicasReport, alarms: readonly RaisedAlarm[]): ReadonlySet<string> {
+  const losses = alarms.filter(({ id, since }) => id.startsWith("messages-lost ") && since > ranAt);
+  return new Set(losses.map(({ account, stream }) => `${account}/${stream}`));
 }
 
 /** Reads each stream on from its position, until the budget is spent. Throws what the steps throw. */
@@ -64,7 +79,7 @@ async function confirmed(
   suspect: Extract<VerifiedPart, { kind: "damaged" }>,
   steps: RoundSteps,
 ): Promise<VerifiedPart> {
-  await steps.pause();
+  await steps.pause(confirmMs);
   const again = await findDamage(check, suspect.range, steps);
   if (again.kind !== "damaged") return again.kind === "whole" ? { ...again, left: suspect.left } : again;
   const servers = suspect.servers.filter((server) => again.servers.includes(server));
@@ -87,7 +102,10 @@ export async function readDamageAgain(checks: readonly ReplicaCheck[], steps: Ro
     const { damage } = check;
     if (damage === undefined) continue;
     const part = await findDamage(check, damage.range, steps);
-    if (part.kind === "whole") await steps.note({ ...check, damage: undefined, triedAt: undefined });
+    if (part.kind === "whole") {
+      await steps.pause(repairedMs);
+      await steps.note({ ...check, damage: undefined, triedAt: undefined });
+    }
     // A replica that was copied from a damaged leader is damaged too, and one of several may have been repaired.
     if (part.kind === "damaged") {
       await steps.note({ ...check, damage: { ...damage, servers: part.servers, typed: steps.typed(check.account) } });

@@ -18,13 +18,11 @@ import { accountWords } from "./agent-whereabouts.ts";
 import type { ReplicaSettings } from "./configuration/settings.ts";
 import type { JobContext } from "./job-context.ts";
 import { targetsOf } from "./named-targets.ts";
-import { inTurn, type RoundSteps, readDamageAgain, readOn } from "./replica-round.ts";
+import { doubtedStreams, inTurn, type RoundSteps, readDamageAgain, readOn } from "./replica-round.ts";
 import { isDue } from "./schedule.ts";
 
 /** Damage is read again this often, so that its alarm ends soon after the repair. A failed run waits as long. */
 const againMs = 30_000;
-/** A leader notices a missing follower after 10 s. */
-const confirmMs = 12_000;
 /** A long run stores its position this often. */
 const storeEveryMs = 60_000;
 
@@ -43,19 +41,27 @@ export class ReplicaWatch {
   }
 
   get isDue(): boolean {
-    const hasRested = this.#context.clock.monotonic() - this.#endedAt >= againMs;
-    if (this.#isScheduled) return hasRested || this.#failure === undefined;
-    return hasRested && this.#stored.streams.some(({ damage }) => damage);
+    if (this.#isScheduled) return this.#hasRested || this.#failure === undefined;
+    return this.#hasRested && this.#stored.streams.some(({ damage }) => damage);
+  }
+
+  get #hasRested(): boolean {
+    return this.#context.clock.monotonic() - this.#endedAt >= againMs;
   }
 
   get #stored(): ReplicasReport {
     return this.#context.view.facts.newest.replicas?.content ?? { streams: [] };
   }
 
+  get #doubted(): ReadonlySet<string> {
+    return doubtedStreams(this.#stored, this.#context.view.facts.newest.alarms?.content.lasting ?? []);
+  }
+
   get #isScheduled(): boolean {
     const { ranAt } = this.#stored;
     const last = ranAt === undefined ? undefined : new Date(ranAt);
-    return isDue(this.#settings.when, { last, name: "replicas" }, this.#context.view.now);
+    if (isDue(this.#settings.when, { last, name: "replicas" }, this.#context.view.now)) return true;
+    return this.#hasRested && this.#doubted.size > 0;
   }
 
   /** Returns whether it has run and found no damage. Throws only after its signal, and WRONG_KEY, LEASE_LOST. */
@@ -89,7 +95,9 @@ export class ReplicaWatch {
     const listed = new Set(accounts.filter(({ inventory }) => isKnown(inventory)).map(({ name }) => name));
     // An account that has left the file is never listed again.
     const isAllOpen = session.unreachable.length === 0 && !session.unopened?.length && listed.size === apis.size;
-    const turns = inTurn(before.streams, streams, (account) => isAllOpen || listed.has(account)).filter(isCovered);
+    const turns = inTurn(before.streams, streams, (account) => isAllOpen || listed.has(account), this.#doubted).filter(
+      isCovered,
+    );
     const checks = new Map(turns.map((check) => [keyOf(check), check]));
 
     let stored = { text: JSON.stringify(before), at: clock.monotonic() };
@@ -116,7 +124,7 @@ export class ReplicaWatch {
         const part = await verifyPart({ api, account, stream, range, maxBytes, pace, onBytes, signal, clock });
         return [part, total - began];
       },
-      pause: () => pause(this.#context, confirmMs),
+      pause: (ms) => pause(this.#context, ms),
       note: async (check) => {
         const news = newsOf(checks.get(keyOf(check)), check);
         checks.set(keyOf(check), check);

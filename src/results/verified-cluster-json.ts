@@ -1,6 +1,6 @@
 import { blindSpots } from "../cluster/state/blind-spots.ts";
 import type { ClusterState } from "../cluster/state/cluster-state.ts";
-import { repairSteps } from "../cluster/verify/repair-steps.ts";
+import { type RepairFlags, repairSteps } from "../cluster/verify/repair-steps.ts";
 import type { VerifiedReplica, VerifiedStream } from "../cluster/verify/verified-stream.ts";
 import type { VerifiedCluster } from "../cluster/verify/verify-cluster.ts";
 import { withCure } from "../hints/released-field.ts";
@@ -28,11 +28,12 @@ type CountedJson = Readonly<Record<"messages" | "first_seq" | "last_seq", number
 export function verifiedClusterJson(
   { verdict, deep, streams }: VerifiedCluster,
   clusterState: ClusterState,
+  flags?: RepairFlags,
 ): VerifiedClusterJson {
   return {
     verdict,
     deep,
-    streams: streams.map((stream) => ({ ...streamJson(stream), cure: repairSteps(stream, clusterState) })),
+    streams: streams.map((stream) => ({ ...streamJson(stream), cure: repairSteps(stream, clusterState, flags) })),
     not_seen: blindSpots(clusterState.later).map(withCure),
   };
 }

@@ -25,6 +25,17 @@ function faultsOf(text: string): readonly string[] {
 }
 
 describe("the agent's configuration", () => {
+  it("reads replicas only with `verify replicas`", () => {
+    for (const off of ["", "verify replicas: false", "verify replicas: {every: never}"]) {
+      const { replicas, targets } = read(head + off);
+      assert.deepEqual([replicas, targets.verifiesReplicas], [undefined, undefined]);
+    }
+    const usual = { when: { everyMs: 3_600_000 }, bytes: 2 ** 30, bytesPerSecond: 20 * 2 ** 20 };
+    assert.deepEqual(read(`${head}verify replicas: true`).replicas, usual);
+    assert.deepEqual(read(`${head}verify replicas: {read: 5MiB}`).replicas, { ...usual, bytes: 5 * 2 ** 20 });
+    assert.equal(faultsOf(`${head}verify replicas: {read: 0MiB}`).length, 1);
+  });
+
   it("is complete with an account and a repository", () => {
     const { accounts, repository, targets, backup, verify } = read(head);
     assert.deepEqual(

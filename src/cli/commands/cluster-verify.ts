@@ -7,6 +7,7 @@ import { addClusterOptions } from "../options/connection-options.ts";
 import { flagOption } from "../options/flag-option.ts";
 import { jsonOption, progressOption } from "../options/shared-options.ts";
 import { addSiteOptions } from "../options/site-options.ts";
+import { repairFlagsOf } from "../options/whereabouts.ts";
 import { printJson, printMessage, printNotice, printText, useColor } from "../output/print-text.ts";
 import { performCommand } from "../perform-command.ts";
 import { connectCluster, type ProgressFlags } from "../run-command.ts";
@@ -82,9 +83,10 @@ export function registerClusterVerify(parent: Command): void {
       renderer: {
         text: async ({ result, clusterState }) => {
           const { renderVerified } = await import("../output/cluster-verified.ts");
-          printText(renderVerified(result, clusterState, { all, color: useColor() }));
+          printText(renderVerified(result, clusterState, { all, color: useColor() }, repairFlagsOf(command)));
         },
-        json: ({ result, clusterState }) => printJson(verifiedClusterJson(result, clusterState)),
+        json: ({ result, clusterState }) =>
+          printJson(verifiedClusterJson(result, clusterState, repairFlagsOf(command))),
       },
     });
   });

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import type { RepairFlags } from "../../cluster/verify/repair-steps.ts";
 import { connectionWords, optionWords, repositoryWords, type Whereabouts } from "../../hints/suggested-commands.ts";
 import { storeFlagsOf } from "../../repository/store/store-kinds.ts";
 import { clusterWords } from "./cluster-words.ts";
@@ -32,6 +33,14 @@ export function whereaboutsOf(command: Command): Whereabouts {
 export function whereaboutsOfAccounts(command: Command): Whereabouts {
   const hasOthers = optionWords(withoutConfigured(command, { ...accountFlags(command) })).length > 0;
   return { ...whereaboutsOf(command), ...(hasOthers && { site: siteWords(command) }) };
+}
+
+/** The flags of `cluster verify` that the steps of a repair repeat. */
+export function repairFlagsOf(command: Command): RepairFlags {
+  const { connection, file, cluster } = whereaboutsOf(command);
+  const account = [...optionWords({ agentConfig: file }), ...connection];
+  const system = optionWords(withoutConfigured(command, { ...systemFlags(command) }));
+  return { account, system, cluster: cluster?.verify ?? [] };
 }
 
 function siteWords(command: Command): readonly string[] {

@@ -1,6 +1,6 @@
 import { blindSpots } from "../../cluster/state/blind-spots.ts";
 import type { ClusterState } from "../../cluster/state/cluster-state.ts";
-import { repairSteps } from "../../cluster/verify/repair-steps.ts";
+import { type RepairFlags, repairSteps } from "../../cluster/verify/repair-steps.ts";
 import {
   type SequenceRun,
   sequencesIn,
@@ -30,6 +30,7 @@ export function renderVerified(
   { verdict, deep, streams }: VerifiedCluster,
   clusterState: ClusterState,
   view: StatusView,
+  flags?: RepairFlags,
 ): string {
   const lines: string[] = [];
   const sorted = [...streams].sort((a, b) => rank[a.verdict] - rank[b.verdict]);
@@ -42,7 +43,7 @@ export function renderVerified(
     );
   if (lines.length > 0) lines.push("");
   for (const stream of streams) {
-    const steps = repairSteps(stream, clusterState);
+    const steps = repairSteps(stream, clusterState, flags);
     if (steps.length === 0) continue;
     lines.push(`What to do about ${stream.account} > ${stream.stream}:`);
     lines.push(...steps.map((step, index) => `  ${index + 1}. ${step}`), "");

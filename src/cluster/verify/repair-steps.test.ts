@@ -46,13 +46,50 @@ describe("the steps of a repair", () => {
     assert.match(steps[0] ?? "", /relight stream backup S /);
     assert.match(steps[1] ?? "", /nats-server of n2, and only that one/);
     assert.match(steps[2] ?? "", /APP\/streams\/S\/msgs and \*\/_js_\/S-S$/);
-    assert.match(steps[4] ?? "", /relight cluster verify --deep --stream S$/);
+    assert.match(steps[4] ?? "", /relight cluster verify --deep --stream APP\/S$/);
+  });
+
+  it("gives commands that can be pasted: with the flags that were typed, and the server's own directories", () => {
+    const led = verified(["damaged", "proven", "proven"]);
+    const located = { ...led, replicas: led.replicas.map((one) => ({ ...one, directory: "/my data/jetstream" })) };
+    const [account, system] = [
+      ["--context", "app"],
+      ["--system-context", "sys"],
+    ];
+    const steps = repairSteps(located, clusterState(), { account, system, cluster: [...account, ...system] });
+    assert.match(steps[0] ?? "", /step-down S --preferred n2 --context app --system-context sys$/);
+    assert.match(steps[1] ?? "", /backup S \.\/S-before-\d+T\d+Z --context app$/);
+    assert.match(
+      steps[3] ?? "",
+      /: mkdir ('\/my data\/damaged-S-S-\w+') && mv '\/my data\/jetstream\/APP\/streams\/S\/msgs' '\/my data\/jetstream'\/\*\/_js_\/S-S \1$/,
+    );
+    assert.match(steps[5] ?? "", /--stream APP\/S --context app --system-context sys$/);
+  });
+
+  it("does not send a command to the stream of that name in another account", () => {
+    const flags = { account: ["--context", "app"], system: [], cluster: [] };
+    const [stepDown] = repairSteps(
+      verified(["damaged", "proven", "proven"], { account: "SHOP" }),
+      clusterState(),
+      flags,
+    );
+    assert.match(stepDown ?? "", /--context '<context of account SHOP>'$/);
+  });
+
+  it("stops no server while the quorum needs it, and repairs two replicas one after the other", () => {
+    const [wait, ...more] = repairSteps(verified(["proven", "damaged", "unproven"]), clusterState());
+    assert.match(wait ?? "", /^Stop no server yet. When the stream is current on n3/);
+    assert.deepEqual(more, []);
+    const two = repairSteps(verified(["proven", "damaged", "damaged"]), clusterState());
+    assert.match(two.join("\n"), /server of n2[\s\S]*Go on only when this calls n2 ok[\s\S]*server of n3/);
   });
 
   it("first makes a whole replica lead, by name if the version can", () => {
     const led = verified(["damaged", "proven", "proven"]);
     assert.match(repairSteps(led, clusterState())[0] ?? "", /step-down S --preferred n2$/);
-    assert.match(repairSteps(led, clusterState("2.10.26"))[0] ?? "", /step-down S, until n2 and n3 leads$/);
+    assert.match(repairSteps(led, clusterState("2.10.26"))[0] ?? "", /^Make a whole replica lead: .* step-down S$/);
+    const two = verified(["damaged", "damaged", "proven"]);
+    assert.match(repairSteps(two, clusterState("2.10.26"))[0] ?? "", /^Repeat this until n3 leads: .* step-down S$/);
   });
 
   it("replaces the replica if another server can take it, so that nobody has to touch a disk", () => {
@@ -83,12 +120,12 @@ describe("the steps of a repair", () => {
       /only a sample was read/,
     );
     const counted = repairSteps(verified(["proven", "damaged", "proven"], { content: null }), clusterState());
-    assert.deepEqual(counted, ["Read what each replica really holds: relight cluster verify --deep --stream S"]);
+    assert.deepEqual(counted, ["Read what each replica really holds: relight cluster verify --deep --stream APP/S"]);
   });
 
   it("restores a stream with only one replica", () => {
     const steps = repairSteps(verified(["damaged"]), clusterState());
-    assert.match(steps.join("\n"), /relight stream backup S[\s\S]*last good backup/);
+    assert.match(steps.join("\n"), /^Only a backup has .*: relight restore latest APP\/S --if-exists side-by-side$/m);
   });
 
   it("restarts the server of a replica in memory", () => {

@@ -1,3 +1,5 @@
+import { posix } from "node:path";
+import { Flag } from "../../hints/flag.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import { nameList } from "../../text/text.ts";
 import { candidates } from "../plan/candidates.ts";
@@ -5,6 +7,7 @@ import { bareView } from "../plan/view.ts";
 import {
   type ClusterState,
   clusterStateOf,
+  nameless,
   type ObservedStream,
   type Probe,
   streamIn,
@@ -13,7 +16,18 @@ import { isKnown, knownOr } from "../state/known.ts";
 import { streamKey } from "../state/ledger.ts";
 import { quorumOf } from "../state/quorum.ts";
 import { clusterRules } from "../state/version-hazards.ts";
-import type { VerifiedStream } from "./verified-stream.ts";
+import type { VerifiedReplica, VerifiedStream } from "./verified-stream.ts";
+
+/** The flags that the steps repeat, as they are typed. */
+export interface RepairFlags {
+  /** Those of `cluster verify`, for all its accounts. */
+  readonly cluster: readonly string[];
+  /** Those that lead to its first account. */
+  readonly account: readonly string[];
+  readonly system: readonly string[];
+}
+
+const noFlags: RepairFlags = { cluster: [], account: [], system: [] };
 
 /**
  * What a person can do, in order, about a stream with damaged replicas; empty if none is damaged. It never deletes
@@ -23,57 +37,84 @@ import type { VerifiedStream } from "./verified-stream.ts";
  * deleted ones and never asks the leader for them. Only an empty replica is copied again (measured on 2.9, 2.10 and
  * 2.15).
  */
-export function repairSteps(verified: VerifiedStream, { later }: ClusterState): readonly string[] {
+export function repairSteps(verified: VerifiedStream, { later }: ClusterState, flags = noFlags): readonly string[] {
   const { account, stream, leader, replicas } = verified;
-  const bad = replicas.filter(({ verdict }) => verdict === "damaged").map(({ server }) => server);
-  if (bad.length === 0) return [];
-  const verify = shellCommand`relight cluster verify --deep --stream ${stream}`;
+  const bad = replicas.filter(({ verdict }) => verdict === "damaged");
+  const [first] = bad;
+  if (first === undefined) return [];
+  const key = account === nameless ? stream : streamKey(account, stream);
+  const verify = shellCommand`relight cluster verify --deep --stream ${key} ${{ typed: flags.cluster }}`;
   if (verified.content === null) return [`Read what each replica really holds: ${verify}`];
-  const salvage = `Before anything else, back up what can be read: ${shellCommand`relight stream backup ${stream} ./${stream}-damaged`}`;
+  // With the user of another account, a command would change that account's stream of the same name.
+  const isFirstAccount = knownOr(later.sight.account, nameless) === account;
+  const own = { typed: isFirstAccount ? flags.account : [Flag.context, `<context of account ${account}>`] };
+  const ownAndSystem = { typed: [...own.typed, ...flags.system] };
+  // A backup refuses a directory that an earlier repair has used.
+  const time = later.takenAt.replace(/[-:]|\.\d+/g, "");
+  const backUp = (label: string): string =>
+    shellCommand`relight stream backup ${stream} ./${stream}-${label}-${time} ${own}`;
+  const salvage = `Before anything else, back up what can be read: ${backUp("damaged")}`;
+  // A merge takes a message that is missing in the middle for a deleted one, and a replacement fails at its safety backup.
   if (replicas.length === 1) {
     return [
-      salvage,
-      "See what the last good backup has that this stream lacks, and restore it: relight archive info <dir>",
+      `Only a backup has the damaged messages. Restore it beside the stream, which deletes nothing: ${shellCommand`relight restore latest ${key} --if-exists side-by-side ${own}`}`,
+      `If that copy lacks them too, restore an older one of these instead of "latest": ${shellCommand`relight snapshots ${own}`}`,
     ];
   }
   // Only a replica that was read to its end counts as whole. Equal counters do not prove equal content.
   const whole = replicas
     .filter(({ verdict, read }) => verdict === "proven" && read !== null)
     .map(({ server }) => server);
-  if (whole.length === 0 || verified.content.sampled) {
-    const why =
-      whole.length === 0
-        ? "no replica is proven whole, and each may have messages that the others lack"
-        : "only a sample was read, which does not prove any replica whole";
+  if (whole.length === 0) {
     return [
-      `Delete nothing: ${why}.`,
+      "Delete nothing: no replica is proven whole, and each may have messages that the others lack.",
       salvage,
-      whole.length === 0
-        ? "Compare the stream with the last good backup: relight archive info <dir>"
-        : `Read all of it: ${verify}`,
+      "Compare the stream with the last good backup: relight archive info <dir>",
     ];
+  }
+  if (verified.content.sampled) {
+    return [
+      "Delete nothing: only a sample was read, which does not prove any replica whole.",
+      salvage,
+      `Read all of it: ${verify}`,
+    ];
+  }
+  // Without them, the stream may have no quorum while the damaged replica is away.
+  const unread = replicas.filter(({ verdict }) => verdict === "unproven").map(({ server }) => server);
+  if (unread.length > 0 && whole.length < quorumOf(replicas.length)) {
+    return [`Stop no server yet. When the stream is current on ${nameList(unread)}, read it again: ${verify}`];
   }
   const steps: string[] = [];
   if (leader === null || !whole.includes(leader)) {
     const { preferredLeader } = clusterRules(
       later.servers.map(({ version }) => knownOr(version, "")).filter((one) => one !== ""),
     );
-    const stepDown = shellCommand`relight stream cluster step-down ${stream} --preferred ${preferredLeader ? whole[0] : undefined}`;
-    steps.push(`Make a whole replica lead: ${stepDown}${preferredLeader ? "" : `, until ${nameList(whole)} leads`}`);
+    const stepDown = shellCommand`relight stream cluster step-down ${stream} --preferred ${preferredLeader ? whole[0] : undefined} ${ownAndSystem}`;
+    const mayMiss = !preferredLeader && whole.length < replicas.length - 1;
+    steps.push(
+      `${mayMiss ? `Repeat this until ${whole.join(" or ")} leads` : "Make a whole replica lead"}: ${stepDown}`,
+    );
   }
-  steps.push(
-    `Back it up from its leader, which is whole: ${shellCommand`relight stream backup ${stream} ./${stream}-before`}`,
-  );
-  const seen = streamIn(later, account, stream);
+  steps.push(`Back it up from its leader, which is whole: ${backUp("before")}`);
   const taker = takerOf(verified, later);
-  const [first = ""] = bad;
   // The others have a quorum without the damaged replica, so the cluster can replace it.
   if (taker !== null && bad.length === 1 && whole.length >= quorumOf(replicas.length)) {
+    return [
+      ...steps,
+      `Replace the replica on ${first.server}; ${taker} can take it: ${shellCommand`relight stream cluster peer-remove ${stream} ${first.server} ${ownAndSystem}`}`,
+      `Check that the stream is whole: ${verify}`,
+    ];
+  }
+  const seen = streamIn(later, account, stream);
+  for (const replica of bad) {
+    const check =
+      replica === bad.at(-1) ? "Check that the stream is whole" : `Go on only when this calls ${replica.server} ok`;
     steps.push(
-      `Replace the replica on ${first}; ${taker} can take it: ${shellCommand`relight stream cluster peer-remove ${stream} ${first}`}`,
+      ...repair(replica, verified, seen, time),
+      `${check}, and repeat that while ${replica.server} catches up: ${verify}`,
     );
-  } else for (const server of bad) steps.push(...repair(server, verified, seen));
-  return [...steps, `Check that the stream is whole: ${verify}`];
+  }
+  return steps;
 }
 
 /** A server that could take a replica; null: none can. */
@@ -84,18 +125,29 @@ function takerOf({ account, stream }: VerifiedStream, later: Probe): string | nu
   return candidates(view, health, health.group ?? []).names[0] ?? null;
 }
 
+/** Empties one replica. The server's other streams stay as they are. */
 function repair(
-  server: string,
+  { server, directory }: VerifiedReplica,
   { account, stream }: VerifiedStream,
   seen: ObservedStream | undefined,
+  time: string,
 ): readonly string[] {
   if (seen && isKnown(seen.config) && seen.config.storage === "memory") {
     return [`Restart the nats-server of ${server}: its replica is only in memory, and is then copied again.`];
   }
-  const group = (seen ? knownOr(seen.raftGroup, null) : null) ?? "S-… (the raft_group of the stream)";
+  const group = seen ? knownOr(seen.raftGroup, null) : null;
+  const messages = `${account}/streams/${stream}/msgs`;
+  let move = `Move two directories of its <store_dir>/jetstream away: ${messages} and */_js_/${group ?? "S-… (the raft_group of the stream)"}`;
+  if (directory?.startsWith("/") && group !== null) {
+    // A server takes each directory below "jetstream" for an account.
+    const aside = shellCommand`${posix.join(directory, "..", `damaged-${group}-${time}`)}`;
+    const [store, raftLog] = [shellCommand`${directory}`, shellCommand`${group}`];
+    const command = `mkdir ${aside} && mv ${shellCommand`${posix.join(directory, messages)}`} ${store}/*/_js_/${raftLog} ${aside}`;
+    move = `On ${server}, move this replica's messages and Raft log aside: ${command}`;
+  }
   return [
     `Stop the nats-server of ${server}, and only that one.`,
-    `Move two directories of its <store_dir>/jetstream away: ${account}/streams/${stream}/msgs and */_js_/${group}`,
+    move,
     "Start it again: it then copies the stream from the leader.",
   ];
 }

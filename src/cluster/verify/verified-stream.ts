@@ -49,6 +49,8 @@ export interface VerifiedReplica {
   readonly counters: readonly string[];
   /** Why it was not read to its end; null: it was. */
   readonly notRead: string | null;
+  /** Only of a damaged one, with the system account: the directory `jetstream` of its server. */
+  readonly directory?: string;
 }
 
 export type SequenceRun = readonly [first: number, last: number];

@@ -1,3 +1,4 @@
+import type { NatsConnection } from "@nats-io/nats-core";
 import { isRelightError, RelightError } from "../../errors.ts";
 import { shellCommand } from "../../hints/shell-command.ts";
 import type { JetStreamApi } from "../../jetstream/jetstream-api.ts";
@@ -8,6 +9,7 @@ import { allStreams, byAccount, type ClusterState, type ObservedStream, type Pro
 import { isKnown, knownOr } from "../state/known.ts";
 import { compareCounters } from "./compare-counters.ts";
 import { Pace } from "./read-ranges.ts";
+import { withDirectories } from "./store-directories.ts";
 import { type Verdict, type VerifiedStream, worstOf } from "./verified-stream.ts";
 import { verifyStream } from "./verify-stream.ts";
 
@@ -22,6 +24,8 @@ export interface VerifyClusterOptions extends EventContext<VerifyEvent> {
   readonly account?: JetStreamApi | undefined;
   /** Further accounts that were probed. */
   readonly others?: readonly JetStreamApi[] | undefined;
+  /** It asks the servers where a damaged replica is stored. */
+  readonly system?: NatsConnection | undefined;
   /** The most messages to read of a stream, in several places. Undefined: all. */
   readonly sample?: number | undefined;
   /** The total read rate in bytes per second. 0 means no limit. */
@@ -51,7 +55,9 @@ export async function verifyCluster(options: VerifyClusterOptions): Promise<Veri
   const streams: VerifiedStream[] = [];
   for (const stream of chosenStreams(clusterState.later, options.streams)) {
     const counted = compareCounters(clusterState, stream);
-    const result = deep ? await readContent(stream, counted, pace, options) : counted;
+    const result = deep
+      ? await withDirectories(await readContent(stream, counted, pace, options), clusterState.later, options.system)
+      : counted;
     streams.push(result);
     onEvent?.({ type: "stream", result });
   }

@@ -87,7 +87,9 @@ export async function verifyStream(options: VerifyStreamOptions): Promise<Verifi
     }
     firstSeq = Math.max(firstSeq, after.state.first_seq);
   }
-  const isCountKnown = isAtRest(before, after) && !sampled && part === undefined;
+  // An only replica has nothing to be compared with but its own count, which must not depend on a pause of publishers.
+  const isSteady = servers.length === 1 ? hasOnlyGrown(before, after) : isAtRest(before, after);
+  const isCountKnown = isSteady && !sampled && part === undefined;
   const replicas = counted.replicas.map((replica) =>
     judgeReplica(replica, read, suspects, { messages: isCountKnown ? messages : null, firstSeq, sampled, behind }),
   );
@@ -138,6 +140,9 @@ function isAtRest(before: StreamInfo, after: StreamInfo): boolean {
     (a.num_deleted ?? 0) === (b.num_deleted ?? 0)
   );
 }
+
+const hasOnlyGrown = ({ created, state: a }: StreamInfo, { created: now, state: b }: StreamInfo): boolean =>
+  created === now && b.last_seq >= a.last_seq && b.messages - a.messages === b.last_seq - a.last_seq;
 
 interface Suspect {
   readonly missing: SequenceRanges;

@@ -1,7 +1,7 @@
 import { nowhere, type Whereabouts, withWhereabouts } from "../../hints/suggested-commands.ts";
 import type { AccountNames } from "../../jetstream/accounts/account-names.ts";
 import { keyOf } from "../../repository/snapshots/latest-entries.ts";
-import { type Alarm, type AlarmChanges, isOfReplica, isSeenByAgent, type RaisedAlarm } from "./alarm.ts";
+import { type Alarm, type AlarmChanges, isSeenByAgent, type RaisedAlarm } from "./alarm.ts";
 import type { RepositoryFacts } from "./facts.ts";
 import { contentAlarms, historyAlarms } from "./history-alarms.ts";
 import type { RepositoryOverview } from "./overview.ts";
@@ -112,14 +112,14 @@ export function namedAlarm<Given extends Alarm>(alarm: Given, names: AccountName
 
 /** Each alarm is raised once, and its end is told once. Pure. */
 export function alarmChanges(before: readonly RaisedAlarm[], found: readonly Alarm[], at: string): AlarmChanges {
-  const now = withoutRepeats(found);
   const known = new Map(before.map((alarm) => [alarm.id, alarm]));
+  const now = withoutRepeats(found, new Set(known.keys()));
   const began = ({ since = at }: Alarm): string => (since < at ? since : at);
   const lasting = now.map((alarm): RaisedAlarm => {
     const told = known.get(alarm.id);
     if (told?.kind === "cluster") return { ...told, ...alarm, since: told.since };
     // A repair changes what is left to do.
-    if (told && (told.kind === "damaged" || isOfReplica(told)))
+    if (told?.kind === "damaged")
       return { ...told, text: alarm.text, hint: alarm.hint, ...(alarm.cause && { cause: alarm.cause }) };
     if (told?.kind !== "history") return told ?? { ...alarm, since: began(alarm) };
     // The advice for a loss depends on which others are still open.

@@ -19,6 +19,7 @@ export function replicaAlarms(facts: Pick<RepositoryFacts, "newest">): readonly 
         kind: "cluster",
         account,
         stream,
+        streams: [key],
         since: damage.since,
         until: null,
         text: `${key}: ${damageText(damage)}`,
@@ -38,6 +39,16 @@ export function damageText({ servers, range: [first, last] }: ReplicaDamage): st
   return `its ${who} damaged ${where}`;
 }
 
-/** A watch that cannot see the cluster keeps all alarms of that kind, also one that the report still raises. Pure. */
-export const withoutRepeats = (alarms: readonly Alarm[]): readonly Alarm[] =>
-  alarms.filter((alarm) => !isOfReplica(alarm) || alarms.find(({ id }) => id === alarm.id) === alarm);
+/**
+ * Leaves one alarm for a damaged replica. The watch of the cluster may keep a copy of it, and sees that the replica's
+ * counters differ. `told`: ids of raised alarms. Pure.
+ */
+export function withoutRepeats(alarms: readonly Alarm[], told: ReadonlySet<string>): readonly Alarm[] {
+  const ofReplicas = alarms.filter(isOfReplica);
+  const ofWatch = new Set(ofReplicas.map(({ account, stream }) => `cluster stream ${account}/${stream}`));
+  return alarms.filter((alarm) =>
+    isOfReplica(alarm)
+      ? ofReplicas.find(({ id }) => id === alarm.id) === alarm
+      : told.has(alarm.id) || !ofWatch.has(alarm.id),
+  );
+}
