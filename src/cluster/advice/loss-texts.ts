@@ -1,4 +1,5 @@
 import { countText, nameList, readableTimes, shortNameList, timeText } from "../../text/text.ts";
+import { heldAfter } from "../apply/recovery-losses.ts";
 import type { StreamHealth } from "../diagnose/stream-health.ts";
 import type { PlanStep } from "../plan/cluster-plan.ts";
 import { coverageOf } from "../plan/coverage.ts";
@@ -49,7 +50,7 @@ function afterBackupText(view: View, streams: readonly StreamHealth[]): string {
   const coverages = streams.map(({ account, name }) => coverageOf(view, account, name));
   const [oldest = ""] = coverages.flatMap(({ backup }) => backup?.takenAt ?? []).sort();
   const lacking = coverages.reduce(
-    (sum, { backup, baseline }) => sum + Math.max(0, (baseline?.lastSeq ?? 0) - (backup?.lastSeq ?? 0)),
+    (sum, { backup, baseline }) => sum + (baseline ? heldAfter(baseline, backup?.lastSeq ?? 0) : 0),
     0,
   );
   const amount = lacking > 0 ? `: at least ${countText(lacking, "message")}` : "";

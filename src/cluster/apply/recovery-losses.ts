@@ -55,7 +55,7 @@ function gapOf(view: View, { account, stream }: Named, takenAt: string | null): 
 }
 
 /** Sequences alone would also count values that were overwritten, and jobs that were finished. */
-const heldAfter = ({ messages, firstSeq, lastSeq }: StreamCounters, sequence: number): number =>
+export const heldAfter = ({ messages, firstSeq, lastSeq }: StreamCounters, sequence: number): number =>
   Math.max(0, Math.min(messages, lastSeq - sequence, messages - (sequence - firstSeq + 1)));
 
 /** The latest time at which a stream can have been lost: when its servers restarted or fell silent, or else now. */
