@@ -64,6 +64,8 @@ export function titleOf(worst: Named, alarms: readonly Named[]): string {
   if (same.every(({ id }) => /^unfinished .* blocked$/s.test(id))) return `A restore of ${who} has not ended.`;
   if (same.every(({ id }) => id.startsWith("unfinished "))) return `An undo or merge of ${who} has not ended.`;
   if (same.every(({ id }) => id.startsWith("vanished "))) return `${who} ${count > 1 ? "were" : "was"} deleted.`;
+  if (same.every(({ id }) => id.startsWith("damaged-replica "))) return `A replica of ${who} is damaged.`;
+  if (worst.id.startsWith("cluster disk ")) return "The cluster has lost messages.";
   if (worst.kind === "failed-drill" && worst.stream === null) return "The site did not come back in a drill.";
   if (worst.kind === "no-shard") {
     const shards = same.length > 1 ? `${same.length} shards are` : `Shard ${worst.id.split(" ")[1]} is`;

@@ -18,6 +18,9 @@ export function adviseByPlan(view: View, asked: ClusterPlan, recovery: DecidedRe
   const missing = shortfalls(view);
   const gone = serversOfKind(view, "gone").flatMap(({ name, member }) => (member ? [name] : []));
   const canAct = plan.outlook === "act";
+  // Right after a restart the plan can only wait. So does the command, and then it goes on.
+  const isSettling = view.meta.kind === "electing" || serversOfKind(view, "starting").length > 0;
+  const willAct = canAct || (isSettling && plan.outlook !== "hold" && missing.length > accept.length);
   const mayBeMeant = missing.filter((one) => one.mayBeMeant && !accept.includes(one.key)).map(({ key }) => key);
   const isUnsaved = view.request.backups.length === 0 && missing.length > 0;
   const ofSteps = asked.steps.flatMap(({ target: { account, stream } }) =>
@@ -29,7 +32,10 @@ export function adviseByPlan(view: View, asked: ClusterPlan, recovery: DecidedRe
     servers: gone,
     streams: [...new Set([...missing.map(({ key }) => key), ...ofGone, ...ofSteps])],
     losses: [...removalLossTexts(view, gone), ...shortfallTexts(view, plan.steps)],
-    steps: [...precautions(asked, canAct ? gone : []), ...(isUnsaved ? [backupsStep(recovery)] : stepsOf(recovery))],
+    steps: [
+      ...precautions(asked, canAct ? gone : []),
+      ...(isUnsaved ? [backupsStep(recovery)] : stepsOf(recovery, willAct, isSettling)),
+    ],
     otherwise: isUnsaved
       ? acceptStep(
           "If there is no backup, accept the loss",
@@ -68,11 +74,11 @@ const backupsStep = (recovery: DecidedRecovery): AdvisedStep => ({
 const acceptStep = (text: string, accept: readonly string[]): AdvisedStep | null =>
   accept.length === 0 ? null : { text, command: recoveryCommand("plan", { words: noWords, accept }) };
 
-function stepsOf(recovery: DecidedRecovery): readonly AdvisedStep[] {
+function stepsOf(recovery: DecidedRecovery, willAct: boolean, isSettling: boolean): readonly AdvisedStep[] {
   const { plan, accept } = recovery;
   const accepted = `the loss in ${shortNameList(accept, 3)}, which no backup can repair`;
-  const byPerson = personSteps(plan.steps);
-  if (plan.outlook === "act") {
+  const byPerson = isSettling ? [] : personSteps(plan.steps);
+  if (willAct) {
     const given = accept.length > 0 ? accepted : recovery.words.released.length > 0 ? "the loss above" : null;
     const text = given === null ? "Recover the cluster" : `Recover the cluster, and accept ${given}`;
     return [{ text, command: recoveryCommand("apply", recovery) }, ...byPerson];

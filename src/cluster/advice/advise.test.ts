@@ -99,6 +99,12 @@ describe("the next step", () => {
     );
   });
 
+  it("CP-133: has that command already while a server is still starting", () => {
+    const health = { ok: false, errors: ["JetStream is not current with the meta leader"] };
+    const advice = adviceFor({ ...emptied, server: { n3: { health } } });
+    assert.deepEqual([advice.steps.length, commandsOf(advice), advice.recovery], [1, [merge], null]);
+  });
+
   it("CP-133: accepts a loss that no backup can repair, but not if no backups were named", () => {
     assert.deepEqual(commandsOf(adviceFor({ ...emptied, backups: [backup("ORDERS")] })), [
       "relight cluster plan --accept APP/AUDIT",

@@ -1,5 +1,6 @@
 import { planWithDoubts } from "../apply/plan-recovery.ts";
-import { lossBlocker } from "../plan/coverage.ts";
+import { coverageOfLoss, lossBlocker } from "../plan/coverage.ts";
+import { findLostStreams } from "../plan/find-lost-streams.ts";
 import { lessThanBackups } from "../plan/less-than-backup.ts";
 import type { OperatorWords } from "../plan/plan-request.ts";
 import { type View, viewOf } from "../plan/view.ts";
@@ -44,6 +45,15 @@ export function withRestores(view: View, words: OperatorWords, keys: readonly st
   return { ...words, restore: [...new Set([...words.restore, ...wanted])] };
 }
 
+/** The keys of the shortfalls of which no backup has anything. A restore that Relight owes is never given up. */
+function beyondRepair(view: View): readonly string[] {
+  const missing = new Set(shortfalls(view).map(({ key }) => key));
+  return findLostStreams(view)
+    .filter(({ key }) => missing.has(key) && view.memory.get(key)?.owed == null)
+    .filter((loss) => coverageOfLoss(view, loss).backup === null)
+    .map(({ key }) => key);
+}
+
 /**
  * Completes the operator's words, so that a recovery with them ends well: it restores what backups have, and gives up
  * what none has. Without any backups it gives nothing up, since they may only not have been named. Pure.
@@ -58,10 +68,8 @@ export function decide(view: View, given: OperatorWords): DecidedRecovery {
     .filter(({ account, name }) => hasBackups && lossBlocker(withGone, account, name) !== null)
     .map(({ key }) => key);
   const words = withRestores(view, { ...given, released: [...given.released, ...lacking] }, []);
-  const plan = planWithDoubts({ ...request, words });
-  const unsaved = new Set(plan.steps.map(({ id }) => id));
-  const accept = shortfalls(view).flatMap(({ key }) => (hasBackups && unsaved.has(`ask:lost:${key}`) ? [key] : []));
-  if (accept.length === 0) return { words, accept, plan };
+  const accept = hasBackups ? beyondRepair(viewOf({ ...request, words })) : [];
+  if (accept.length === 0) return { words, accept, plan: planWithDoubts({ ...request, words }) };
   const accepted = accept.reduce((ledger, key) => acceptStream(ledger, key, request.now), request.ledger);
   const ledger = mergeLedger(accepted, request.clusterState);
   const rest = { ...words, restore: words.restore.filter((key) => !accept.includes(key)) };

@@ -123,7 +123,7 @@ function troublesOf(view: View, stream: StreamHealth): readonly PlanStep[] {
       ask(
         `diverged:${key}`,
         `the replicas of ${key} differ: ${stream.divergence.join("; ")}`,
-        "Read every replica (relight cluster verify --deep), back up from the best one, and only then replace the bad one.",
+        `Read every replica, and get the steps of the repair, with: ${shellCommand`relight cluster verify --deep --stream ${key}`}`,
         { target, evidence: stream.divergence },
       ),
     ];

@@ -87,6 +87,7 @@ for (const version of testedVersions(["2.15"], "2.10")) {
 
         const words = how === "--restore" ? [...names, "KV_conf"].map((name) => `APP/${name}`) : ["merge"];
         const flags = ["-s", on.cluster.url, "--system-user", "sys", "--system-password", "sys", "--yes"];
+        flags.push("--explain");
         const places = ["-r", on.at("repository"), "--ledger", on.at("ledger.json")];
         const stop = busy.keepPublishing();
         const run = await runRelight(on.directory, ["cluster", "apply", how, ...words, ...flags, ...places]);
