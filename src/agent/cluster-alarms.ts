@@ -109,7 +109,7 @@ export class ClusterAlarms {
     }
     // The second way gives something up, so a person should read about it first.
     const otherWay = advice.otherwise
-      ? [{ text: "See the other way with", command: suggested`relight cluster plan` }]
+      ? [{ text: "See what else can be done with", command: suggested`relight cluster plan` }]
       : [];
     return { text: textOf(advice), hint: stepsText([...advice.steps, ...otherWay], this.#typed), streams };
   }

@@ -108,7 +108,7 @@ function irreplaceable(clusterState: ClusterState, now: string): readonly Findin
   return finding("D5", "info", {
     title: "If one of these servers is lost, no other server can take its replicas of these streams.",
     evidence,
-    hint: "Keep a spare server, or make sure that you can add one quickly.",
+    hint: "A server that can return under its name needs no spare one. Otherwise make sure that you can add one quickly.",
   });
 }
 

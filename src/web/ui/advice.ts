@@ -32,7 +32,9 @@ export function adviceOf(hint: string): Advice {
   const text = [...new Set(words.split(/(?<=\.) +(?=[A-Z])/).map(withoutFlags))].join(" ");
   if (command === undefined) return { text };
   const view = views.find((one) => one.command.test(command));
-  return view ? { text: `${text.replace(/ with$/, "")}.`, view } : { text: `${text}:`, command };
+  if (view === undefined) return { text: `${text}:`, command };
+  // The view has the recovery too.
+  return { text: `${text.replace(/: `relight cluster apply [^`]*`/, " the recovery").replace(/ with$/, "")}.`, view };
 }
 
 function withoutFlags(sentence: string): string {

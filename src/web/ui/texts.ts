@@ -28,12 +28,17 @@ export const zoneName = (): string =>
     .formatToParts()
     .find(({ type }) => type === "timeZoneName")?.value ?? "";
 
+/** "2026-12-18 03:10:00 to 03:10:20 UTC" */
+const span = /(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) to (?:(\d{4}-\d\d-\d\d) )?(\d\d:\d\d:\d\d) UTC/g;
+
 /** The server writes times in UTC, and the page has one time zone. Not for the content of messages. */
 export const inOwnZone = (text: string): string =>
-  text.replace(/(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) UTC/g, (_, day, clock) => {
-    const time = `${day}T${clock}Z`;
-    return new Date(time).toDateString() === new Date().toDateString() ? timeText(time) : fullTimeText(time);
-  });
+  text
+    .replace(span, (_, day, from, endDay = day, to) => `${day} ${from} UTC to ${endDay} ${to} UTC`)
+    .replace(/(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) UTC/g, (_, day, clock) => {
+      const time = `${day}T${clock}Z`;
+      return new Date(time).toDateString() === new Date().toDateString() ? timeText(time) : fullTimeText(time);
+    });
 
 /** A text of the server as a sentence. Names and paths at its beginning keep their case. */
 export function sentence(text: string, { isContinued = false } = {}): string {
