@@ -1,0 +1,131 @@
+// Decides whether a failure has ended well. It is pure, and imports nothing, so it cannot repeat a mistake of Relight.
+
+export type StreamKind = "log" | "queue" | "bucket";
+
+export interface Stored {
+  readonly subject: string;
+  /** Ids grow with each message that is sent. */
+  readonly id: number;
+}
+
+/** Times are in milliseconds since 1970. */
+export interface Acknowledged extends Stored {
+  readonly stream: string;
+  readonly sequence: number;
+  readonly sentAt: number;
+  readonly at: number;
+}
+
+/** A loss that Relight has reported. A gap without an end reaches to the failure. */
+export type Gap =
+  | { readonly stream: string; readonly firstSequence: number; readonly lastSequence?: number }
+  | { readonly stream: string; readonly from: number; readonly until: number };
+
+export interface StreamEvidence {
+  readonly name: string;
+  readonly kind: StreamKind;
+  readonly acknowledged: readonly Acknowledged[];
+  readonly stored: readonly Stored[];
+  /** Whether Relight has said that the stream's consumer skips messages. */
+  readonly isSkipReported: boolean;
+}
+
+export interface AlarmPeriod {
+  readonly id: string;
+  readonly beganAt: number;
+  readonly endedAt?: number;
+}
+
+export interface Evidence {
+  readonly streams: readonly StreamEvidence[];
+  /** The ids of the messages that workers have got. */
+  readonly done: ReadonlySet<number>;
+  readonly gaps: readonly Gap[];
+  /** No gap excuses a message that was sent after this. */
+  readonly failedAt: number;
+  /** When the operator had finished. */
+  readonly recoveredAt: number;
+  readonly alarms: readonly AlarmPeriod[];
+  readonly alarm: "required" | "allowed" | "forbidden";
+  /** By command. */
+  readonly exitCodes: Readonly<Record<string, number | null>>;
+}
+
+export interface Verdict {
+  /** Empty: the failure has ended well. */
+  readonly faults: readonly string[];
+  /** How many acknowledged messages are lost inside reported gaps. */
+  readonly inGaps: number;
+  readonly mostOpen: number;
+}
+
+/** A receiver gets a new alarm before the end of the one that it replaces. */
+const handOverMs = 3_000;
+
+export function judge(evidence: Evidence): Verdict {
+  const { streams, alarms, alarm, exitCodes } = evidence;
+  const mostOpen = mostOpenOf(alarms);
+  const faults = [
+    ...streams.flatMap((stream) => streamFaults(stream, evidence)),
+    ...Object.entries(exitCodes).flatMap(([command, code]) => (code === 0 ? [] : [`${command} ends with ${code}`])),
+    ...alarms.flatMap(({ id, endedAt }) => (endedAt === undefined ? [`the alarm "${id}" stays open`] : [])),
+    ...(mostOpen > 1 ? [`${mostOpen} alarms were open at the same time`] : []),
+    ...(alarm === "required" && alarms.length === 0 ? ["no alarm was raised"] : []),
+    ...(alarm === "forbidden" ? alarms.map(({ id }) => `the alarm "${id}" is false`) : []),
+  ];
+  const missing = streams.flatMap((stream) => missingOf(stream, evidence.done));
+  return { faults, mostOpen, inGaps: missing.filter((message) => isInGap(message, evidence)).length };
+}
+
+function streamFaults(stream: StreamEvidence, evidence: Evidence): readonly string[] {
+  const { name, acknowledged, isSkipReported } = stream;
+  const { done, recoveredAt } = evidence;
+  const lost = missingOf(stream, done).filter((message) => !isInGap(message, evidence));
+  const isNew = ({ sentAt }: Acknowledged): boolean => sentAt > recoveredAt;
+  const skipped = waitingOf(stream, done).filter((message) => isNew(message) || !isSkipReported);
+  return [
+    ...(lost.length > 0 ? [`${name} has lost ${describe(lost)} outside of any reported gap`] : []),
+    ...(skipped.length > 0 ? [`the worker of ${name} never got ${describe(skipped)}`] : []),
+    ...(acknowledged.some(isNew) ? [] : [`${name} acknowledges no new messages`]),
+  ];
+}
+
+function missingOf({ kind, acknowledged, stored }: StreamEvidence, done: ReadonlySet<number>): readonly Acknowledged[] {
+  const ids = new Set(stored.map(({ id }) => id));
+  const values = new Map(stored.map(({ subject, id }) => [subject, id]));
+  const isObsolete = ({ subject, id }: Acknowledged): boolean =>
+    kind === "queue" ? done.has(id) : kind === "bucket" && (values.get(subject) ?? 0) > id;
+  return acknowledged.filter((message) => !ids.has(message.id) && !isObsolete(message));
+}
+
+/** The messages that are in the stream, and that its worker has not got. */
+export function waitingOf(
+  { kind, acknowledged, stored }: Pick<StreamEvidence, "kind" | "acknowledged" | "stored">,
+  done: ReadonlySet<number>,
+): readonly Acknowledged[] {
+  const ids = new Set(stored.map(({ id }) => id));
+  return kind === "bucket" ? [] : acknowledged.filter(({ id }) => ids.has(id) && !done.has(id));
+}
+
+function isInGap({ stream, sequence, sentAt, at }: Acknowledged, { gaps, failedAt }: Evidence): boolean {
+  const covers = (gap: Gap): boolean =>
+    "from" in gap
+      ? at >= gap.from && sentAt <= gap.until
+      : sequence >= gap.firstSequence && sequence <= (gap.lastSequence ?? sequence);
+  return sentAt <= failedAt && gaps.some((gap) => gap.stream === stream && covers(gap));
+}
+
+function mostOpenOf(alarms: readonly AlarmPeriod[]): number {
+  const openAt = (time: number): number =>
+    alarms.filter(({ beganAt, endedAt = Number.POSITIVE_INFINITY }) => beganAt <= time && endedAt > time + handOverMs)
+      .length;
+  return Math.max(Math.min(alarms.length, 1), ...alarms.map(({ beganAt }) => openAt(beganAt)));
+}
+
+/** "3 messages (sequences 7 to 9, acknowledged from 10:00:01 to 10:00:02)" */
+function describe(messages: readonly Acknowledged[]): string {
+  const ends = [messages[0], messages.at(-1)];
+  const sequences = ends.map((message) => message?.sequence).join(" to ");
+  const times = ends.map((message) => new Date(message?.at ?? 0).toISOString().slice(11, 19)).join(" to ");
+  return `${messages.length} messages (sequences ${sequences}, acknowledged from ${times})`;
+}

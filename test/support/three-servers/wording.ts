@@ -1,0 +1,92 @@
+// All that the soak knows of Relight's wording: what a text tells its reader to do, and which losses it reports.
+import { commandsIn } from "../../../src/hints/read-hint.ts";
+import type { Gap } from "./judge.ts";
+
+export type Handwork = "free the disk" | "stop" | "move the replica aside" | "start" | "start empty" | "add a server";
+
+/** When an instruction applies. */
+export type Condition = "the name is lost" | "the name is kept" | "a store was emptied" | "never";
+
+/** A sentence that asks for something. Handwork comes before the command. */
+export interface Instruction {
+  readonly sentence: string;
+  readonly condition: Condition | undefined;
+  readonly handwork: readonly Handwork[];
+  /** The servers that it names. */
+  readonly servers: readonly string[];
+  /** For "move the replica aside": paths below the store's jetstream directory. */
+  readonly paths: readonly string[];
+  readonly command: string | undefined;
+  /** Whether the command is to be repeated until one of `servers` leads. */
+  readonly isRepeated: boolean;
+}
+
+const handworks: readonly (readonly [RegExp, Handwork])[] = [
+  [/Free or repair (?:the|its) storage/, "free the disk"],
+  [/^Stop (?:the nats-server of )?nats-\d/, "stop"],
+  [/^Move two directories/, "move the replica aside"],
+  [/^Start (?:it|nats-\d.*) again|\brestart (?:it|them)\b/, "start"],
+  [/move its store directory aside, and start it under the same name/i, "start empty"],
+  [/add (?:a server with a new name|servers with new names)/, "add a server"],
+];
+
+const conditions: readonly (readonly [RegExp, Condition])[] = [
+  // No failure of the soak was intended, and there are always backups.
+  [/^If .*\b(?:intended|meant|on purpose)\b|^If there is no backup/, "never"],
+  [/^If .* will never return|^See the other way/, "the name is lost"],
+  [/^After a start with an empty store/, "a store was emptied"],
+  [/^Then look again/, "the name is kept"],
+];
+
+/** The instructions of an alarm's cure or of a command's output, in their order. */
+export function instructionsIn(text: string): readonly Instruction[] {
+  const commands = commandsIn(text);
+  // Commands have full stops of their own, and may stand on the line after their sentence.
+  const marked = commands.reduce((rest, command, at) => rest.replace(command, `«${at}»`), text);
+  const sentences = marked.replace(/:\n +(?=«)/g, ": ").split(/\n|(?<=\D\.|-\d\.) +(?=[A-Z])/);
+  return sentences.flatMap((line): readonly Instruction[] => {
+    const sentence = line.replace(/^\s*(?:\d+\.|Or:|-)?\s*/, "");
+    const command = commands[Number(/«(\d+)»/.exec(sentence)?.[1])];
+    const handwork = handworks.flatMap(([pattern, work]) => (pattern.test(sentence) ? [work] : []));
+    if (command === undefined && handwork.length === 0) return [];
+    return [
+      {
+        sentence: sentence.replace(/«\d+»/g, "..."),
+        condition: conditions.find(([pattern]) => pattern.test(sentence))?.[1],
+        handwork,
+        servers: sentence.match(/\bnats-\d\b/g) ?? [],
+        paths: sentence.match(/\S+\/(?:streams|_js_)\/\S+/g) ?? [],
+        // A command with a placeholder cannot be pasted, and one that only explains leads to no new step.
+        command: command === undefined || /<[a-z ]+>| --explain\b/.test(command) ? undefined : command,
+        isRepeated: /, until .* leads/.test(sentence),
+      },
+    ];
+  });
+}
+
+/** Whether servers are to be started one after the other. */
+export const asksForOneAtATime = (text: string): boolean => /one server at a time/.test(text);
+
+/** Whether a command is typed for the advice that it prints. */
+export const givesAdvice = (command: string): boolean => /^relight cluster (?:status|plan|verify)\b/.test(command);
+
+const numberOf = (digits = ""): number => Number(digits.replaceAll(",", ""));
+const timeOf = (text = ""): number => Date.parse(`${text.replace(" ", "T")}Z`);
+
+/** What would be lost without a disk is a warning, and no report. Times are cut to whole seconds. */
+const gapPatterns: readonly (readonly [RegExp, (stream: string, ...found: string[]) => Gap])[] = [
+  [
+    /APP\/(\w+): .* written between (\S+ \S+) UTC and (\S+ \S+) UTC/g,
+    (stream, from, until) => ({ stream, from: timeOf(from), until: timeOf(until) + 1_000 }),
+  ],
+];
+
+/** The losses that a text reports with their extent. */
+export const gapsIn = (text: string): readonly Gap[] =>
+  gapPatterns.flatMap(([pattern, gapOf]) =>
+    [...text.matchAll(pattern)].map(([, stream = "", ...found]) => gapOf(stream, ...found)),
+  );
+
+/** Whether a text says that a consumer of a stream skips messages. */
+export const reportsSkip = (text: string, stream: string, consumer: string): boolean =>
+  text.split("\n").some((line) => [stream, consumer, "skip"].every((word) => line.includes(word)));
