@@ -28,6 +28,7 @@ export class Agent implements AsyncDisposable {
       `system context: ${join(directory, "sys.json")}`,
       `repository: ${join(directory, "repository")}`,
       "drill: false",
+      "verify replicas: {every: 1m}",
       `listen: 127.0.0.1:${port}`,
       "page: {sign in: users, allow: [backup]}",
       `alarms: {command: ${JSON.stringify(alarmCommand)}}`,

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
-import { mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
+import { once } from "node:events";
+import { mkdir, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
+import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { NatsConnection } from "@nats-io/nats-core";
@@ -66,6 +68,7 @@ export async function startInstallation(
     pasteIntoShell(directory, `exec 2>&1\n${command}`, variables);
   for (const user of ["app", "sys"])
     await writeFile(join(directory, `${user}.json`), JSON.stringify({ url: cluster.url, user, password: user }));
+  opened.use(await selectDeadEnd(directory));
   const init = await paste("relight init --no-encryption -r repository");
   assert.equal(init.code, 0, init.stdout);
   const pager = opened.use(new Pager(join(directory, "alarms.jsonl"), transcript));
@@ -74,6 +77,20 @@ export async function startInstallation(
   const owned = opened.move();
   const parts = { directory, cluster, nc, applications, agent, pager, transcript, victim, install, paste };
   return { ...parts, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+}
+
+/**
+ * A command that lacks its flags must fail, and must not reach whatever listens on this machine's port 4222. So the
+ * selected context leads to a listener that hangs up.
+ */
+async function selectDeadEnd(home: string): Promise<AsyncDisposable> {
+  const listener = createServer((socket) => socket.destroy());
+  await once(listener.listen(0, "127.0.0.1"), "listening");
+  const url = `nats://127.0.0.1:${(listener.address() as AddressInfo).port}`;
+  await mkdir(join(home, "nats", "context"), { recursive: true });
+  await writeFile(join(home, "nats", "context", "dead-end.json"), JSON.stringify({ url }));
+  await writeFile(join(home, "nats", "context.txt"), "dead-end");
+  return listener;
 }
 
 export function leaderOf(nc: NatsConnection, stream: string): Promise<string> {
