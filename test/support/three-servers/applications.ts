@@ -23,8 +23,8 @@ export const consumer = "work";
 
 const publishEveryMs = 500;
 const pullEveryMs = 1_000;
-/** The queue's worker is slower than its publisher, so that jobs are waiting when a failure comes. */
-const jobsPerPull = 1;
+/** The queue's worker stays behind, so that jobs are waiting when a failure comes. */
+const waitingJobs = 10;
 const firstMessages = 50;
 
 /** A publisher for each stream and a worker for each consumer. They record what they were told, and what they got. */
@@ -102,7 +102,8 @@ export class Applications implements AsyncDisposable {
       },
     });
     while (this.#state !== "stopped") {
-      const batch = kind === "queue" && this.#state === "running" ? jobsPerPull : 500;
+      const waiting = this.acknowledged.filter(({ stream, id }) => stream === name && !this.done.has(id)).length;
+      const batch = kind === "queue" && this.#state === "running" ? Math.max(waiting - waitingJobs, 1) : 500;
       const request = JSON.stringify({ batch, expires: pullEveryMs * 0.9e6 });
       this.#nc.publish(`$JS.API.CONSUMER.MSG.NEXT.${name}.${consumer}`, request, { reply });
       await sleep(pullEveryMs);

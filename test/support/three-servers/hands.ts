@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { glob, mkdtemp, rename, rm } from "node:fs/promises";
+import { mkdtemp, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { LocalServer } from "../../../src/drill/servers/local-server.ts";
 import { eventually } from "../eventually.ts";
@@ -9,7 +9,7 @@ import type { Handwork } from "./wording.ts";
 
 export interface Order {
   readonly servers: readonly string[];
-  readonly paths: readonly string[];
+  readonly script: string | undefined;
   readonly isOneAtATime: boolean;
 }
 
@@ -28,7 +28,7 @@ export class Hands {
     this.#lostDisks = new Set(facts.lostDisks);
   }
 
-  async do(work: Handwork, { servers: names, paths, isOneAtATime }: Order): Promise<void> {
+  async do(work: Handwork, { servers: names, script, isOneAtATime }: Order): Promise<void> {
     const { cluster } = this.#installation;
     const { isNameLost, lostDisks = [] } = this.#facts;
     const servers = cluster.servers.filter(
@@ -38,7 +38,7 @@ export class Hands {
     const works: Record<Handwork, () => Promise<unknown>> = {
       "free the disk": () => this.#freeDisk(servers),
       stop: () => Promise.all(servers.map((server) => this.#stop(server))),
-      "move the replica aside": () => Promise.all(stopped.map((server) => this.#moveAside(server, paths))),
+      "run its script": () => this.#runScript(script ?? ""),
       start: () => Promise.all(stopped.filter(({ name }) => !this.#lostDisks.has(name)).map((one) => this.#start(one))),
       "start empty": () => this.#startEmpty(stopped, isOneAtATime),
       "add a server": () => this.#addServer(),
@@ -67,7 +67,7 @@ export class Hands {
 
   async #startEmpty(servers: readonly LocalServer[], isOneAtATime: boolean): Promise<void> {
     const startEmpty = async (server: LocalServer): Promise<void> => {
-      await this.#moveAside(server, ["."]);
+      await this.#moveAside(server);
       this.#lostDisks.delete(server.name);
       this.hasEmptiedStore = true;
       await this.#start(server);
@@ -81,11 +81,14 @@ export class Hands {
     }
   }
 
-  async #moveAside({ name, storeDirectory }: LocalServer, paths: readonly string[]): Promise<void> {
-    for await (const path of glob(paths.map((one) => join(storeDirectory, "jetstream", one)))) {
-      this.#note(`moves ${path.slice(storeDirectory.length + 1)} of ${name} aside`);
-      await rename(path, join(await mkdtemp(`${storeDirectory}-aside-`), "moved"));
-    }
+  async #moveAside({ name, storeDirectory }: LocalServer): Promise<void> {
+    this.#note(`moves the store directory of ${name} aside`);
+    await rename(storeDirectory, join(await mkdtemp(`${storeDirectory}-aside-`), "store"));
+  }
+
+  async #runScript(script: string): Promise<void> {
+    const { code, stdout } = await this.#installation.paste(script);
+    this.#note(`runs ${script}: exit code ${code}`, stdout);
   }
 
   async #addServer(): Promise<void> {

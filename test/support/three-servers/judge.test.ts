@@ -33,17 +33,20 @@ describe("the judge of three servers", () => {
   it("excuses a lost message only inside a gap of its stream", () => {
     const lost = { stored: without(2, 3) };
     assert.match(faultsOf(lost), /S has lost 2 messages \(sequences 2 to 3/);
-    assert.equal(faultsOf(lost, { gaps: [{ stream: "S", firstSequence: 2 }] }), "");
+    assert.equal(faultsOf(lost, { gaps: [{ stream: "S", firstSequence: 2, lastSequence: 4 }] }), "");
     assert.equal(faultsOf(lost, { gaps: [{ stream: "S", from: 1_500, until: 3_000 }] }), "");
-    assert.match(faultsOf(lost, { gaps: [{ stream: "T", firstSequence: 2 }] }), /lost 2/);
-    assert.match(faultsOf(lost, { gaps: [{ stream: "S", firstSequence: 3 }] }), /lost 1/);
+    assert.match(faultsOf(lost, { gaps: [{ stream: "T", firstSequence: 2, lastSequence: 4 }] }), /lost 2/);
+    assert.match(faultsOf(lost, { gaps: [{ stream: "S", firstSequence: 3, lastSequence: 4 }] }), /lost 1/);
     assert.match(faultsOf(lost, { gaps: [{ stream: "S", firstSequence: 2, lastSequence: 2 }] }), /lost 1/);
     assert.match(faultsOf(lost, { gaps: [{ stream: "S", from: 2_500, until: 3_000 }] }), /lost 1/);
     assert.match(faultsOf(lost, { gaps: [{ stream: "S", from: 1_500, until: 2_500 }] }), /lost 1/);
   });
 
   it("lets no gap excuse a message that was sent after the failure", () => {
-    assert.match(faultsOf({ stored: without(4) }, { gaps: [{ stream: "S", firstSequence: 1 }] }), /lost 1/);
+    assert.match(
+      faultsOf({ stored: without(4) }, { gaps: [{ stream: "S", firstSequence: 1, lastSequence: 4 }] }),
+      /lost 1/,
+    );
   });
 
   it("takes a job for done only if the worker has got it", () => {
@@ -58,8 +61,16 @@ describe("the judge of three servers", () => {
 
   it("finds messages that a consumer has skipped", () => {
     assert.match(faultsOf({}, { done: new Set([1, 4]) }), /never got 2/);
-    assert.equal(faultsOf({ isSkipReported: true }, { done: new Set([1, 4]) }), "");
-    assert.match(faultsOf({ isSkipReported: true }, { done: new Set([1]) }), /never got 1/);
+    assert.match(faultsOf({ isSkipReported: true }, { done: new Set([1, 2, 3]) }), /never got 1/);
+  });
+
+  it("excuses a reported skip of a new message whose sequence was used before", () => {
+    const reused = { acknowledged: acknowledged.map((one) => ({ ...one, sequence: Math.min(one.sequence, 3) })) };
+    const done = new Set([1, 2, 3]);
+    assert.match(faultsOf(reused, { done }), /never got 1/);
+    assert.equal(faultsOf({ ...reused, isSkipReported: true }, { done }), "");
+    assert.equal(faultsOf({ ...reused, isSkipReported: true, kind: "queue", stored: [] }, { done }), "");
+    assert.match(faultsOf({ ...reused, isSkipReported: true, stored: without(4) }, { done }), /lost 1/);
   });
 
   it("wants new acknowledgements and a green status", () => {

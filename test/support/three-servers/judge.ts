@@ -16,9 +16,9 @@ export interface Acknowledged extends Stored {
   readonly at: number;
 }
 
-/** A loss that Relight has reported. A gap without an end reaches to the failure. */
+/** A loss that Relight has reported. */
 export type Gap =
-  | { readonly stream: string; readonly firstSequence: number; readonly lastSequence?: number }
+  | { readonly stream: string; readonly firstSequence: number; readonly lastSequence: number }
   | { readonly stream: string; readonly from: number; readonly until: number };
 
 export interface StreamEvidence {
@@ -73,16 +73,18 @@ export function judge(evidence: Evidence): Verdict {
     ...(alarm === "required" && alarms.length === 0 ? ["no alarm was raised"] : []),
     ...(alarm === "forbidden" ? alarms.map(({ id }) => `the alarm "${id}" is false`) : []),
   ];
-  const missing = streams.flatMap((stream) => missingOf(stream, evidence.done));
-  return { faults, mostOpen, inGaps: missing.filter((message) => isInGap(message, evidence)).length };
+  const excused = streams.flatMap((stream) =>
+    missingOf(stream, evidence.done).filter((message) => isExcused(message, stream, evidence)),
+  );
+  return { faults, mostOpen, inGaps: excused.length };
 }
 
 function streamFaults(stream: StreamEvidence, evidence: Evidence): readonly string[] {
-  const { name, acknowledged, isSkipReported } = stream;
+  const { name, acknowledged } = stream;
   const { done, recoveredAt } = evidence;
-  const lost = missingOf(stream, done).filter((message) => !isInGap(message, evidence));
+  const lost = missingOf(stream, done).filter((message) => !isExcused(message, stream, evidence));
   const isNew = ({ sentAt }: Acknowledged): boolean => sentAt > recoveredAt;
-  const skipped = waitingOf(stream, done).filter((message) => isNew(message) || !isSkipReported);
+  const skipped = waitingOf(stream, done).filter((message) => !isReportedSkip(message, stream, evidence));
   return [
     ...(lost.length > 0 ? [`${name} has lost ${describe(lost)} outside of any reported gap`] : []),
     ...(skipped.length > 0 ? [`the worker of ${name} never got ${describe(skipped)}`] : []),
@@ -107,11 +109,21 @@ export function waitingOf(
   return kind === "bucket" ? [] : acknowledged.filter(({ id }) => ids.has(id) && !done.has(id));
 }
 
+/** A queue deletes the jobs that its consumer skips. */
+const isExcused = (message: Acknowledged, stream: StreamEvidence, evidence: Evidence): boolean =>
+  isInGap(message, evidence) || (stream.kind === "queue" && isReportedSkip(message, stream, evidence));
+
+/** A consumer that is ahead of its stream can skip only new messages under sequences that were used before. */
+function isReportedSkip({ sequence, sentAt }: Acknowledged, stream: StreamEvidence, { failedAt }: Evidence): boolean {
+  const wasUsed = stream.acknowledged.some((earlier) => earlier.sentAt <= failedAt && earlier.sequence >= sequence);
+  return stream.isSkipReported && sentAt > failedAt && wasUsed;
+}
+
 function isInGap({ stream, sequence, sentAt, at }: Acknowledged, { gaps, failedAt }: Evidence): boolean {
   const covers = (gap: Gap): boolean =>
     "from" in gap
       ? at >= gap.from && sentAt <= gap.until
-      : sequence >= gap.firstSequence && sequence <= (gap.lastSequence ?? sequence);
+      : sequence >= gap.firstSequence && sequence <= gap.lastSequence;
   return sentAt <= failedAt && gaps.some((gap) => gap.stream === stream && covers(gap));
 }
 

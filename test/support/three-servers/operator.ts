@@ -35,7 +35,7 @@ export class Operator {
       // "It" is the server of an earlier sentence.
       if (instruction.handwork.length > 0 && instruction.servers.length > 0) servers = instruction.servers;
       if (!this.#applies(instruction.condition) || this.hasGivenUp) continue;
-      const order = { servers, paths: instruction.paths, isOneAtATime: asksForOneAtATime(text) };
+      const order = { servers, script: instruction.script, isOneAtATime: asksForOneAtATime(text) };
       for (const work of instruction.handwork) await this.#hands.do(work, order);
       if (instruction.command === undefined) continue;
       const { code, output } = await this.#typeUntilDone(instruction.command, instruction);
@@ -56,11 +56,15 @@ export class Operator {
     return condition === undefined || holds[condition];
   }
 
-  async #typeUntilDone(command: string, { isRepeated, servers }: Instruction): Promise<Typed> {
+  async #typeUntilDone(command: string, { until, servers }: Instruction): Promise<Typed> {
     for (;;) {
       const typed = await this.#type(command);
-      if (!isRepeated || typed.code !== 0 || this.hasGivenUp) return typed;
-      if (servers.includes(await leaderOf(this.#installation.nc, "ORDERS"))) return typed;
+      if (until === undefined || this.hasGivenUp) return typed;
+      const isDone =
+        until === "it succeeds"
+          ? typed.code === 0
+          : typed.code !== 0 || servers.includes(await leaderOf(this.#installation.nc, "ORDERS"));
+      if (isDone) return typed;
     }
   }
 

@@ -2,7 +2,7 @@
 import { commandsIn } from "../../../src/hints/read-hint.ts";
 import type { Gap } from "./judge.ts";
 
-export type Handwork = "free the disk" | "stop" | "move the replica aside" | "start" | "start empty" | "add a server";
+export type Handwork = "free the disk" | "stop" | "run its script" | "start" | "start empty" | "add a server";
 
 /** When an instruction applies. */
 export type Condition = "the name is lost" | "the name is kept" | "a store was emptied" | "never";
@@ -14,17 +14,19 @@ export interface Instruction {
   readonly handwork: readonly Handwork[];
   /** The servers that it names. */
   readonly servers: readonly string[];
-  /** For "move the replica aside": paths below the store's jetstream directory. */
-  readonly paths: readonly string[];
+  /** A command for the shell of a server's host. */
+  readonly script: string | undefined;
   readonly command: string | undefined;
-  /** Whether the command is to be repeated until one of `servers` leads. */
-  readonly isRepeated: boolean;
+  /** How long the command is to be repeated. */
+  readonly until: "one of the servers leads" | "it succeeds" | undefined;
 }
+
+const script = /(?<=^On nats-\d, move .* aside: )mkdir .*/;
 
 const handworks: readonly (readonly [RegExp, Handwork])[] = [
   [/Free or repair (?:the|its) storage/, "free the disk"],
   [/^Stop (?:the nats-server of )?nats-\d/, "stop"],
-  [/^Move two directories/, "move the replica aside"],
+  [script, "run its script"],
   [/^Start (?:it|nats-\d.*) again|\brestart (?:it|them)\b/, "start"],
   [/move its store directory aside, and start it under the same name/i, "start empty"],
   [/add (?:a server with a new name|servers with new names)/, "add a server"],
@@ -36,6 +38,11 @@ const conditions: readonly (readonly [RegExp, Condition])[] = [
   [/^If .* will never return|^See the other way/, "the name is lost"],
   [/^After a start with an empty store/, "a store was emptied"],
   [/^Then look again/, "the name is kept"],
+];
+
+const repetitions: readonly (readonly [RegExp, Instruction["until"]])[] = [
+  [/^Repeat this until .* leads/, "one of the servers leads"],
+  [/repeat that while .* catches up/, "it succeeds"],
 ];
 
 /** The instructions of an alarm's cure or of a command's output, in their order. */
@@ -55,10 +62,10 @@ export function instructionsIn(text: string): readonly Instruction[] {
         condition: conditions.find(([pattern]) => pattern.test(sentence))?.[1],
         handwork,
         servers: sentence.match(/\bnats-\d\b/g) ?? [],
-        paths: sentence.match(/\S+\/(?:streams|_js_)\/\S+/g) ?? [],
+        script: script.exec(sentence)?.[0],
         // A command with a placeholder cannot be pasted, and one that only explains leads to no new step.
         command: command === undefined || /<[a-z ]+>| --explain\b/.test(command) ? undefined : command,
-        isRepeated: /, until .* leads/.test(sentence),
+        until: repetitions.find(([pattern]) => pattern.test(sentence))?.[1],
       },
     ];
   });
@@ -79,6 +86,22 @@ const gapPatterns: readonly (readonly [RegExp, (stream: string, ...found: string
     /APP\/(\w+): .* written between (\S+ \S+) UTC and (\S+ \S+) UTC/g,
     (stream, from, until) => ({ stream, from: timeOf(from), until: timeOf(until) + 1_000 }),
   ],
+  [
+    /APP\/(\w+) (?:seems to have )?lost (?:its last )?sequences? ([\d,]*\d)(?: to ([\d,]*\d))?/g,
+    (stream, first, last = first) => ({ stream, firstSequence: numberOf(first), lastSequence: numberOf(last) }),
+  ],
+  [
+    /APP\/(\w+) (?:seems to have )?lost its last sequences up to ([\d,]*\d)/g,
+    (stream, last) => ({ stream, firstSequence: 1, lastSequence: numberOf(last) }),
+  ],
+  [
+    /APP\/(\w+) (?:seems to have )?lost [^.]*, and perhaps \w+ from (\S+) (\S+) to (?:(\S+) )?(\S+) UTC/g,
+    (stream, day, from, lastDay = day, until = "") => ({
+      stream,
+      from: timeOf(`${day} ${from}`),
+      until: timeOf(`${lastDay} ${until}`),
+    }),
+  ],
 ];
 
 /** The losses that a text reports with their extent. */
@@ -89,4 +112,4 @@ export const gapsIn = (text: string): readonly Gap[] =>
 
 /** Whether a text says that a consumer of a stream skips messages. */
 export const reportsSkip = (text: string, stream: string, consumer: string): boolean =>
-  text.split("\n").some((line) => [stream, consumer, "skip"].every((word) => line.includes(word)));
+  new RegExp(`APP/${stream} [^.\\n]*consumers? ${consumer} [^.\\n]*skip`).test(text);
