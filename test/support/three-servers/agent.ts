@@ -19,7 +19,7 @@ export class Agent implements AsyncDisposable {
   readonly #page: string;
   readonly #process: AgentProcess;
 
-  private constructor(directory: string, port: number, alarmCommand: string) {
+  private constructor(directory: string, port: number, settings: readonly string[]) {
     this.file = join(directory, "agent.yaml");
     this.#directory = directory;
     this.#page = `http://127.0.0.1:${port}`;
@@ -28,19 +28,18 @@ export class Agent implements AsyncDisposable {
       `system context: ${join(directory, "sys.json")}`,
       `repository: ${join(directory, "repository")}`,
       "drill: false",
-      "verify replicas: {every: 1m}",
       `listen: 127.0.0.1:${port}`,
       "page: {sign in: users, allow: [backup]}",
-      `alarms: {command: ${JSON.stringify(alarmCommand)}}`,
+      ...settings,
     ]);
   }
 
-  /** Resolves after its first backup. */
-  static async start(directory: string, alarmCommand: string): Promise<Agent> {
+  /** Resolves after its first backup. `settings`: further lines of its configuration. */
+  static async start(directory: string, settings: readonly string[]): Promise<Agent> {
     await writeFile(join(directory, "users"), `${await userLine(login.user, login.password)}\n`);
     const [port = 0] = await freePorts(1);
     await using opened = new AsyncDisposableStack();
-    const agent = opened.use(new Agent(directory, port, alarmCommand));
+    const agent = opened.use(new Agent(directory, port, settings));
     await eventually(async () => assert.ok((await agent.#countBackups()) > 0, `no backup:\n${agent.log}`), 500);
     opened.move();
     return agent;

@@ -21,7 +21,7 @@ export const streams: readonly AppStream[] = [
 /** The durable consumer of each stream but the bucket. */
 export const consumer = "work";
 
-const publishEveryMs = 500;
+const publishEveryMs = 1_000;
 const pullEveryMs = 1_000;
 /** The queue's worker stays behind, so that jobs are waiting when a failure comes. */
 const waitingJobs = 10;

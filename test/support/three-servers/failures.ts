@@ -92,6 +92,7 @@ export const failures: readonly Failure[] = [
   {
     name: "flipped-bits",
     alarm: "required",
+    before: (version) => ({ version, verifyEvery: "1m" }),
     async strike(installation) {
       const { applications, cluster, victim } = installation;
       // A server checks its last block when it starts, so the damage must be in an earlier one. A block has 8 MB.

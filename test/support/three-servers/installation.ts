@@ -22,6 +22,8 @@ export interface InstallationOptions {
   readonly version: string;
   /** Gives each server a disk of this size, in MiB. That needs the right to mount. */
   readonly diskSize?: number | undefined;
+  /** How often the agent reads the replicas. Default: as `relight setup` has it. */
+  readonly verifyEvery?: string | undefined;
 }
 
 /** Three servers with fixed names, their applications, and the agent with its repository and its receiver of alarms. */
@@ -42,7 +44,7 @@ export interface Installation extends AsyncDisposable {
 }
 
 export async function startInstallation(
-  { version, diskSize }: InstallationOptions,
+  { version, diskSize, verifyEvery = "1h" }: InstallationOptions,
   transcript: Transcript,
 ): Promise<Installation> {
   await using opened = new AsyncDisposableStack();
@@ -72,7 +74,8 @@ export async function startInstallation(
   const init = await paste("relight init --no-encryption -r repository");
   assert.equal(init.code, 0, init.stdout);
   const pager = opened.use(new Pager(join(directory, "alarms.jsonl"), transcript));
-  const agent = opened.use(await Agent.start(directory, pager.command));
+  const settings = [`alarms: {command: ${JSON.stringify(pager.command)}}`, `verify replicas: {every: ${verifyEvery}}`];
+  const agent = opened.use(await Agent.start(directory, settings));
   transcript.note(`nats-server ${cluster.version} runs; AUDIT is on ${victim.name}`);
   const owned = opened.move();
   const parts = { directory, cluster, nc, applications, agent, pager, transcript, victim, install, paste };

@@ -97,7 +97,9 @@ async function answerAlarms({ pager }: Installation, operator: Operator, reading
   for (let page = readTimes(0); page !== undefined && !operator.hasGivenUp; page = readTimes(0) ?? readTimes(1)) {
     readings.set(page, (readings.get(page) ?? 0) + 1);
     await operator.follow(page.cure);
-    await waitFor(endOfAlarmMs, () => pager.open.length === 0 || readTimes(0) !== undefined);
+    // An alarm that has come meanwhile may be cured too.
+    const known = pager.pages.length;
+    await waitFor(endOfAlarmMs, () => pager.open.length === 0 || pager.pages.length > known);
   }
 }
 

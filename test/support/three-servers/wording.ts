@@ -52,7 +52,7 @@ export function instructionsIn(text: string): readonly Instruction[] {
   const marked = commands.reduce((rest, command, at) => rest.replace(command, `«${at}»`), text);
   const sentences = marked.replace(/:\n +(?=«)/g, ": ").split(/\n|(?<=\D\.|-\d\.) +(?=[A-Z])/);
   return sentences.flatMap((line): readonly Instruction[] => {
-    const sentence = line.replace(/^\s*(?:\d+\.|Or:|-)?\s*/, "");
+    const sentence = line.replace(/^\s*(?:\d+\.|Or\b:?|-)?\s*/, "");
     const command = commands[Number(/«(\d+)»/.exec(sentence)?.[1])];
     const handwork = handworks.flatMap(([pattern, work]) => (pattern.test(sentence) ? [work] : []));
     if (command === undefined && handwork.length === 0) return [];
